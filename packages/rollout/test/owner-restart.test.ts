@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest';
 import { performWithOwner } from '../src/executor/owner-restart.js';
+import { StepError } from '../src/resource/resource.js';
 
 test.each([
   ['apply', [], 'apply, restart', undefined],
   ['apply', ['restart'], 'apply, restart, undo', 'Error'],
   ['apply', ['apply'], 'apply', 'Error'],
   ['undo', [], 'undo, restart', undefined],
-  ['check', [], 'check, health', undefined],
-  ['check', ['health'], 'check, health, undo, restart', 'RestoredError'],
-  ['check', ['health', 'restart'], 'check, health, undo, restart', 'StepError'],
+  ['revert', [], 'undo, restart', 'RestoredError'],
+  ['revert', ['restart'], 'undo, restart', 'StepError'],
 ] as const)('%s with the failures %j does: %s', async (step, failing, expected, errorName) => {
   const actions: string[] = [];
   const act = async (action: string) => {
     actions.push(action);
     if (failing.some((each) => each === action)) throw new Error('failed');
   };
-  const owner = { restart: () => act('restart'), check: () => act('health') };
+  const owner = { restart: () => act('restart'), failure: async () => new StepError('down') };
   const { signal } = new AbortController();
 
   const outcome = await performWithOwner(step, act, owner, signal).catch(({ name }) => name);

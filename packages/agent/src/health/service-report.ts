@@ -42,6 +42,8 @@ export interface ServiceReport {
   readonly availability: ServiceAvailability;
   /** Why the service is down or pending, in up to 300 characters. */
   readonly reason?: string | undefined;
+  /** Set if the last check has failed, but the service doesn't count as down yet. */
+  readonly isFailing?: boolean | undefined;
 }
 
 /** Maximum length of `ServiceReport.reason`. */
@@ -95,9 +97,14 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
   if (condition !== 'ready') return { name, availability: condition };
   const down = downReason(facts);
   if (down !== undefined) return explained('down', down);
-  if (facts.isAnnouncedDrained) return { name, availability: 'drained' };
+  const { fresh } = facts;
+  const failing = 'consecutiveFailures' in fresh &&
+    fresh.consecutiveFailures > 0 && { isFailing: true };
+  if (facts.isAnnouncedDrained) return { name, availability: 'drained', ...failing };
   const pending = pendingReason(facts);
-  return pending === undefined ? { name, availability: 'serving' } : explained('pending', pending);
+  return pending === undefined
+    ? { name, availability: 'serving' }
+    : { ...explained('pending', pending), ...failing };
 }
 
 function downReason(facts: ServiceFacts): string | undefined {

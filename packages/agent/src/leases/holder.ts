@@ -78,7 +78,12 @@ export class NodeLease {
    * it.
    */
   availability(service: string): ServiceAvailability | undefined {
-    return this.#services.find(({ name }) => name === service)?.availability;
+    return this.report(service)?.availability;
+  }
+
+  /** Like `availability`, with the details. */
+  report(service: string): ServiceReport | undefined {
+    return this.#services.find(({ name }) => name === service);
   }
 
   /** Resumes a lease that was granted before this agent restarted. */

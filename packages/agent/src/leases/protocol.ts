@@ -42,6 +42,7 @@ const serviceReportSchema = z.object({
   name: serviceName,
   availability: z.enum(availabilities),
   reason: z.string().max(reportReasonLimit).optional(),
+  isFailing: z.boolean().optional(),
 });
 
 const reports = z.array(serviceReportSchema).max(leaseLimits.services);

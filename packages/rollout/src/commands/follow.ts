@@ -151,7 +151,7 @@ function isComplete(progress: Progress): boolean {
     end?.result === 'succeeded' &&
     end.code === undefined &&
     countInState(progress.nodes, 'rejected', 'unreachable') === 0 &&
-    countInState(progress.nodes, 'failed', 'still-down') <= allowed
+    countInState(progress.nodes, 'failed', 'unhealthy', 'still-down') <= allowed
   );
 }
 
@@ -159,6 +159,7 @@ function isUndone(progress: Progress): boolean {
   const result = progress.end?.result;
   const hasEnded = result === 'canceled' || result === 'failed';
   const isKept =
-    progress.action !== 'restart' && countInState(progress.nodes, 'done', 'undo-failed') > 0;
+    progress.action !== 'restart' &&
+    countInState(progress.nodes, 'done', 'unhealthy', 'undo-failed') > 0;
   return hasEnded && !isKept && progress.migration?.state !== 'unknown';
 }

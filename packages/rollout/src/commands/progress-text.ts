@@ -2,7 +2,12 @@ import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
 import type { RolloutKind } from '../protocol/kind.js';
 import { sampleText } from '../protocol/limits.js';
-import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
+import {
+  failedStates,
+  type NodeProgress,
+  type NodeState,
+  type Progress,
+} from '../protocol/progress.js';
 import { failureLimit } from '../protocol/spec.js';
 
 /** The label for each state, shown when a node reports no phase. */
@@ -12,7 +17,8 @@ const stateLabels: Readonly<Record<NodeState, string>> = {
   waiting: 'waiting',
   migrating: 'migrating',
   applying: 'changing',
-  checking: 'rechecking',
+  unhealthy: 'unhealthy',
+  reverting: 'rolling back',
   undoing: 'rolling back',
   done: 'done',
   unchanged: 'already up to date',
@@ -31,7 +37,7 @@ const activeStates: ReadonlySet<NodeState> = new Set([
   'waiting',
   'migrating',
   'applying',
-  'checking',
+  'reverting',
   'undoing',
 ]);
 
@@ -179,7 +185,7 @@ function summaryOf(progress: Progress): string {
   if (end?.result === 'canceled') return `${title} was ${reason}; ${effect}`;
   if (end?.code === 'last-serving-node')
     return `${title} was stopped to avoid downtime; ${effect}\n${reason}`;
-  const failed = countInState(nodes, 'failed', 'still-down');
+  const failed = countInState(nodes, ...failedStates);
   if (failed > 0) return `${title} failed on ${countNodes(failed)}; ${effect}`;
   const isUntouched = countInState(nodes, 'done', 'undone', 'undo-failed') === 0;
   return `${title} failed: ${reason}${isUntouched ? '' : `; ${effect}`}`;
@@ -190,7 +196,7 @@ function effectOf({ nodes, action }: Progress): string {
   const undone = countInState(nodes, 'undone');
   const kept = countInState(nodes, 'done', 'undo-failed');
   if (undone + kept === 0)
-    return `no ${countInState(nodes, 'failed', 'still-down') === 0 ? '' : 'other '}node has changed`;
+    return `no ${countInState(nodes, ...failedStates) === 0 ? '' : 'other '}node has changed`;
   if (action === 'restart') return `${countNodes(kept)} restarted`;
   const parts = [
     ...(undone > 0 ? [`${countNodes(undone)} rolled back`] : []),
@@ -218,17 +224,19 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
     ];
   }
   if (end?.result === 'succeeded') {
-    const isBehind = countInState(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
+    const isBehind = countInState(nodes, 'skipped', 'unreachable', ...failedStates) > 0;
     if (!isBehind) return [];
     const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
-    const failed = countInState(nodes, 'failed', 'still-down');
+    const failed = countInState(nodes, ...failedStates);
     if (action === 'rollback' || failed <= failureLimit(spec.plan)) return [outlook];
     return [
       outlook,
       `Exiting with 1 because some live nodes do not have this version. To tolerate this, use -max-failures ${failed}.`,
     ];
   }
-  const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
+  const kept = nodes
+    .filter(({ state }) => state === 'done' || state === 'unhealthy')
+    .map(({ name }) => showValue(name));
   if (kept.length === 0) return [];
   return [
     `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. Nodes that are unreachable, or are the last ones serving, will roll back automatically once it is safe to do so.`,

@@ -12,11 +12,17 @@ import {
 import type { Answer, RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { clipReason } from '../protocol/limits.js';
-import type { GrantType, Rejection, StepName, StepOutcome } from '../protocol/messages.js';
+import type {
+  GrantType,
+  MessageReply,
+  Rejection,
+  StepName,
+  StepOutcome,
+} from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
-import type { NodeStep, PlanNode } from './plan.js';
+import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import {
   type ActiveStep,
@@ -27,6 +33,7 @@ import {
   type StepEvent,
   type StepReply,
 } from './step-machine.js';
+import { afterObservation, unobserved } from './watch.js';
 
 /** Maximum age of a node's report for it to be used when deciding to start a step. */
 const recentMs = 3_000;
@@ -37,17 +44,19 @@ const retryMs = 500;
 /** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
 
+const notNeeded = { status: 'not-needed' } as const;
+
 const runningStates = {
   prepare: 'preparing',
   apply: 'applying',
-  check: 'checking',
+  revert: 'reverting',
   undo: 'undoing',
 } as const satisfies Record<NodeStep, NodeState>;
 
 const finishedStates = {
   prepare: { done: 'waiting', failed: 'failed' },
   apply: { done: 'done', failed: 'failed' },
-  check: { done: 'done', failed: 'failed' },
+  revert: { done: 'failed', failed: 'failed' },
   undo: { done: 'undone', failed: 'undo-failed' },
 } as const satisfies Record<NodeStep, Record<StepOutcome['status'], NodeState>>;
 
@@ -59,8 +68,6 @@ export const participantSchema = z.object({
   service: z.string().optional(),
   reason: z.string().optional(),
   isCanary: z.boolean().default(false),
-  isConfirmed: z.boolean().default(false),
-  /** Whether the node's service was already down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
   needsLease: z.boolean(),
@@ -77,6 +84,8 @@ export interface ParticipantContext {
   readonly key: RolloutKey;
   readonly scope: LeaseScope;
   readonly holder: LeaseHolder;
+  /** How often a node that has the version reports. */
+  readonly watchMs: number;
   /** Whether the availability rule allows this node to be taken out of service now. */
   canSpare(node: Participant): Promise<boolean>;
   /** Whether the rollout has failed or was canceled, so that nodes should stop applying it. */
@@ -107,7 +116,7 @@ export class Participant implements PlanNode {
   readonly lease: NodeLease;
   state: NodeState | undefined;
   isCanary: boolean;
-  isConfirmed: boolean;
+  wasDown: boolean;
   wasGone: boolean;
   /**
    * Whether the rollout keeps a lease on this node. A node that is skipped for maintenance counts as
@@ -118,7 +127,6 @@ export class Participant implements PlanNode {
   rejection: Rejection | undefined;
   readonly #context: ParticipantContext;
   readonly #wakeup: Wakeup;
-  #wasDown: boolean;
   #phase: string | undefined;
   #reason: string | undefined;
   #output: string | undefined;
@@ -132,6 +140,11 @@ export class Participant implements PlanNode {
   #hasReported: boolean;
   /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
+  #watch = unobserved;
+  /** Whether the node may have a health check that its agent doesn't run. */
+  #needsCheck = true;
+  /** Whether the node got a new lease while it had the version, and may have lost the version. */
+  #needsAdmission = false;
   readonly #stopping = new AbortController();
 
   constructor(context: ParticipantContext, record: ParticipantRecord) {
@@ -140,28 +153,26 @@ export class Participant implements PlanNode {
     this.state = record.state;
     this.service = record.service;
     this.isCanary = record.isCanary;
-    this.isConfirmed = record.isConfirmed;
     this.wasGone = record.wasGone;
     this.needsLease = record.needsLease;
     this.lease = new NodeLease(host, record.name, scope, holder);
     this.lease.token = record.token;
     this.#context = context;
     this.#wakeup = new Wakeup(host);
-    this.#wasDown = record.wasDown;
+    this.wasDown = record.wasDown;
     this.#hasReported = record.hasReported;
     this.#reason = record.reason;
     this.#lastHeardMs = host.nowMs();
   }
 
   get record(): ParticipantRecord {
-    const { name, state, service, isCanary, isConfirmed, wasGone, needsLease } = this;
+    const { name, state, service, isCanary, wasDown, wasGone, needsLease } = this;
     const own = {
       reason: this.#reason,
-      wasDown: this.#wasDown,
       hasReported: this.#hasReported,
       token: this.lease.token,
     };
-    return { name, state, service, isCanary, isConfirmed, wasGone, needsLease, ...own };
+    return { name, state, service, isCanary, wasDown, wasGone, needsLease, ...own };
   }
 
   /** Undefined for a bystander. */
@@ -196,9 +207,9 @@ export class Participant implements PlanNode {
     const silentMs = host.nowMs() - this.#lastHeardMs;
     const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
     if (status === 'failed') return true;
-    // Wait longer for a node that is in the middle of a step, since the step may restart the agent,
+    // Wait longer for a node that is changing or has changed, since that may restart the agent,
     // which then leaves the cluster temporarily.
-    const mayReturn = status === 'alive' || this.state === 'applying' || this.state === 'undoing';
+    const mayReturn = status === 'alive' || this.state === 'applying' || this.#hasChanged;
     return silentMs > (mayReturn ? leaseTtlMs : restartMs);
   }
 
@@ -210,11 +221,38 @@ export class Participant implements PlanNode {
       (isOwn ? this.#assumedAvailability : undefined);
     const mayRun = isOwn || (state === undefined && service !== undefined);
     if (this.wasGone) return mayRun ? 'gone' : undefined;
+    if (isOwn && lease.isFresh && this.#watch.problem !== undefined) return 'down';
     // Right after a coordinator restart, there is no report yet. Assume that the node may be
     // running the service.
     const isUnheard = mayRun && lease.confirmedMs === Number.NEGATIVE_INFINITY;
     if (lease.isFresh || (reported === undefined && !isUnheard)) return reported;
     return this.isGone ? 'gone' : 'unknown';
+  }
+
+  /**
+   * Whether the health of a node that has the version is known as of `ms`. A slow check or a lost
+   * renewal doesn't void an earlier report, but a failed check or a stopped agent does.
+   */
+  hasReportedSince(ms: number): boolean {
+    if (this.#trouble !== undefined) return true;
+    const isPresent =
+      this.lease.isFresh || this.#context.host.member(this.name)?.status === 'alive';
+    const { passedMs, failedMs } = this.#watch;
+    return isPresent && !this.#needsAdmission && passedMs >= ms && failedMs === undefined;
+  }
+
+  /** Counts the node as failed, because it has gone down or disappeared after its switch. */
+  blame(): void {
+    const what = this.isGone ? 'disappeared' : 'became unhealthy';
+    this.#exclude('unhealthy', `${what} after its switch: ${this.#trouble}`);
+  }
+
+  /** Before the commit, stops reporting a node as fine that has the version but doesn't work. */
+  noteTrouble(): void {
+    const trouble = this.#trouble;
+    if (this.isGone) this.skip();
+    else if (trouble !== undefined)
+      this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */
@@ -226,6 +264,7 @@ export class Participant implements PlanNode {
       this.#hasReported = true;
       this.#unreportedMs = undefined;
     } else if (this.#mustReport) this.#unreportedMs ??= host.nowMs();
+    if (result.status === 'granted' && this.#isSettled) this.#needsAdmission = true;
     if (result.status !== 'silent') this.#lastHeardMs = host.nowMs();
     return result;
   }
@@ -265,14 +304,15 @@ export class Participant implements PlanNode {
       return 'silent';
     }
     if (reply.status === 'rejected') this.#reject(reply);
-    else if (reply.holds === 'nothing') this.#exclude('skipped', 'it has no release yet');
+    else if (reply.holds === 'nothing' && this.state !== 'done')
+      this.#exclude('skipped', 'it has no release yet');
     else if (this.state === 'queued') {
       // Only treat the node as up to date if its files are intact and its service is not down,
       // because a rollout also repairs drift and restarts services that are down.
       if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
         this.state = 'unchanged';
-    } else if (reply.holds === 'other' && this.#isSettled && !spec.isRestart)
-      this.#exclude('skipped', 'it no longer has the version');
+    } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
+      this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';
   }
 
@@ -289,7 +329,7 @@ export class Participant implements PlanNode {
    */
   begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
-      this.#wasDown = this.availability(this.service) === 'down';
+      this.wasDown = this.availability(this.service) === 'down';
     this.state = runningStates[step];
     this.#phase = undefined;
   }
@@ -328,7 +368,7 @@ export class Participant implements PlanNode {
    */
   get #assumedAvailability(): ObservedAvailability {
     if (!this.#mustReport) return 'serving';
-    if (this.#unreportedMs === undefined) return 'pending';
+    if (this.#unreportedMs === undefined || this.#isSettled) return 'pending';
     return this.#context.host.nowMs() - this.#unreportedMs > pluginSilenceMs ? 'empty' : 'pending';
   }
 
@@ -343,6 +383,43 @@ export class Participant implements PlanNode {
 
   get #isSettled(): boolean {
     return this.state === 'done' || this.state === 'unchanged';
+  }
+
+  get #hasChanged(): boolean {
+    return ['done', 'unhealthy', 'reverting', 'undoing'].includes(this.state ?? '');
+  }
+
+  get #report() {
+    return this.service === undefined ? undefined : this.lease.report(this.service);
+  }
+
+  /** Why the node is down or gone, if it is. */
+  get #trouble(): string | undefined {
+    if (this.isGone) return 'it stopped responding';
+    if (this.availability(this.service) !== 'down') return undefined;
+    return this.#watch.problem ?? this.#report?.reason ?? 'its service is down';
+  }
+
+  /** Evaluates the renewal that a node with the version has just responded to. */
+  async #observe(): Promise<void> {
+    const { state } = this;
+    const atMs = this.lease.confirmedMs;
+    const report = this.#report;
+    const isUnclear = this.#needsAdmission || (report === undefined && this.#mustReport);
+    const availability = isUnclear ? 'pending' : (report?.availability ?? 'serving');
+    const check = availability === 'empty' ? notNeeded : await this.#check();
+    if (this.state !== state) return;
+    this.#watch = afterObservation(this.#watch, { ...report, atMs, availability, check });
+    if (this.#watch.doubtedMs === undefined) this.wasDown = false;
+  }
+
+  async #check(): Promise<MessageReply<'check'>> {
+    if (!this.#needsCheck) return notNeeded;
+    const { host, spec } = this.#context;
+    const input = { resource: spec.resource, rollout: spec.id };
+    const { reply } = await host.ask(this.name, 'check', input);
+    this.#needsCheck = reply?.status !== 'not-needed';
+    return reply ?? { status: 'running' };
   }
 
   async #run(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {
@@ -369,7 +446,12 @@ export class Participant implements PlanNode {
         : { type: 'replied', reply };
     switch (task.type) {
       case 'send': {
-        const input = { ...name, ...this.#grant(step), sources: [...sources] };
+        const input = {
+          ...name,
+          ...this.#grant(step),
+          sources: [...sources],
+          failure: this.#reason,
+        };
         return eventOf(await host.ask(this.name, 'step', input));
       }
       case 'poll':
@@ -406,6 +488,7 @@ export class Participant implements PlanNode {
       case 'rejected':
         return this.#reject(end.rejection);
       case 'lost':
+        if (step === 'revert') return this.#abandonRevert('it stopped responding');
         if (!end.wasStarted || step === 'prepare') return this.skip();
         // If a node dies in the middle of a change, count that as a failure, since the change may
         // have caused it.
@@ -414,14 +497,14 @@ export class Participant implements PlanNode {
           reason: 'it stopped responding during the change',
         });
       case 'withdrawn':
-        this.state = step === 'undo' ? 'done' : 'waiting';
+        this.state = statesBefore[step];
     }
   }
 
   #finish(step: NodeStep, outcome: StepOutcome): void {
     this.state = finishedStates[step][outcome.status];
+    this.#watch = unobserved;
     this.#phase = undefined;
-    this.isConfirmed = step === 'check';
     if (outcome.status === 'done') return;
     if (outcome.halted !== undefined && this.#context.isUndoing()) {
       this.state = outcome.halted === 'untouched' ? 'waiting' : outcome.halted;
@@ -430,23 +513,34 @@ export class Participant implements PlanNode {
     // Don't blame the new version if the node was already down. The exception is a node that
     // recovered after being restored to its previous version, which shows that the new version is
     // at fault.
-    if (this.state === 'failed' && this.#wasDown && !outcome.isRestored) this.state = 'still-down';
+    const isExcused = this.wasDown && !outcome.isRestored && step !== 'revert';
+    if (this.state === 'failed' && isExcused) this.state = 'still-down';
     this.#reason = clipReason(outcome.reason);
     this.#output = outcome.output;
   }
 
   #reject(rejection: Rejection): void {
     const { code, message } = rejection;
-    const hasChanged =
-      this.state === 'done' || this.state === 'checking' || this.state === 'undoing';
     if (code === 'superseded')
       this.#context.interrupt(new RolloutError('interrupted', code, `${this.name}: ${message}`));
     this.rejection = rejection;
+    if (this.state === 'done')
+      this.#exclude('unhealthy', `dropped out after its switch: ${message}`);
+    else if (this.state === 'unhealthy' || this.state === 'reverting') this.#abandonRevert(message);
     // In these cases, the node was recreated, or it abandoned the rollout during a network
     // partition. Report it as skipped rather than rejected.
-    if (code === 'unknown-rollout' || code === 'finished' || code === 'superseded' || hasChanged)
+    else if (
+      code === 'unknown-rollout' ||
+      code === 'finished' ||
+      code === 'superseded' ||
+      this.#hasChanged
+    )
       this.#exclude('skipped', message);
     else this.#exclude('rejected', message);
+  }
+
+  #abandonRevert(why: string): void {
+    this.#exclude('failed', `${this.#reason} (not rolled back: ${why})`);
   }
 
   #exclude(state: NodeState, reason: string): void {
@@ -456,14 +550,15 @@ export class Participant implements PlanNode {
   }
 
   #renewContinuously(): void {
-    const { host, scope, changed, interrupt } = this.#context;
-    let needsAdmission = false;
+    const { host, scope, watchMs, changed, interrupt } = this.#context;
     // Jitter the first delay to spread out the renewals of many nodes.
     let pauseMs = renewMs * (0.5 + host.random() / 2);
     const wait = async () => {
       const states = [this.service, ...scope.services].map((service) => this.availability(service));
       const isSettling = this.step === undefined && states.some(isUnsettled);
-      const pollsFast = isSettling || needsAdmission || !this.lease.isFresh;
+      const isDoubted = this.#isSettled && this.#watch.doubtedMs !== undefined && !this.#trouble;
+      if (this.state === 'done') pauseMs = watchMs;
+      const pollsFast = isSettling || isDoubted || !this.lease.isFresh;
       await this.#wakeup.sleep(pollsFast ? (this.isGone ? recentMs : retryMs) : pauseMs);
       pauseMs = renewMs;
     };
@@ -475,11 +570,10 @@ export class Participant implements PlanNode {
         const reason = `${this.name} is now leased to ${result.by.description}`;
         interrupt(new RolloutError('interrupted', 'lease-lost', reason));
       }
-      // A newly granted lease means that the node restarted or was partitioned. Its state may have
-      // changed, so run admission again.
-      needsAdmission ||= result.status === 'granted';
-      if (needsAdmission && this.lease.isFresh)
-        needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';
+      if (this.#needsAdmission && this.lease.isFresh)
+        this.#needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';
+      if (this.lease.isFresh && (this.#isSettled || this.state === 'unhealthy'))
+        await this.#observe();
       if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
       changed();
     };

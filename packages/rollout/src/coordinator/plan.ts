@@ -21,8 +21,8 @@ export interface PlanNode {
   readonly service: string | undefined;
   /** Whether the node started changing before enough nodes had shown that the new version works. */
   readonly isCanary: boolean;
-  /** Whether this canary has passed its second health check. */
-  readonly isConfirmed: boolean;
+  /** Whether the service was down before the node's change, and has not been up since. */
+  readonly wasDown: boolean;
   /**
    * Whether the node was already gone when the rollout started. Such nodes don't count toward the
    * batch size.
@@ -52,9 +52,22 @@ export interface Limits {
 /** The steps that run on every target. */
 export type NodeStep = Exclude<StepName, 'migrate'>;
 
-/** The next action: start a step on these nodes, refresh their reports, or wait for a change. */
+type RollbackStep = 'revert' | 'undo';
+
+/** The state of a node that is due for each step. */
+export const statesBefore = {
+  prepare: 'queued',
+  apply: 'waiting',
+  revert: 'unhealthy',
+  undo: 'done',
+} as const satisfies Record<NodeStep, NodeState>;
+
+/**
+ * The next action: start a step on these nodes, refresh their reports, mark them as `unhealthy`
+ * (`blame`), or wait for a change.
+ */
 export type Action =
-  | { readonly type: NodeStep | 'refresh'; readonly nodes: readonly string[] }
+  | { readonly type: NodeStep | 'refresh' | 'blame'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };
 
 export type FailureCode = 'node-failed' | 'last-serving-node' | 'no-healthy-node';
@@ -83,11 +96,18 @@ export function limitsOf(plan: Plan, targetCount: number, { isPromoted = false }
   };
 }
 
-/** Decides the next action of an update. The order of `nodes` breaks ties between candidates. */
+/**
+ * Decides the next action of an update. The order of `nodes` breaks ties between candidates. The
+ * caller completes a `Round` of reports before it acts on `apply` or `commit`.
+ */
 export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): UpdateDecision {
-  const failed = inState(nodes, 'failed');
+  const lapsed = nodes.filter(hasLapsed);
+  if (lapsed.length > 0) return act('blame', lapsed);
+  const failed = inState(nodes, 'failed', 'unhealthy', 'reverting');
   const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
   if (fatal !== undefined) return { type: 'fail', code: 'node-failed', node: fatal.name };
+  const revert = nextRollback('revert', limits, nodes);
+  if (revert.type !== 'wait') return revert;
   const last = irreplaceableNode(limits, nodes);
   if (last !== undefined) return { type: 'fail', code: 'last-serving-node', node: last.name };
 
@@ -100,49 +120,31 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (queued.length + preparing.length > 0)
     return act('prepare', queued.slice(0, Math.max(0, preparingLimit - preparing.length)));
 
-  // Until the rollout is promoted, a canary that has died still counts, so that no other node is
-  // updated in its place during the pause.
-  const proven = limits.pauses ? updatedNodes(nodes) : provenNodes(nodes);
+  const proven = provenNodes(nodes);
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
   const missingCanaries = limits.canary - proven.length;
-  const canaries = proven.filter((node) => node.isCanary);
-  const unconfirmed = canaries.filter((node) => !node.isConfirmed && !isIn(node, 'gone'));
-  const unhealthy = unconfirmed.filter((node) => node.state === 'done' && isIn(node, 'down'));
-  if (unhealthy.length > 0) return act('check', unhealthy);
-  if (missingCanaries <= 0 || (remaining.length === 0 && !isBusy)) {
-    if (limits.pauses && canaries.length > 0) return isBusy ? wait : { type: 'pause' };
-    if (unconfirmed.length > 0 && remaining.length > 0)
-      return act('check', inState(unconfirmed, 'done'));
-  }
+  const hasCanaries = missingCanaries <= 0 || remaining.length === 0;
+  if (limits.pauses && hasCanaries && proven.some((node) => node.isCanary))
+    return isBusy ? wait : { type: 'pause' };
   if (remaining.length === 0) return isBusy ? wait : conclude(nodes);
   const canaryRoom = missingCanaries > 0 ? missingCanaries : Number.POSITIVE_INFINITY;
   return nextBatch('apply', inState(nodes, 'waiting'), { ...limits, canaryRoom }, nodes);
 }
 
 /**
- * Returns the nodes that have shown that the new version works. A canary that died before its
- * second health check does not count.
+ * Returns the nodes that have shown that the new version works. Nodes whose app has no release yet
+ * are excluded, because a file pushed to them is never health-checked.
  */
 export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
-  const isLost = (node: PlanNode) => node.isCanary && !node.isConfirmed && isIn(node, 'gone');
-  return updatedNodes(nodes).filter((node) => !isLost(node));
+  return inState(nodes, 'done').filter((node) => !isIn(node, 'empty', 'down'));
 }
 
-/**
- * Returns the nodes that passed their health check on the new version. Nodes whose app has no
- * release yet are excluded, because a file pushed to them is never health-checked.
- */
-function updatedNodes(nodes: readonly PlanNode[]): PlanNode[] {
-  return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
-}
-
-/**
- * Decides the next action of a failed restart. There is nothing to undo, so it only waits for
- * running steps.
- */
-export function decideStop(nodes: readonly PlanNode[]): UndoDecision {
-  return nodes.some(isChanging) ? wait : { type: 'finish' };
+/** Decides the next action of a failed restart. Only the nodes that have gone down are restored. */
+export function decideStop(limits: Limits, nodes: readonly PlanNode[]): UndoDecision {
+  const lapsed = nodes.filter(hasLapsed);
+  if (lapsed.length > 0) return act('blame', lapsed);
+  return decideRollback(['revert'], limits, nodes);
 }
 
 /**
@@ -150,14 +152,7 @@ export function decideStop(nodes: readonly PlanNode[]): UndoDecision {
  * last one serving.
  */
 export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDecision {
-  const changed = inState(nodes, 'done').filter((node) => !isIn(node, 'gone'));
-  const canaryRoom = Number.POSITIVE_INFINITY;
-  const action = nextBatch('undo', changed, { ...limits, canaryRoom }, nodes);
-  if (action.type !== 'wait' || nodes.some(isChanging)) return action;
-  const mayChange = changed.some(({ service }) =>
-    nodes.some((node) => isUnsettled(node.availability(service))),
-  );
-  return mayChange ? wait : { type: 'finish' };
+  return decideRollback(['revert', 'undo'], limits, nodes);
 }
 
 /** Chooses the node to run a migration, preferring the healthiest. */
@@ -196,12 +191,41 @@ export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
   return mayRestart({ own: recent(node), others, allowDowntime: false }).answer === 'yes';
 }
 
+/** Whether a node has gone down or disappeared after its switch. */
+function hasLapsed(node: PlanNode): boolean {
+  return node.state === 'done' && (isIn(node, 'gone') || (isIn(node, 'down') && !node.wasDown));
+}
+
+function decideRollback(
+  steps: readonly RollbackStep[],
+  limits: Limits,
+  nodes: readonly PlanNode[],
+): UndoDecision {
+  for (const step of steps) {
+    const action = nextRollback(step, limits, nodes);
+    if (action.type !== 'wait') return action;
+  }
+  const due = steps.flatMap((step) => dueFor(step, nodes));
+  const mayChange = ({ service }: PlanNode) =>
+    nodes.some((node) => isUnsettled(node.availability(service)));
+  return nodes.some(isChanging) || due.some(mayChange) ? wait : { type: 'finish' };
+}
+
+function nextRollback(step: RollbackStep, limits: Limits, nodes: readonly PlanNode[]): Action {
+  const canaryRoom = Number.POSITIVE_INFINITY;
+  return nextBatch(step, dueFor(step, nodes), { ...limits, canaryRoom }, nodes);
+}
+
+function dueFor(step: RollbackStep, nodes: readonly PlanNode[]): PlanNode[] {
+  return inState(nodes, statesBefore[step]).filter((node) => !isIn(node, 'gone'));
+}
+
 /**
  * Chooses the next batch. Nodes that are not serving go first, because changing them costs no
  * capacity.
  */
 function nextBatch(
-  step: 'apply' | 'undo',
+  step: 'apply' | RollbackStep,
   candidates: readonly PlanNode[],
   { batch, canaryRoom, allowDowntime }: Limits & { readonly canaryRoom: number },
   nodes: readonly PlanNode[],
@@ -343,11 +367,7 @@ function mayBeRepaired(node: PlanNode, service: string): boolean {
   const availability = node.availability(service);
   if (availability === 'gone') return false;
   if (isChanging(node)) return true;
-  // A node that is down may still recover once it gets the new version. A canary that has gone down
-  // also counts for now, so that its health check runs first and fails the rollout for the right
-  // reason.
-  const isUnchecked = node.state === 'done' && node.isCanary && !node.isConfirmed;
-  if (isUnchecked) return availability === 'down';
+  // A node that is down may still recover once it gets the new version.
   return availability !== 'drained' && isUnstarted(node);
 }
 
@@ -373,7 +393,7 @@ function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   };
 }
 
-function act(type: NodeStep | 'refresh', nodes: readonly PlanNode[]): Action {
+function act(type: NodeStep | 'refresh' | 'blame', nodes: readonly PlanNode[]): Action {
   return nodes.length === 0 ? wait : { type, nodes: nodes.map(({ name }) => name) };
 }
 
@@ -393,5 +413,5 @@ function isUnstarted({ state }: PlanNode): boolean {
 
 /** Whether one of this rollout's steps may have taken the node out of service. */
 function isChanging({ state }: PlanNode): boolean {
-  return state === 'applying' || state === 'checking' || state === 'undoing';
+  return state === 'applying' || state === 'reverting' || state === 'undoing';
 }

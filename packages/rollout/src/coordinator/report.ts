@@ -60,7 +60,9 @@ export function entryOf(
 ): HistoryEntry {
   const { id, resource, version, action, by, coordinator, beganMs, migration } = progress;
   const listed: readonly NodeState[] =
-    result === 'succeeded' ? ['done', 'unchanged'] : ['failed', 'still-down', 'undo-failed'];
+    result === 'succeeded'
+      ? ['done', 'unchanged']
+      : ['failed', 'unhealthy', 'still-down', 'undo-failed'];
   const nodes = progress.nodes.filter(({ state }) => listed.includes(state));
   return {
     id,

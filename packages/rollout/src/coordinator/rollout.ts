@@ -29,6 +29,7 @@ import { entryOf, progressOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import type { SavedRollout, SavedRollouts } from './saved-rollout.js';
+import { Round, watchIntervalMs } from './watch.js';
 
 export interface RolloutParts {
   readonly host: RolloutHost;
@@ -64,6 +65,7 @@ export class Rollout {
   readonly #roster: Roster;
   readonly #migration: Migration;
   readonly #wakeup: Wakeup;
+  readonly #round = new Round();
   /**
    * The reason to stop, set by a participant or an operator. It is thrown before the next decision.
    */
@@ -93,6 +95,7 @@ export class Rollout {
       key: this.#key,
       scope: scopeOf(host, spec.resource, state.services),
       holder: holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
+      watchMs: watchIntervalMs(nodes.length),
       canSpare: (node: Participant) => this.#canSpare(node),
       isUndoing: () => state.stage === 'undoing' || this.#stop?.outcome.result === 'canceled',
       changed: () => this.#wakeup.notify(),
@@ -206,8 +209,6 @@ export class Rollout {
     if (this.#state.stage !== 'updating' || this.#state.pausedUntilMs === undefined)
       return rejected('not-paused', 'the rollout is not waiting to be promoted');
     this.#state.isPromoted = true;
-    // Check the canaries again, because the pause may have been long.
-    for (const node of this.#roster.inState('done')) node.isConfirmed = false;
     await this.#save();
     this.#wakeup.notify();
     return { status: 'ok' };
@@ -262,17 +263,33 @@ export class Rollout {
       this.#throwIfStopped();
       const { error, isBusy } = this.#migration;
       if (error !== undefined) throw error;
-      if (this.#hasQuorum() && !isBusy) {
-        const decision = decideUpdate(this.#limits, this.#roster.all);
-        if (decision.type === 'commit') return;
-        if (decision.type === 'fail') throw failureOf(decision, this.#roster, this.spec);
-        if (decision.type === 'pause') await this.#holdForPromotion();
-        else if (decision.type === 'apply' && this.#migration.isDue)
-          await this.#migration.advance(this.#state.sources);
-        else await this.#perform(decision);
-      }
+      // `cancel` may arrive until the caller has entered the next stage.
+      if (this.#hasQuorum() && !isBusy && (await this.#advance()) === 'commit')
+        return this.#throwIfStopped();
       await this.#sleep();
     }
+  }
+
+  /** Makes one decision, and acts on it. */
+  async #advance(): Promise<'commit' | undefined> {
+    const roster = this.#roster;
+    const decision = decideUpdate(this.#limits, roster.all);
+    const nowMs = this.#host.nowMs();
+    if (decision.type === 'fail') throw failureOf(decision, roster, this.spec);
+    if (decision.type === 'pause') await this.#holdForPromotion();
+    else if (decision.type === 'apply' && this.#migration.isDue)
+      await this.#migration.advance(this.#state.sources);
+    else if (decision.type === 'commit') {
+      const holders = roster.inState('done', 'unchanged');
+      if (!this.#round.collect('commit', holders, nowMs)) return undefined;
+      for (const node of holders) node.noteTrouble();
+      return 'commit';
+    } else if (
+      decision.type !== 'apply' ||
+      this.#round.collect('apply', roster.inState('done'), nowMs)
+    )
+      await this.#perform(decision);
+    return undefined;
   }
 
   async #undo(): Promise<void> {
@@ -281,7 +298,7 @@ export class Rollout {
       await this.#roster.addNewServers();
       if (this.#stop?.outcome.result === 'interrupted') return;
       const decision = this.spec.isRestart
-        ? decideStop(this.#roster.all)
+        ? decideStop(this.#limits, this.#roster.all)
         : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
       if (decision.type !== 'finish') await this.#perform(decision);
       else if (!this.#migration.isBusy) return;
@@ -339,6 +356,12 @@ export class Rollout {
     if (action.type === 'refresh') {
       for (const node of nodes) node.refresh();
       return;
+    }
+    this.#round.close();
+    if (action.type === 'blame') {
+      for (const node of nodes) node.blame();
+      this.#wakeup.notify();
+      return this.#save();
     }
     const isUnproven = provenNodes(this.#roster.all).length < this.#limits.canary;
     for (const node of nodes) {

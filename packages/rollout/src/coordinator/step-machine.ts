@@ -72,9 +72,9 @@ export type StepState = ActiveStep | EndedStep;
  */
 const resending: Record<StepName, 'always' | 'if-not-started' | 'if-spare'> = {
   prepare: 'always',
-  check: 'always',
   migrate: 'if-not-started',
   apply: 'if-spare',
+  revert: 'if-spare',
   undo: 'if-spare',
 };
 

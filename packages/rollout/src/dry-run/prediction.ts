@@ -49,7 +49,7 @@ class IdealNode implements PlanNode {
   readonly wasGone: boolean;
   readonly recordType: PlanNode['recordType'];
   readonly isCanary = false;
-  readonly isConfirmed = true;
+  readonly wasDown = false;
   readonly isRecent = true;
   state: NodeState | undefined;
   readonly #reports: PredictedNode['reports'];

@@ -56,6 +56,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     step: (message) => target.step(message),
     halt: (message) => target.halt(message),
     poll: (message) => target.poll(message),
+    check: (message) => target.check(message),
     commit: (message) => target.commit(message),
     migrated: (message) => target.migrated(message),
     abort: (message) => target.abort(message),

@@ -11,6 +11,7 @@ import {
 import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { HaltedError, RestoredError } from './change-errors.js';
+import { RequestedCheck } from './requested-check.js';
 
 /**
  * How long a node waits for its coordinator to reacquire the lease after it expires or the agent
@@ -45,6 +46,7 @@ export class Admission {
    * The last admitted update or rollback. This is the same as `spec`, unless `spec` is a restart.
    */
   readonly lastChange: Spec | undefined;
+  readonly check: RequestedCheck;
   readonly #host: RolloutHost;
   readonly #file: StateFile<SavedAdmission>;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
@@ -69,6 +71,7 @@ export class Admission {
   ) {
     this.spec = spec;
     this.lastChange = spec.isRestart ? earlierChange : spec;
+    this.check = new RequestedCheck(host);
     this.#host = host;
     this.#file = file;
     this.#leasedMs = host.nowMs();

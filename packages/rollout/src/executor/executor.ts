@@ -4,7 +4,7 @@ import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipReason } from '../protocol/limits.js';
-import type { HaltType, MessageReply, StepName } from '../protocol/messages.js';
+import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
@@ -224,7 +224,7 @@ export class Executor {
   }
 
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
-  startStep(spec: Spec, step: StepName, sources: readonly string[]): 'started' | 'busy' {
+  startStep(spec: Spec, { step, sources, failure }: MessageInput<'step'>): 'started' | 'busy' {
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
     const owner = isPreparing ? undefined : this.#restartedOwner(spec);
@@ -232,14 +232,14 @@ export class Executor {
     if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
     void this.#run({ spec, attempt, isPreparing, sources }, (change) => {
-      if (owner === undefined) return this.#perform(step, spec, change);
+      if (owner === undefined) return this.#perform(step, spec, change, failure);
       // A change that resumes after a crash must not count as the whole step, because the owner
       // has not been restarted by then.
       const perform = (own: StepName) => {
         const { signal } = own === 'undo' ? this.#host : change;
         return this.#perform(own, spec, { ...change, signal, attempt: undefined });
       };
-      return performWithOwner(step, perform, owner.#asOwner(change), this.#host.signal);
+      return performWithOwner(step, perform, owner.#asOwner(change, failure), this.#host.signal);
     });
     return 'started';
   }
@@ -316,8 +316,8 @@ export class Executor {
     await this.integrity.close();
   }
 
-  /** Lets a step of an auxiliary resource restart and check the installed version, if any. */
-  #asOwner({ enter, signal }: ChangeContext): Owner {
+  /** Lets a step of an auxiliary resource restart the installed version, if any. */
+  #asOwner({ enter, signal }: ChangeContext, failure: string | undefined): Owner {
     const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
@@ -333,7 +333,7 @@ export class Executor {
           await throwIfRefused(change.resource, installed);
           await this.#changer.apply(installed, change);
         }),
-      check: () => run((_, change) => this.#changer.checkHealth(change)),
+      failure: () => lateFailure(this.#host, this.name, failure),
     };
   }
 
@@ -348,10 +348,16 @@ export class Executor {
     if (!isDone) throw failure;
   }
 
-  async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
+  async #perform(
+    step: StepName,
+    spec: Spec,
+    change: ChangeContext,
+    failure?: string,
+  ): Promise<void> {
     const { verifier } = this.#parts;
-    // A change that has already been made can be checked and undone with the journal alone.
-    const problem = step === 'check' || step === 'undo' ? this.#journal.problem : this.stateProblem;
+    // A change that has already been made can be rolled back with the journal alone.
+    const problem =
+      step === 'revert' || step === 'undo' ? this.#journal.problem : this.stateProblem;
     if (problem !== undefined) throw new StepError(problem);
     const version = spec.isRestart ? this.installed : spec;
     if (version === undefined) throw new StepError('it has no release');
@@ -373,9 +379,11 @@ export class Executor {
           await this.integrity.markIntact();
         }
         return verifier.record(spec, 'succeeded');
-      case 'check':
-        if (!isSame(this.actual, version)) return;
-        return this.#changer.check(change, { keepsVersion: !isFromSpec });
+      case 'revert': {
+        const error = await lateFailure(this.#host, this.name, failure);
+        if (!isSame(this.actual, version)) throw error;
+        return this.#changer.revert(error, change, { keepsVersion: !isFromSpec });
+      }
       case 'undo':
         if (!isFromSpec) return;
         await this.#changer.undo(change);
@@ -510,4 +518,10 @@ export class Executor {
 async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {
   const refusal = await resource.refuses(spec);
   if (refusal !== undefined) throw new StepError(refusal);
+}
+
+/** Adds the service's last output to a failure that the coordinator has observed. */
+async function lateFailure(host: RolloutHost, resource: string, failure = 'became unhealthy') {
+  const output = await host.resource(resource)?.health?.output(host.signal).catch(reasonOf);
+  return new StepError(clipReason(failure), output);
 }

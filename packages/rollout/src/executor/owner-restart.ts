@@ -9,8 +9,8 @@ import { RestoredError } from './change-errors.js';
 export interface Owner {
   /** If the restart fails, the owner returns to its previous settings before this rejects. */
   restart(): Promise<void>;
-  /** Rejects if the owner is unhealthy. */
-  check(): Promise<void>;
+  /** Describes how the owner has failed after its restart. */
+  failure(): Promise<StepError>;
 }
 
 /**
@@ -26,15 +26,20 @@ export async function performWithOwner(
   owner: Owner,
   signal: AbortSignal,
 ): Promise<void> {
+  if (step === 'revert') {
+    const failure = await owner.failure();
+    await perform('undo');
+    throw await restartAfter(failure, owner);
+  }
   await perform(step);
   if (step === 'undo') return owner.restart();
   try {
-    await (step === 'apply' ? owner.restart() : owner.check());
+    await owner.restart();
   } catch (error) {
     // If the plugin is stopping, the coordinator sends the step again.
     signal.throwIfAborted();
     await perform('undo');
-    throw step === 'apply' ? error : await restartAfter(stepError(error), owner);
+    throw error;
   }
 }
 

@@ -102,25 +102,17 @@ export class ResourceChanger {
     await this.#change(firstTry(committed, true), change);
   }
 
-  /** Rejects if the service is unhealthy. Changes nothing. */
-  checkHealth(change: ChangeContext): Promise<void> {
-    return this.#awaitHealth(change, {});
-  }
-
   /**
-   * Rechecks the service. With `keepsVersion`, a failure restores the current version instead of
-   * the previous one.
+   * Rolls back a change that has failed after it was completed, and rejects like a failed `apply`.
+   * With `keepsVersion`, it restores the current version instead of the previous one.
    */
-  async check(
+  async revert(
+    failure: StepError,
     change: ChangeContext,
     { keepsVersion }: { readonly keepsVersion: boolean },
-  ): Promise<void> {
-    try {
-      await this.checkHealth(change);
-    } catch (error) {
-      const back = firstTry(keepsVersion ? this.#journal.actual : this.#journal.before);
-      throw await this.#rollBack({ ...back, keepsVersion }, error, change);
-    }
+  ): Promise<never> {
+    const back = firstTry(keepsVersion ? this.#journal.actual : this.#journal.before);
+    throw await this.#rollBack({ ...back, keepsVersion }, failure, change);
   }
 
   /** Resumes a change that a stop or a crash has interrupted. */

@@ -109,7 +109,7 @@ export class Target {
     if (executor === undefined) return unknownRollout;
     const rejection =
       this.#authorize(message.step, spec, message, verdict) ?? this.#unleasedService(spec, message);
-    return rejection ?? { status: executor.startStep(spec, message.step, message.sources) };
+    return rejection ?? { status: executor.startStep(spec, message) };
   }
 
   async halt(message: MessageInput<'halt'>): Promise<Acknowledgment> {
@@ -126,6 +126,14 @@ export class Target {
   async poll(message: MessageInput<'poll'>): Promise<MessageReply<'poll'>> {
     const executor = this.#parts.executors.find(message.resource);
     return executor?.poll(message.rollout, message.step) ?? { status: 'not-started' };
+  }
+
+  async check(message: MessageInput<'check'>): Promise<MessageReply<'check'>> {
+    const admission = this.#executorOf(message)?.admission;
+    if (admission === undefined || admission.isFinished)
+      return { status: 'failed', reason: 'it no longer takes part in the rollout' };
+    const { spec, check } = admission;
+    return check.run(restartedOwner(this.#parts.host.kind, spec) ?? spec.resource);
   }
 
   async commit({ envelope, entry }: MessageInput<'commit'>): Promise<Acknowledgment> {

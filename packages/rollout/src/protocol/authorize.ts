@@ -30,7 +30,7 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   if (!isProven(spec, claim, claim.proof))
     return rejected('bad-proof', `the ${claim.type} is not signed by the rollout's coordinator`);
   // Allow aborting and undoing a rollout even if the operator's key has since been revoked.
-  const isBackingOut = claim.type === 'abort' || claim.type === 'undo';
+  const isBackingOut = ['abort', 'revert', 'undo'].includes(claim.type);
   if (verdict !== undefined && !isBackingOut) return verdict;
   if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;
 

@@ -11,6 +11,7 @@
  *       migrated ──────────────────────▶ records the migration
  *       step apply, poll … ────────────▶
  *       halt ──────────────────────────▶ stops applying, if the rollout is being undone
+ *       renew, check … ────────────────▶ does it still work?
  *       commit or abort ───────────────▶ stores the outcome
  *       release ───────────────────────▶
  */
@@ -53,7 +54,7 @@ export const sourcesLimit = 200;
 /** Maximum number of items in each kind of paged message. */
 export const pageSizes = { specIds: 10_000, specs: 20, states: 200, entries: 200, originals: 10 };
 
-export const stepNames = ['prepare', 'migrate', 'apply', 'check', 'undo'] as const;
+export const stepNames = ['prepare', 'migrate', 'apply', 'revert', 'undo'] as const;
 
 export type StepName = (typeof stepNames)[number];
 
@@ -222,6 +223,8 @@ export const engineMessages = {
       ...stepShape,
       ...grantShape,
       sources: sourcesSchema,
+      /** For `revert`, how the node has failed. */
+      failure: reasonSchema.optional(),
     },
     z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
   ),
@@ -236,6 +239,16 @@ export const engineMessages = {
       only('not-started'),
       z.object({ status: z.literal('running'), phase: reasonSchema.optional() }),
       ...stepOutcomeSchema.options,
+    ]),
+  ),
+  /** Asks a target to run its health check. That is `not-needed` if lease renewals cover it. */
+  check: message(
+    rolloutShape,
+    z.discriminatedUnion('status', [
+      only('not-needed'),
+      only('running'),
+      only('passed'),
+      z.object({ status: z.literal('failed'), reason: reasonSchema }),
     ]),
   ),
   /** Notifies a participant that the spec's version has been migrated. */

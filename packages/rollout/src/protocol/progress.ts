@@ -17,9 +17,11 @@ export const nodeStates = [
   /** Running the migration on behalf of all targets. */
   'migrating',
   'applying',
-  /** An updated canary that is being rechecked before the other nodes follow. */
-  'checking',
   'done',
+  /** The node has gone down or disappeared after its switch, and has not been rolled back. */
+  'unhealthy',
+  /** An `unhealthy` node that is rolling back. */
+  'reverting',
   /** Already had the version. */
   'unchanged',
   /** The change failed, and the node was rolled back to its previous version. */
@@ -45,6 +47,9 @@ export const nodeStates = [
 
 /** A target's state in a rollout. */
 export type NodeState = (typeof nodeStates)[number];
+
+/** The states of the targets on which a change has not worked. */
+export const failedStates = ['failed', 'unhealthy', 'still-down'] as const;
 
 /** Number of nodes per page of progress. */
 export const progressPageSize = 250;

@@ -35,8 +35,8 @@ function nodesOf(list: string): PlanNode[] {
       name: String.fromCharCode(97 + index),
       state,
       service: state && 'shop',
-      isCanary: words.includes('canary') || words.includes('confirmed'),
-      isConfirmed: words.includes('confirmed'),
+      isCanary: words.includes('canary'),
+      wasDown: words.includes('unfixed'),
       wasGone: state === 'skipped',
       recordType: words.find((word) => word === 'maintenance'),
       isRecent: !words.includes('stale'),
@@ -60,7 +60,7 @@ describe('an update', () => {
       'waiting, waiting, preparing changing',
       'apply a',
     ],
-    ['does not commit without that node', 'done confirmed, preparing changing', 'wait'],
+    ['does not commit without that node', 'done canary, preparing changing', 'wait'],
     [
       'does not rely on a node that has yet to learn of its maintenance',
       'waiting, bystander maintenance',
@@ -74,8 +74,16 @@ describe('an update', () => {
     ],
     ['starts with one canary', 'waiting, waiting, waiting', 'apply a'],
     ['waits for the canary', 'applying canary changing, waiting, waiting', 'wait'],
-    ['rechecks the canary', 'done canary, waiting, waiting', 'check a'],
-    ['then changes a batch', 'done confirmed, waiting, waiting, waiting', 'apply b c'],
+    ['blames nodes that are down or gone', 'done canary, done down, done gone', 'blame b c'],
+    ['counts them as failed, even if they recover', 'done, unhealthy', 'fail node-failed b'],
+    ['reverts them first', 'done, unhealthy down, waiting', 'revert b', { maxFailures: 1 }],
+    [
+      'neither blames nor trusts a node that was never up',
+      'done canary down unfixed, waiting, waiting, waiting',
+      'apply b',
+      { batch: 3 },
+    ],
+    ['then changes a batch', 'done canary, waiting, waiting, waiting', 'apply b c'],
     [
       'does not count a node that already had the version as a canary',
       'unchanged, waiting, waiting',
@@ -100,17 +108,17 @@ describe('an update', () => {
     ],
     [
       'counts an unavailable node toward the batch size',
-      'done confirmed, waiting, waiting, bystander down',
+      'done canary, waiting, waiting, bystander down',
       'apply b',
     ],
     [
       'never reduces the batch below one',
-      'done confirmed, waiting, bystander down, bystander drained',
+      'done canary, waiting, bystander down, bystander drained',
       'apply b',
     ],
     [
       'does not count a node that was gone before',
-      'done confirmed, waiting, waiting, skipped gone',
+      'done canary, waiting, waiting, skipped gone',
       'apply b c',
     ],
     ['leaves one node serving', 'waiting, waiting', 'apply a', { canary: 0 }],
@@ -128,7 +136,7 @@ describe('an update', () => {
       { canary: 0 },
     ],
     ['does not rely on a silent node', 'waiting, bystander unknown', 'wait'],
-    ['does not rely on a node that is just returning', 'done confirmed pending, waiting', 'wait'],
+    ['does not rely on a node that is just returning', 'done canary pending, waiting', 'wait'],
     [
       'stops at the last node if the other one is down',
       'waiting, still-down down',
@@ -157,9 +165,9 @@ describe('an update', () => {
       'fail last-serving-node b',
     ],
     [
-      'checks a canary that has gone down before the next one starts',
+      'blames a canary that has gone down before the next one starts',
       'done canary down, waiting',
-      'check a',
+      'blame a',
       { canary: 2 },
     ],
     ['changes the only node', 'waiting', 'apply a'],
@@ -170,21 +178,21 @@ describe('an update', () => {
       'fail node-failed a',
       { maxFailures: 5 },
     ],
-    ['fails if too many nodes fail', 'done confirmed, failed, waiting', 'fail node-failed b'],
+    ['fails if too many nodes fail', 'done canary, failed, waiting', 'fail node-failed b'],
     [
       'tolerates as many failures as allowed',
-      'done confirmed, failed, waiting',
+      'done canary, failed, waiting',
       'apply c',
       { maxFailures: 1 },
     ],
     ['pauses after the canary', 'done canary, waiting', 'pause', { pauses: true }],
     [
-      'checks a paused canary that has gone down',
+      'blames a paused canary that has gone down',
       'done canary down, waiting',
-      'check a',
+      'blame a',
       { pauses: true },
     ],
-    ['commits when all have had their turn', 'done confirmed, done, skipped gone', 'commit'],
+    ['commits when all have had their turn', 'done canary, done, skipped gone', 'commit'],
     [
       'fails if no node is healthy on the version',
       'still-down down, still-down down',
@@ -210,6 +218,8 @@ describe('an undo', () => {
       'undo a',
       { allowDowntime: true },
     ],
+    ['starts with the nodes that failed late', 'done, done, unhealthy down', 'revert c'],
+    ['keeps such a node if it is the last one serving', 'unhealthy, failed down', 'finish'],
     ['leaves a dead node to reconciliation', 'done gone, failed', 'finish'],
     ['finishes when all nodes have rolled back', 'undone, failed, waiting', 'finish'],
   ])('%s', ([, nodes, decision, own]) => {
@@ -235,8 +245,8 @@ function specOf(atMs: number, to: Spec['to'] = { role: 'web' }): Spec {
 
 describe('a node', () => {
   const spec = specOf(2);
-  const types = ['admit', 'prepare', 'apply', 'check', 'undo', 'commit', 'abort'] as const;
-  const steps = 'admit prepare apply check undo';
+  const types = ['admit', 'prepare', 'apply', 'revert', 'undo', 'commit', 'abort'] as const;
+  const steps = 'admit prepare apply revert undo';
   const statementOf = (type: (typeof types)[number]): Statement =>
     type === 'commit' || type === 'abort' ? { type } : { type, node: 'web-1', fencingToken: 't' };
 
@@ -246,7 +256,7 @@ describe('a node', () => {
       'the key is revoked',
       { verdict: rejected('unauthorized', '') },
       'unauthorized',
-      'admit prepare apply check commit',
+      'admit prepare apply commit',
     ],
     ['a newer spec is committed', { desired: specOf(3) }, 'superseded', steps],
     ['the spec is committed', { desired: spec }, 'finished', steps],

@@ -32,7 +32,7 @@ describe('a target whose plugin stops while its agent keeps the lease', () => {
     vi.spyOn(web[0].agent?.services as AgentServices, 'probe').mockReturnValue(undefined);
     await world.finish(client.operator.control('promote', 'shop', rollout));
 
-    expect((await world.finish(client.follow(rollout))).end?.code).toBe('last-serving-node');
+    expect((await world.finish(client.follow(rollout))).end?.code).toBe('node-failed');
     expect(web[1].service().started).toEqual(['1']);
   });
 });
@@ -121,20 +121,14 @@ test('a hotfix for a service that flaps everywhere is not rolled back', async ()
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a canary that died during the pause proves nothing', async () => {
-  const { world, clock, web, client, latest } = await runningCluster(6);
+test('a canary that dies during the pause fails the rollout', async () => {
+  const { world, web, client, latest } = await runningCluster(3);
   const plan = { batch: '100%', pauseMs: 5 * minute };
   const rollout = await world.finish(client.update('shop', '2', { plan }));
   await world.until(() => latest()?.pausedUntilMs);
   web[0].crash();
-  await clock.run(minute);
 
-  await world.finish(client.operator.control('promote', 'shop', rollout));
-  const applying = () => latest()?.nodes.filter(({ state }) => state === 'applying').length;
-  await world.until(applying);
-
-  expect(applying()).toBe(1);
-  expect((await world.finish(client.follow(rollout))).end?.result).toBe('succeeded');
+  expect((await world.finish(client.follow(rollout), minute)).end?.code).toBe('node-failed');
 });
 
 describe('a command does not attach', () => {

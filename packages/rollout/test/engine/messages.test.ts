@@ -43,6 +43,7 @@ test.for<[MessageName, input: object, reply: unknown]>([
   ['step', { ...name, step: 'apply', ...grant, sources: ['ops'] }, { status: 'started' }],
   ['poll', { ...name, step: 'apply' }, { status: 'failed', reason: 'not healthy', output: 'log' }],
   ['halt', { ...name, type: 'halt', ...grant }, ok],
+  ['check', name, { status: 'failed', reason: 'not healthy' }],
   ['commit', { envelope, entry }, ok],
   ['abort', { ...name, proof, entry }, { status: 'rejected', code: 'bad-proof', message: 'text' }],
   ['preview', { envelope, proof, sources: ['ops'] }, { status: 'running' }],

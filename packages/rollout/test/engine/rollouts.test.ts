@@ -174,7 +174,7 @@ describe('a target that restarts', () => {
     const { world, web, begin, latest } = await runningCluster(3);
     for (const machine of web.slice(0, 2)) machine.service().isChangedByHand = true;
     const rollout = begin('shop', '1');
-    await world.until(() => latest()?.nodes[0]?.state === 'checking');
+    await world.until(() => latest()?.nodes[0]?.state === 'done');
 
     web[1].crash(50);
     await world.finish(rollout);

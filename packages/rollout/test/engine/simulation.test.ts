@@ -14,6 +14,7 @@
 // - Drop silent nodes in `classify`: "a server that is expected back is ignored".
 // - Add all members in `expectedNodes`: "the status of a plugin is not in sync".
 // - Ignore `restartsOwner` in `Target`: "the last serving node is taken".
+// - Never blame a node in `decideUpdate`, nor wait for a `Round`: "a rollout succeeds over a failing node".
 
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
@@ -62,6 +63,7 @@ const minimums = {
   'fault: blocked port': 5,
   'fault: full disk': 1,
   'fault: unhealthy service': 5,
+  'fault: late failure': 5,
   'fault: drained node': 5,
   'fault: changed tags': 1,
   'fault: replay': 100,

@@ -27,7 +27,7 @@ export const brokenRollout = ({ rollout }: Resource) =>
 /** Whether a rollout finished with every node back on its previous version. */
 export const wasRolledBack = (rollout: Rollout) =>
   (rollout.end?.result === 'failed' || rollout.end?.result === 'canceled') &&
-  countOf(rollout, 'applying', 'checking', 'done', 'undoing', 'undo-failed') === 0;
+  countOf(rollout, 'applying', 'done', 'unhealthy', 'reverting', 'undoing', 'undo-failed') === 0;
 
 /**
  * Returns the most recent rollout if it failed recently, meaning within an hour if it was rolled
@@ -39,8 +39,10 @@ export function recentFailure(resource: Resource, nowMs: number) {
   return nowMs - rollout.end.at < (wasRolledBack(rollout) ? hourMs : dayMs) ? rollout : undefined;
 }
 
+const failedStates: readonly NodeState[] = ['failed', 'unhealthy', 'undo-failed'];
+
 export const failuresOf = ({ nodes }: Rollout) =>
-  nodes.filter(({ state }) => state === 'failed' || state === 'undo-failed');
+  nodes.filter(({ state }) => failedStates.includes(state));
 
 /**
  * Counts the targets in these states. Uses `counts`, because a large rollout doesn't list every
@@ -49,7 +51,7 @@ export const failuresOf = ({ nodes }: Rollout) =>
 export const countOf = ({ counts }: Rollout, ...states: readonly NodeState[]) =>
   states.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
 
-export const failureCount = (rollout: Rollout) => countOf(rollout, 'failed', 'undo-failed');
+export const failureCount = (rollout: Rollout) => countOf(rollout, ...failedStates);
 
 /** Counts the targets that take part in the rollout. */
 export function participantCount(rollout: Rollout): number {
@@ -68,7 +70,7 @@ export function activityText(rollout: Rollout): string {
 /** Describes a rollout's progress, such as `4 of 7 nodes have it`. */
 export function progressText(rollout: Rollout): string {
   const all = participantCount(rollout);
-  const have = countOf(rollout, 'done', 'checking', 'unchanged');
+  const have = countOf(rollout, 'done', 'unchanged');
   if (all === 0) return 'no node has started';
   return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} ${rollout.action === 'restart' ? 'restarted' : 'it'}`;
 }

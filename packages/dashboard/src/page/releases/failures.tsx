@@ -29,6 +29,7 @@ export function Failures({ resource }: { resource: Resource }) {
 
 const failureTitles: Partial<Record<NodeState, string>> = {
   failed: 'failed on',
+  unhealthy: 'failed on',
   'undo-failed': 'could not be rolled back on',
   'still-down': 'did not fix the service on',
   rejected: 'was rejected by',

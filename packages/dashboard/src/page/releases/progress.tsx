@@ -15,10 +15,11 @@ interface Look {
 const looks: Record<NodeState, Look> = {
   done: { mark: 'done', text: 'done' },
   unchanged: { mark: 'done', text: 'up to date' },
-  checking: { mark: 'updating', text: 'checking' },
   migrating: { mark: 'updating', text: 'migrating' },
   applying: { mark: 'updating', text: 'installing' },
   undoing: { mark: 'updating', text: 'rolling back' },
+  reverting: { mark: 'updating', text: 'rolling back' },
+  unhealthy: { mark: 'problem', text: 'unhealthy' },
   failed: { mark: 'problem', text: 'failed' },
   'still-down': { mark: 'problem', text: 'still down' },
   'undo-failed': { mark: 'failed', text: 'rollback failed' },

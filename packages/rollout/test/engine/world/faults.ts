@@ -3,6 +3,7 @@ import { type Envelope, specIdOf } from '../../../src/protocol/spec.js';
 import { minute, second } from './clock.js';
 import type { Machine } from './machine.js';
 import type { Query } from './network.js';
+import type { Service } from './service.js';
 import type { World } from './world.js';
 
 interface Fault {
@@ -43,6 +44,7 @@ export class Faults {
     };
     for (const [name, fault] of Object.entries(this.#catalog()))
       if (clock.chance(0.7)) this.#repeat(name, fault);
+    if (clock.chance(0.7)) world.monitor.onSwitched = (service) => this.#failLate(service);
   }
 
   /** Clears all faults, and starts the machines that are down. */
@@ -72,6 +74,18 @@ export class Faults {
         clock.after(this.#durationMs(), end);
       });
       this.#repeat(name, fault);
+    });
+  }
+
+  /** Lets some services fail soon after they have passed their step. */
+  #failLate(service: Service): void {
+    const { clock } = this.#world;
+    if (!clock.chance(0.1)) return;
+    clock.after(clock.between(0, 10) * second, () => {
+      const { name, machine } = service;
+      if (this.#isHealed || !machine.agent?.services.isWatched(name)) return;
+      this.#world.count('fault: late failure', `${name} on ${machine.name}`);
+      service.sicken('until restarted');
     });
   }
 

@@ -7,7 +7,7 @@ import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
 import { secretsOf } from './secrets.js';
-import { isBad, resourceOf, type Service } from './service.js';
+import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
 /**
@@ -15,6 +15,9 @@ import type { World } from './world.js';
  * of the check in that report, plus network delay.
  */
 const blindMs = 6 * second;
+
+/** The maximum age of the check in a report. */
+const cachedMs = second;
 
 /** The period during which one plugin declares a service as changing. */
 interface Change {
@@ -39,6 +42,8 @@ interface Trace {
   readonly targets: Set<Machine>;
   /** The send time of the message that started each node's latest step. */
   readonly decided: Map<Machine, number>;
+  /** When each service finished its change. */
+  readonly switched: Map<Service, number>;
   firstChangeMs?: number;
   /** The first serving node that received the rollout's bad version. */
   victim?: { readonly service: Service; readonly atMs: number };
@@ -58,6 +63,8 @@ export class Monitor {
   splitMs = Number.NEGATIVE_INFINITY;
   /** The maintenance commands in progress that must not cause an outage, by their text. */
   readonly guardedCommands = new Map<string, { readonly agent: Agent; readonly sinceMs: number }>();
+  /** Called when a service has finished a rollout's step. */
+  onSwitched: (service: Service) => void = () => {};
   readonly #world: World;
   readonly #changes = new Map<Service, Change[]>();
   readonly #traces = new Map<string, Trace>();
@@ -115,6 +122,7 @@ export class Monitor {
       beganMs: sentMs,
       targets: new Set(),
       decided: new Map(),
+      switched: new Map(),
     };
     this.#traces.set(rollout, trace);
     trace.targets.add(to);
@@ -138,6 +146,21 @@ export class Monitor {
     this.#world.count(`${what} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
     if (result !== 'succeeded') this.#abortedMs.set(id, this.#world.clock.nowMs);
     else if (this.isHarmful(version)) this.#world.violate('a bad version is committed', version);
+    if (result === 'succeeded') this.#checkSwitchedNodes(machine, entry);
+  }
+
+  /** A node that was already failing when the last one finished must not be reported as done. */
+  #checkSwitchedNodes(coordinator: Machine, { id, resource }: HistoryEntry): void {
+    const engine = coordinator.agent?.engines.get(pluginOf(resource));
+    const { nodes = [] } = engine?.parts.coordinator.progress(id) ?? {};
+    const done = new Set(nodes.flatMap(({ name, state }) => (state === 'done' ? name : [])));
+    const switched = [...(this.#traces.get(id)?.switched ?? [])].filter(([{ machine }]) =>
+      done.has(machine.name),
+    );
+    const lastMs = Math.max(...switched.map(([, atMs]) => atMs));
+    for (const [service] of switched)
+      if ((service.failingSinceMs ?? lastMs) < lastMs - cachedMs)
+        this.#world.violate('a rollout succeeds over a failing node', nameOf(service));
   }
 
   fetching(service: Service, { id }: Spec): void {
@@ -145,6 +168,11 @@ export class Monitor {
   }
 
   declared(service: Service, plugin: PluginName, isChanging: boolean): void {
+    const trace = this.#traces.get(this.#changeOf(service, plugin)?.rollout ?? '');
+    if (trace !== undefined && !isChanging) {
+      trace.switched.set(service, this.#world.clock.nowMs);
+      this.onSwitched(service);
+    }
     const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
     const isJudged = !service.machine.agent?.isStarted;
     const { executors } = service.machine.engine(plugin).parts;

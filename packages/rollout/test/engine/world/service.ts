@@ -60,6 +60,7 @@ export class Service {
   #uncheckedFile: string | undefined;
   #settingsBefore = 'initial';
   #sickness: 'lasting' | 'until restarted' | undefined;
+  #sickenedMs = 0;
   #healthyFromMs = 0;
   #healthyUntilMs = Number.POSITIVE_INFINITY;
 
@@ -73,6 +74,12 @@ export class Service {
     const { nowMs } = this.machine.world.clock;
     const isRunning = nowMs >= this.#healthyFromMs && nowMs < this.#healthyUntilMs;
     return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
+  }
+
+  /** Since when a fault has kept the service unhealthy or its agent down, if one does. */
+  get failingSinceMs(): number | undefined {
+    if (this.machine.agent === undefined) return this.disturbedMs;
+    return this.#sickness && this.installed.deploy ? this.#sickenedMs : undefined;
   }
 
   get hasBadVersion(): boolean {
@@ -90,6 +97,7 @@ export class Service {
   /** Makes the service unhealthy, or lets it recover if `sickness` is undefined. */
   sicken(sickness: 'lasting' | 'until restarted' | undefined): void {
     if (this.#sickness !== sickness) this.disturb();
+    if (this.#sickness === undefined) this.#sickenedMs = this.machine.world.clock.nowMs;
     this.#sickness = sickness;
   }
 
