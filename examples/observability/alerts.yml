@@ -12,9 +12,9 @@ groups:
         annotations:
           { summary: "{{ $labels.service }} is down on {{ $labels.instance }}: tserf uptime" }
       - alert: NodeWarning
-        expr: tserf_warning == 1
+        expr: max by (node, name) (tserf_cluster_node_warning) == 1
         annotations:
-          { summary: "{{ $labels.name }} needs attention on {{ $labels.instance }}: tserf uptime" }
+          { summary: "{{ $labels.name }} needs attention on {{ $labels.node }}: tserf status" }
       - alert: RolloutFailed
         # The counter appears with the first failure, which increase() alone would miss.
         expr: >-

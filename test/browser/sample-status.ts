@@ -54,12 +54,13 @@ export function checksOf({ name, nodes }: Service, at: number): (Check & { node:
 }
 
 function problemTags({ problems }: Node) {
-  const named = (kind: string) =>
-    problems.flatMap((problem) => (problem.kind === kind ? problem.name : [])).join();
-  return { down: named('service'), warn: named('warning') };
+  return { down: problems.flatMap(({ kind, name }) => (kind === 'service' ? name : [])).join() };
 }
 
-function inventoryOf({ name: node, status, since = 0, tags }: Node, facts: Facts): KnownNode {
+function inventoryOf(
+  { name: node, status, since = 0, tags, problems }: Node,
+  facts: Facts,
+): KnownNode {
   const name = serviceNames[tags['role'] ?? ''];
   const resource = facts.resources.find((each) => each.name === name);
   const version = resource?.nodes.find((each) => each.name === node)?.version;
@@ -68,6 +69,9 @@ function inventoryOf({ name: node, status, since = 0, tags }: Node, facts: Facts
     services: name
       ? [{ name, condition: 'ready', version: version ?? resource?.spec?.version }]
       : [],
+    warnings: problems.flatMap(({ kind, name, reason = '' }) =>
+      kind === 'warning' ? { name, message: reason } : [],
+    ),
     absence: status === 'alive' ? undefined : { cause: 'failed', sinceMs: since },
   };
 }

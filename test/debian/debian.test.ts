@@ -350,6 +350,24 @@ test('tserf init signs the key for secrets with a host key that the service cann
   });
 });
 
+test('a reload fails if the configuration is invalid, and a restart is not logged as a failure', async () => {
+  const web = machine('web-1');
+  const reload = () => inside(web, 'systemctl reload tserf 2>/dev/null && echo ok || echo failed');
+  const failures = () => inside(web, 'journalctl -u tserf | grep -c "Failed with result" || true');
+
+  inside(web, 'echo "tags: [" > /etc/tserf/typo.yaml');
+  expect(reload()).toBe('failed');
+  inside(web, 'rm /etc/tserf/typo.yaml');
+  expect(reload()).toBe('ok');
+
+  const before = failures();
+  inside(web, 'systemctl restart tserf');
+  await eventually(() => expect(inside(web, 'tserf members')).toContain('balancer'), {
+    withinMs: 60_000,
+  });
+  expect(failures()).toBe(before);
+});
+
 const words = (text: string) => text.replace(/\s+/g, ' ');
 
 /** A fake ntfy server that records push notifications. */

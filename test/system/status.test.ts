@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -195,4 +195,67 @@ test('force-leave -missing removes the nodes that no member list has anymore, fo
   await shows(web1, healthy, 0);
   await shutDown(web1);
   await shows(await start('web-1', checking('notes')), healthy, 0);
+});
+
+test("a node's failed reload and failing schedule show on other nodes until they are fixed", async () => {
+  const works = join(dir, 'works');
+  const socket = join(dir, 'rpc.sock');
+  const config = join(dir, 'web-1.json');
+  const { entry } = JSON.parse((await call(tserf, 'token', 'new', 'ci', '-format=json')).stdout);
+  const monitor = await start('monitor', checking('notes'));
+  const handlers = [{ name: 'backup', script: `test -e ${works}`, every: '1s' }];
+  await start('web-1', { handlers, rpc_socket: socket, tokens: [entry] });
+  const reloadLikeSystemd = () => call(tserf, 'reload', `-rpc-addr=${socket}`);
+  const valid = readFileSync(config);
+
+  writeFileSync(config, '{ "log_level": 7 }');
+  expect(await reloadLikeSystemd()).toMatchObject({ code: 1 });
+  await shows(monitor, /web-1: handler.backup: .* keep failing.*\nweb-1: reload: .*web-1.json/, 1);
+
+  writeFileSync(config, valid);
+  writeFileSync(works, '');
+  expect(await reloadLikeSystemd()).toMatchObject({ code: 0 });
+  await shows(monitor, /^notes is up/, 0);
+});
+
+test('a dead service is down although the tags are full', { tags: ['nightly'] }, async () => {
+  const monitor = await start('monitor');
+  const tags = { big: 'x'.repeat(495) };
+  await start('web-1', { ...checking('notes', join(dir, 'missing')), tags, startup_grace: '0s' });
+
+  await shows(monitor, /^notes is down.*web-1: tags: its tags are full/s, 2);
+  expect((await run(monitor, 'members')).stdout).toContain('down=*');
+});
+
+test('the services of an agent that hangs are unknown', { tags: ['nightly'] }, async () => {
+  const plugin = join(dir, 'blocking.mjs');
+  const released = join(dir, 'released');
+  writeFileSync(
+    plugin,
+    `import { execSync } from 'node:child_process';
+    export default {
+      name: 'blocking',
+      setup: ({ services }) => services.watch('notes', () => true),
+      onUser: () => void execSync('until test -e ${released}; do sleep 0.2; done'),
+    };`,
+  );
+  const monitor = await start('monitor');
+  await start('web-1', { handlers: [{ use: plugin, on: 'user' }] });
+  await shows(monitor, /^notes is up/, 0);
+
+  await run(monitor, 'event', 'block');
+  await shows(monitor, /^notes is in an unknown state.*its agent hangs/s, 1);
+
+  writeFileSync(released, '');
+  await shows(monitor, /^notes is up/, 0);
+});
+
+test('only the node with the wrong clock is blamed', { tags: ['nightly'] }, async () => {
+  const preload = join(dir, 'clock.cjs');
+  writeFileSync(preload, 'const { now } = Date; Date.now = () => now() + 40 * 86_400_000;');
+  const web = await start('web-1', checking('notes'));
+  await start('web-2');
+  await start('web-3', {}, { NODE_OPTIONS: `--require ${preload}` });
+
+  await shows(web, /^web-3 has a warning.*its clock is 40 days ahead of web-1, web-2/s, 1);
 });

@@ -20,5 +20,4 @@
 export type { Action as Permission } from './auth/permissions.js';
 export type { HttpApp, HttpClient, HttpExchange, HttpHost, StartHttpApp } from './http/app.js';
 export { closed, HttpStatusError, sendJson } from './http/exchange.js';
-export { downServices, downTag } from './node/tags/down-tag.js';
-export { warningNames, warnTag } from './node/tags/warn-tag.js';
+export { downServices, downTag, mayBeDown } from './node/tags/down-tag.js';

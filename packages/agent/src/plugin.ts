@@ -78,9 +78,8 @@ export {
   warningsQuery,
 } from './health/protocol.js';
 export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
-export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.js';
+export { downServices, downTag, mayBeDown, serviceNamePattern } from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
-export { warningNames, warnTag } from './node/tags/warn-tag.js';
 
 // Cluster status.
 
@@ -165,7 +164,6 @@ export { redactUrl } from './http-client/urls.js';
 export { listFormat, type StateFormat, validEntries } from './state/format.js';
 export type { StateDirectory } from './state/state-directory.js';
 export { type StateFile, StateFileError, type StateFileErrorCode } from './state/state-file.js';
-export { stateWarning } from './state/state-files.js';
 
 // Processes, threads and files.
 

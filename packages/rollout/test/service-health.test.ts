@@ -44,6 +44,6 @@ test('between rollouts, the checks of a service report its response time and war
   });
   await using handler = await TestHandler.start(plugin);
 
-  await expect.poll(() => handler.member('self').tags).toEqual({ warn: 'shop' });
+  await expect.poll(() => handler.warnings).toMatchObject([{ name: 'shop' }]);
   expect(handler.services).toMatchObject([{ state: 'up', responseMs: expect.any(Number) }]);
 });

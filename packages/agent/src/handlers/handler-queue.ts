@@ -75,6 +75,12 @@ export interface HandlerState {
   readonly lastErrorAt: number | undefined;
 }
 
+/** Consecutive scheduled runs that have failed, each after all its retries. */
+export interface FailedRuns {
+  readonly count: number;
+  readonly reason: string | undefined;
+}
+
 interface Job {
   readonly event: HandlerEvent;
   /** Resolves the promise that `add` returned. */
@@ -95,6 +101,7 @@ export class HandlerQueue {
   readonly #waiting: Job[] = [];
   /** Start time of each event in progress. */
   readonly #running = new Map<Job, number>();
+  #failedRuns: FailedRuns | undefined;
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
@@ -113,6 +120,10 @@ export class HandlerQueue {
     this.#host = host;
     this.#label = `${options.kind} '${options.name}'`;
     this.#rareLog = new RareLog(host.log);
+  }
+
+  get failedRuns(): FailedRuns | undefined {
+    return this.#failedRuns;
   }
 
   get state(): HandlerState {
@@ -228,12 +239,20 @@ export class HandlerQueue {
     const { retry } = this.#options;
     for (let attempt = 1; ; attempt += 1) {
       const result = await this.#attempt(event);
-      if (result === 'succeeded') return true;
+      if (result === 'succeeded') {
+        if (event.type === 'schedule') this.#failedRuns = undefined;
+        return true;
+      }
       if (this.#isClosed) return false;
       const waitMs = Math.min(retry.delayMs * 2 ** (attempt - 1), retry.maxDelayMs);
       if (attempt > retry.attempts || isPastDeadline(event, waitMs)) {
         const text = `agent: Gave up on ${eventText(event)} for ${this.#label} (attempts: ${attempt})`;
         if (retry.attempts > 0) this.#host.log('ERR', text);
+        if (event.type === 'schedule')
+          this.#failedRuns = {
+            count: (this.#failedRuns?.count ?? 0) + 1,
+            reason: this.#last.lastError,
+          };
         return true;
       }
       await pause(waitMs, this.#host.ending);

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent } from '@tserf/core';
 import { abortable, memberMismatch, within } from '@tserf/core/internal';
+import type { Warning } from '../health/protocol.js';
 import {
   type EventPattern,
   eventText,
@@ -20,6 +21,7 @@ import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
+import { HandlerWarnings } from './handler-warnings.js';
 import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { QueryQueue } from './query-queue.js';
 import { RunningPlugins } from './running-plugins.js';
@@ -86,6 +88,7 @@ export class Handlers {
   readonly #scripts: ScriptRunner;
   readonly #ordered = new OrderedHandlers();
   readonly #signed = new SignedEvents(() => this.#host.operators?.());
+  readonly #warnings = new HandlerWarnings();
   readonly results = new EventResults();
   readonly plugins = new RunningPlugins(
     () => this.#handlers,
@@ -264,6 +267,19 @@ export class Handlers {
     ];
     const names = patterns.flatMap(({ event, name }) => (event === 'query' && name ? name : []));
     return [...new Set(names)].filter((name) => !name.startsWith('_serf_'));
+  }
+
+  /** The warnings about handlers that don't work, and those that plugins have raised. */
+  warnings(): Warning[] {
+    const active = this.#handlers.filter(({ mismatch }) => mismatch() === undefined);
+    const entries = active.map(({ queue: { state, failedRuns }, plugin }) => {
+      // Once another node has taken over the schedule, no run here could resolve the warning.
+      const runsHere =
+        failedRuns && this.schedules.nextRun(state.name)?.member === this.#host.self().name;
+      return { name: state.name, plugin, failedRuns: runsHere ? failedRuns : undefined };
+    });
+    const all = [...entries, ...this.#ordered.handlers.map(({ queue }) => queue.state)];
+    return [...this.#warnings.update(all, performance.now()), ...this.plugins.warnings()];
   }
 
   states(): HandlerRecord[] {

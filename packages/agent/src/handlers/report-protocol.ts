@@ -7,7 +7,6 @@ import { agentPlugin } from '../node/declared-queries.js';
  * exceed them.
  */
 export const reportLimits = {
-  problems: 100,
   plugins: 50,
   traits: 10,
   queries: 20,
@@ -48,17 +47,6 @@ const nodeReportSchema = z.object({
   memory: usageSchema.optional(),
   /** The file system that contains the data directory. */
   disk: usageSchema.optional(),
-  /** Handlers that are hung or report a problem. */
-  problems: z
-    .array(
-      z.object({
-        handler: shortText,
-        plugin: shortText.optional(),
-        reason: shortText,
-        sinceMs: time.optional(),
-      }),
-    )
-    .max(reportLimits.problems),
   /** The active plugins that have traits. */
   plugins: z
     .array(z.object({ name: callName, traits: z.array(callName).max(reportLimits.traits) }))

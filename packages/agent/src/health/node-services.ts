@@ -1,8 +1,7 @@
 import type { LogLevel, Tags } from '@tserf/core';
 import { byCodePoint, errorText, within } from '@tserf/core/internal';
-import { downServices } from '../node/tags/down-tag.js';
-import { drainAll, drainTag, isDrained } from '../node/tags/drain-tag.js';
-import { TagsSizeError } from '../node/tags/local-tags.js';
+import { downServices, hasUnlistedDown, mayBeDown } from '../node/tags/down-tag.js';
+import { drainTag, isDrained } from '../node/tags/drain-tag.js';
 import type { CheckResult } from './check.js';
 import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
@@ -15,11 +14,10 @@ import {
   type ServiceReport,
   serviceReport,
 } from './service-report.js';
-import type { ServiceCondition } from './vocabulary.js';
+import type { Doubt, ServiceCondition } from './vocabulary.js';
 import type { Watcher } from './watcher.js';
 
 export interface NodeServicesHost {
-  /** Rejects with a `TagsSizeError` if the value doesn't fit. */
   setTag(owner: object, name: string, value: string | undefined): Promise<void>;
   /** Immediately broadcasts any `down` tag change that is being held back by rate limiting. */
   flushTags(): Promise<void>;
@@ -49,13 +47,9 @@ export class NodeServices {
   #isInMaintenance = false;
   #startupGraceEndMs: number | undefined;
   #drainsStarting = false;
-  /**
-   * The value of the `drain` tag. It is undefined after a failed update, so that the next
-   * declaration tries to set the tag again.
-   */
-  #drained: string | undefined = '';
+  /** The value of the `drain` tag. */
+  #drained = '';
   #drainSent: Promise<void> = Promise.resolve();
-  #drainProblem: string | undefined;
   #announced: Tags = {};
   #operatorDown: readonly string[] = [];
   /** The announced tags that were replaced within the last `propagationMs`, oldest first. */
@@ -110,10 +104,14 @@ export class NodeServices {
     return this.names().map((name) => {
       const running = starting.has(name) ? 'starting' : 'ready';
       const version = versions.get(name);
+      const doubt = this.#doubtAbout(name);
+      const isDown = this.#statesOf(name).some((state) => state.isDown);
       return {
         name,
         condition: this.#isEmpty(name) ? 'empty' : running,
         ...(version && { version }),
+        ...(doubt && { doubt }),
+        ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
       };
     });
   }
@@ -189,6 +187,7 @@ export class NodeServices {
     for (const name of downServices(tags))
       if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
         this.#fresh.forget(name);
+    if (hasUnlistedDown(tags) !== hasUnlistedDown(this.#announced)) this.#host.changed?.();
     this.#announced = tags;
     this.#operatorDown = downServices(operatorTags);
   }
@@ -250,7 +249,7 @@ export class NodeServices {
     });
     const results = await Promise.all(checking);
     const isUp = this.#statesOf(name).every(({ isDown }) => !isDown);
-    if (isUp && downServices(this.#announced).includes(name)) void this.#host.flushTags();
+    if (isUp && mayBeDown(this.#announced, name)) void this.#host.flushTags();
     return worstOf(results);
   }
 
@@ -261,7 +260,7 @@ export class NodeServices {
     const flapping = states.find(({ isFlapping }) => isFlapping);
     const down = states.find(({ isDown }) => isDown);
     const lastCovering = this.#replaced.findLast(
-      ({ tags }) => isDrained(tags, name) || downServices(tags).includes(name),
+      ({ tags }) => isDrained(tags, name) || mayBeDown(tags, name),
     );
     return serviceReport({
       name,
@@ -277,7 +276,7 @@ export class NodeServices {
 
   #announcedDownBy(name: string): ServiceFacts['announcedDownBy'] {
     if (this.#operatorDown.includes(name)) return 'operator';
-    return downServices(this.#announced).includes(name) ? 'checks' : undefined;
+    return mayBeDown(this.#announced, name) ? 'checks' : undefined;
   }
 
   /** Undefined if no plugin watches, reports or declares the service. */
@@ -286,6 +285,14 @@ export class NodeServices {
     if (declared.includes('changing')) return 'changing';
     if (declared.includes('empty')) return 'empty';
     return declared.includes('ready') || this.#statesOf(name).length > 0 ? 'ready' : undefined;
+  }
+
+  #doubtAbout(name: string): Doubt | undefined {
+    if (this.#isEmpty(name)) return undefined;
+    const checking = [...this.#plugins].filter((plugin) => plugin.stateOf(name) !== undefined);
+    if (checking.length === 0) return 'no-check';
+    const doubts = checking.map((plugin) => plugin.doubtAbout(name));
+    return doubts.includes(undefined) ? undefined : doubts[0];
   }
 
   #isEmpty(name: string): boolean {
@@ -319,42 +326,16 @@ export class NodeServices {
     return [...this.#plugins].flatMap((plugin) => plugin.stateOf(name) ?? []);
   }
 
-  /**
-   * Sets the `drain` tag. If the names don't fit, it drains every service, which is safer than
-   * draining none.
-   */
-  async #sendDrain(names: string): Promise<void> {
-    if (await this.#setDrain(names)) return this.#logDrainProblem(undefined);
-    if (this.#drained !== names) return this.#drainSent;
-    const problem = `${drainTag}=${names} would exceed the size limit for this node's tags`;
-    if (await this.#setDrain(drainAll))
-      return this.#logDrainProblem(`${problem}, so all its services are drained`);
-    if (this.#drained === names) this.#drained = undefined;
-    this.#logDrainProblem(`${problem}, so the node still receives requests`);
-  }
-
-  /** Resolves to whether the value fits. */
-  async #setDrain(value: string): Promise<boolean> {
+  async #sendDrain(value: string): Promise<void> {
     try {
       await this.#host.setTag(this, drainTag, value || undefined);
     } catch (error) {
-      if (error instanceof TagsSizeError) return false;
       // The tag is set locally and will still spread by gossip.
       this.#host.log(
         'WARN',
         `agent: Cannot confirm that the ${drainTag} tag was broadcast: ${errorText(error)}`,
       );
     }
-    return true;
-  }
-
-  #logDrainProblem(problem: string | undefined): void {
-    if (problem !== undefined && problem !== this.#drainProblem)
-      this.#host.log(
-        'ERR',
-        `agent: Cannot drain individual services: ${problem} (shorten the node's other tags)`,
-      );
-    this.#drainProblem = problem;
   }
 }
 

@@ -59,7 +59,7 @@ export const servicesQuery = defineProtocol({
 }).queries.services;
 
 /** A condition on a node that needs attention but does not mark any service as down. */
-const warningSchema = z.object({
+export const warningSchema = z.object({
   /** The subject: a service name, or something like `disk`. */
   name: z.string().regex(serviceNamePattern),
   message: z.string().max(reasonLimit),
@@ -70,8 +70,8 @@ const warningSchema = z.object({
 export type Warning = z.output<typeof warningSchema>;
 
 /**
- * Asks agents for the warnings of all their plugins. Only members with the `warn` tag have
- * warnings.
+ * Asks agents for all their warnings. The status has them too, but summarizes those of a node that
+ * has dozens.
  */
 export const warningsQuery = defineProtocol({
   plugin: 'tserf',

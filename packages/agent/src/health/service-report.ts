@@ -30,6 +30,8 @@ export interface LocalService {
   readonly condition: PublishedCondition;
   /** Why the node can't tell whether the service works, if it can't. */
   readonly doubt?: Doubt | undefined;
+  /** Set only if the `down` tag has no room for the name. */
+  readonly isDown?: boolean | undefined;
   readonly version?: string | undefined;
 }
 

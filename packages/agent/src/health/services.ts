@@ -3,7 +3,7 @@ import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CheckResult } from './check.js';
 import { CheckHistory, type CheckHistoryHost } from './check-history.js';
-import { newService } from './check-state.js';
+import { type CheckState, newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
@@ -13,8 +13,9 @@ import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
 /**
  * Checks a service once. The check fails if the function throws, or returns `false` or
- * `{ problem }`. `'unknown'` means that the state cannot be determined right now, and changes
- * nothing. Any other result is a success, and may have a `responseMs` and a `warning`.
+ * `{ problem }`. `'unknown'` means that the state cannot be determined right now. The service
+ * stays in its pools, but its status is unknown after `failures` such results in a row.
+ * Any other result is a success, and may have a `responseMs` and a `warning`.
  */
 export type ServiceCheck = (
   signal: AbortSignal,
@@ -71,7 +72,7 @@ export interface Services {
   report(name: string, result?: CheckResult): void;
   /**
    * Raises a warning, or resolves it if `message` is omitted. Warnings are sent by `notify` and
-   * shown in `tserf uptime` and the dashboard, but don't mark anything as down. `name` does not
+   * shown in `tserf status` and the dashboard, but don't mark anything as down. `name` does not
    * have to be a service.
    *
    * @throws {TypeError} For an invalid name.
@@ -120,6 +121,9 @@ export interface Services {
  */
 const measureMs = 60_000;
 
+/** Maximum length of a name in `serviceNamePattern`. */
+const nameLimit = 64;
+
 const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2 };
 
 /** Implements `Services` for one plugin, in the agent's thread. */
@@ -143,7 +147,7 @@ export class ServiceTracker implements Services {
       const isHealthy = problem === undefined;
       const state = this.#watcher.states.get(name) ?? newService;
       this.#history.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
-      this.#warnings.set('check', name, state.warning);
+      this.#warnAbout(name, state);
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
       if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
     });
@@ -182,7 +186,7 @@ export class ServiceTracker implements Services {
     if (!this.#services.delete(name)) return;
     this.#watcher.watch(this.#services);
     this.#history.services.delete(name);
-    this.#warnings.set('check', name, undefined);
+    this.#warnAbout(name, newService);
     this.#measure(name);
     this.#measuredMs.delete(name);
   };
@@ -255,6 +259,12 @@ export class ServiceTracker implements Services {
     }
     this.#services.set(name, service);
     this.#watcher.watch(this.#services);
+  }
+
+  #warnAbout(name: string, { warning, isFlapping, reason }: CheckState): void {
+    this.#warnings.set('check', name, warning);
+    const flapping = isFlapping ? `its check fails intermittently: ${reason}` : undefined;
+    this.#warnings.set('check', `flapping.${name}`.slice(0, nameLimit), flapping);
   }
 
   /** Updates a service's availability gauges, or removes them if it is no longer tracked. */

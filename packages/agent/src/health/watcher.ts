@@ -6,6 +6,7 @@ import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
 import { afterChange, afterCheck, type CheckState, newService } from './check-state.js';
 import type { HealthGauge } from './gauges.js';
+import type { Doubt } from './vocabulary.js';
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
@@ -24,13 +25,15 @@ export interface WatcherHost {
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Whether a service's scheduled checks are currently paused. */
   isPaused?(name: string): boolean;
-  /** Called when the set of services has changed, or a service has finished starting. */
+  /** Called when the set of services has changed, or what is known about one of them. */
   changed?(): void;
 }
 
 interface Watched {
   service: Service;
   readonly ending: AbortController;
+  /** The number of scheduled checks since the last result. */
+  inconclusive: number;
   /** The first check of a service that is starting. */
   first?: Promise<void>;
   /** The most recent check, which may still be running. */
@@ -89,7 +92,11 @@ export class Watcher {
     }
     for (const name of this.#starting.keys()) if (!services.has(name)) this.#starting.delete(name);
     for (const [name, service] of services) {
-      const watched = this.#watched.get(name) ?? { service, ending: new AbortController() };
+      const watched = this.#watched.get(name) ?? {
+        service,
+        ending: new AbortController(),
+        inconclusive: 0,
+      };
       watched.service = service;
       if (this.#watched.has(name)) continue;
       this.#watched.set(name, watched);
@@ -128,6 +135,14 @@ export class Watcher {
   /** The state of a service; undefined if it is not watched. */
   stateOf(name: string): CheckState | undefined {
     return this.#watched.has(name) ? (this.states.get(name) ?? newService) : undefined;
+  }
+
+  /** Why the checks don't tell whether a watched service works, if they don't. */
+  doubtAbout(name: string): Doubt | undefined {
+    const watched = this.#watched.get(name);
+    if (watched === undefined) return undefined;
+    if (watched.inconclusive >= watched.service.failures) return 'inconclusive';
+    return this.states.has(name) ? undefined : 'no-result';
   }
 
   /** Notes that a rollout has changed a service. */
@@ -169,7 +184,7 @@ export class Watcher {
       return pause(dueMs - performance.now(), signal);
     };
     const check = (signal: AbortSignal) => {
-      if (dueMs !== undefined) return this.#checkScheduled(name, every, signal);
+      if (dueMs !== undefined) return this.#checkScheduled(name, watched, signal);
       const checking = this.#checkStart(name, watched);
       watched.first ??= checking;
       return checking;
@@ -178,10 +193,13 @@ export class Watcher {
     return this.#host.supervise(`watching ${name}`, check, options);
   }
 
-  async #checkScheduled(name: string, everyMs: number, signal: AbortSignal): Promise<void> {
-    const result = this.#host.isPaused?.(name) ? undefined : await this.checkNow(name);
-    if (result && !signal.aborted && !this.#host.isPaused?.(name))
-      this.record(name, result, everyMs);
+  async #checkScheduled(name: string, watched: Watched, signal: AbortSignal): Promise<void> {
+    if (this.#host.isPaused?.(name)) return;
+    const result = await this.checkNow(name);
+    if (signal.aborted || this.#host.isPaused?.(name)) return;
+    if (result !== undefined) return this.record(name, result, watched.service.every);
+    watched.inconclusive += 1;
+    if (watched.inconclusive === watched.service.failures) this.#host.changed?.();
   }
 
   async #checkStart(name: string, { ending, service }: Watched): Promise<void> {
@@ -201,15 +219,17 @@ export class Watcher {
    * Records a watched service's result, which is assumed to hold for the next `forMs` milliseconds.
    */
   record(name: string, result: CheckResult, forMs: number): void {
-    const service = this.#watched.get(name)?.service;
-    if (service === undefined) return;
+    const watched = this.#watched.get(name);
+    if (watched === undefined) return;
+    const wasInDoubt = this.doubtAbout(name) !== undefined;
+    watched.inconclusive = 0;
     const before = this.states.get(name) ?? newService;
     const startsUntilMs = this.#starting.get(name) ?? Number.NEGATIVE_INFINITY;
     if (result.problem !== undefined && performance.now() < startsUntilMs) {
       this.states.set(name, { ...before, reason: result.problem });
       return;
     }
-    const state = afterCheck(before, result, service);
+    const state = afterCheck(before, result, watched.service);
     this.states.set(name, state);
     const { gauge, log } = this.#host;
     gauge('service_up', Number(!state.isDown), { service: name });
@@ -227,6 +247,7 @@ export class Watcher {
     // Do this after updating the `down` tag, so that a service that never came up is always either
     // drained or down.
     this.#endStart(name);
+    if (wasInDoubt || state.isDown !== before.isDown) this.#host.changed?.();
   }
 
   #updateTag(): void {
@@ -234,22 +255,9 @@ export class Watcher {
     const tag = down.sort(byCodePoint).join(',');
     if (tag === this.#tag) return;
     this.#tag = tag;
-    void this.#setTag(down);
-  }
-
-  /**
-   * Sets the `down` tag. Tag space is limited, so if the names don't all fit, it retries with the
-   * first half, which is better than listing none.
-   */
-  async #setTag(down: readonly string[]): Promise<void> {
-    const { log, setTag } = this.#host;
-    const tag = this.#tag;
-    try {
-      await setTag(downTag, down.join(',') || undefined);
-    } catch (error) {
-      log.error(`cannot list ${down.length} services in the ${downTag} tag: ${reasonOf(error)}`);
-      if (down.length > 1 && tag === this.#tag) await this.#setTag(down.slice(0, down.length / 2));
-    }
+    this.#host.setTag(downTag, tag || undefined).catch((error) => {
+      this.#host.log.error(`cannot update the ${downTag} tag: ${reasonOf(error)}`);
+    });
   }
 }
 

@@ -32,6 +32,10 @@ export const families = {
     labels: ['service', 'name'],
     help: 'Set to 1 for each warning about a service in `tserf status`. Absent otherwise.',
   },
+  cluster_node_warning: {
+    labels: ['node', 'name'],
+    help: 'Set to 1 for each warning about a node in `tserf status`. Absent otherwise.',
+  },
   cluster_nodes: {
     labels: ['state'],
     help: 'Nodes by state, as in `tserf status`: `alive`, `failed`, `stopped` or `maintenance`.',

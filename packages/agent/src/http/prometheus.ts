@@ -113,6 +113,8 @@ function addStatus(page: Page, { services, nodes }: ClusterStatus): void {
     page.add('cluster_service_nodes', total, { service });
     for (const { name } of warnings) page.add('cluster_service_warning', 1, { service, name });
   }
+  for (const { name: node, warnings } of nodes)
+    for (const { name } of warnings) page.add('cluster_node_warning', 1, { node, name });
   for (const state of nodeStates)
     page.add('cluster_nodes', nodes.filter((node) => node.state === state).length, { state });
   page.add('cluster_nodes_overdue', nodes.filter(({ isOverdue }) => isOverdue).length);

@@ -36,6 +36,14 @@ const shutdownLimitMs = 3_000;
 /** `EX_CONFIG` from sysexits.h. The systemd unit does not restart the agent on this exit code. */
 const retiredExitCode = 78;
 
+/**
+ * Serf exits with 1 on SIGTERM, as it does after an error. As the main process of a systemd unit,
+ * the agent uses the shell's code for SIGTERM, so that the unit can tell a restart from a failure.
+ */
+function terminatedExitCode(): number {
+  return process.env['SYSTEMD_EXEC_PID'] === String(process.pid) ? 143 : 1;
+}
+
 const runtimeWarning = `Warning: the agent is designed for Node.js. On ${otherRuntime}, some plugins may not work.`;
 
 /** Default advice for when no `start_join` address responded. */
@@ -297,7 +305,7 @@ export class AgentProcess {
   async #endBySignal(agent: Agent, signal: AgentSignal): Promise<number> {
     const { leaveOnTerminate, skipLeaveOnInterrupt } = agent.config;
     const leaves = signal === 'SIGINT' ? !skipLeaveOnInterrupt : leaveOnTerminate;
-    if (!leaves) return 1;
+    if (!leaves) return signal === 'SIGTERM' ? terminatedExitCode() : 1;
 
     this.#stopRetrying.abort();
     this.#console.output('Gracefully shutting down agent...');

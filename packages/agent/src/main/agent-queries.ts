@@ -17,6 +17,7 @@ import { agentPlugin } from '../node/declared-queries.js';
 import { keyringQuery } from '../node/keyring-protocol.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
 import { builtInTarget } from '../plugins/answer-query.js';
+import { clockQuery } from '../status/clock-check.js';
 import { inventoryQueries } from '../status/inventory/inventory.js';
 import { inventoryProtocol } from '../status/inventory/protocol.js';
 import type { NodeStatus } from '../status/node-status.js';
@@ -31,6 +32,7 @@ const agentProtocol = defineProtocol({
   queries: {
     services: servicesQuery,
     warnings: warningsQuery,
+    clock: clockQuery,
     timeline: timelineQuery,
     report: nodeReportQuery,
     handlers: handlerSummariesQuery,
@@ -66,7 +68,8 @@ export function agentTarget(
       ...inventoryQueries(() => status.inventory()),
       leases: () => leases.list(),
       services: () => handlers.plugins.services().slice(0, serviceLimit),
-      warnings: () => [...status.warnings(), ...handlers.plugins.warnings()].slice(0, serviceLimit),
+      warnings: async () => (await status.warnings()).slice(0, serviceLimit),
+      clock: () => Date.now(),
       timeline: ({ sinceMs }: { sinceMs: number }) =>
         agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
       async report(): Promise<NodeReport> {
@@ -78,7 +81,6 @@ export function agentTarget(
           cores,
           memory,
           disk,
-          problems: records.flatMap(problemOf).slice(0, reportLimits.problems),
           plugins: records.flatMap(traitsOf).slice(0, reportLimits.plugins),
           queries: handlers
             .queryNames()
@@ -99,19 +101,6 @@ export function agentTarget(
       },
     },
   });
-}
-
-function problemOf({
-  name,
-  plugin,
-  state,
-  problem,
-  runningSince,
-}: HandlerRecord): NodeReport['problems'] {
-  const short = (text: string) => text.slice(0, reportLimits.characters);
-  const source = { handler: short(name), plugin: plugin && short(plugin) };
-  if (state === 'hung') return [{ ...source, reason: 'hangs', sinceMs: runningSince }];
-  return problem === undefined ? [] : [{ ...source, reason: short(problem) }];
 }
 
 function traitsOf({ plugin, traits, mismatch }: HandlerRecord): NodeReport['plugins'] {

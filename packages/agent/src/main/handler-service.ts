@@ -10,6 +10,9 @@ import { pluginAction } from '../auth/actions.js';
 import type { OpenedOperators } from '../auth/operators/open-operators.js';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
+import { Readiness } from '../discovery/readiness.js';
+import { hasMetOthers } from '../discovery/seeds.js';
+import type { DiscoveryConfig } from '../discovery/settings.js';
 import { isPlugin } from '../handlers/handler-config.js';
 import { Handlers } from '../handlers/handlers.js';
 import { progressRequest } from '../handlers/schedule/schedules.js';
@@ -29,7 +32,7 @@ import type { agentTarget } from './agent-queries.js';
 
 /** Connects the handlers with health checks, leases, the status and maintenance, and starts them. */
 export async function startHandlers(
-  agent: Agent<HandlersConfig & OperatorConfig & StatusConfig>,
+  agent: Agent<HandlersConfig & OperatorConfig & StatusConfig & DiscoveryConfig>,
   records: RecordStore,
 ): Promise<Service> {
   const dir = dataDirOf(agent.config);
@@ -45,12 +48,15 @@ export async function startHandlers(
   const leases = nodeLeases(services, {
     recordOf: (node) => records.effectOn(node),
   });
+  const readiness = new Readiness(agent);
   const status: NodeStatus = new NodeStatus(agent, {
     records: () => records.table.inEffect(Date.now()),
     services: () => services.list(),
     plugins: () => handlers.plugins.names(),
     isExpected: (service) => services.isExpected(service),
     arePluginsRunning: () => handlers.plugins.areRunning(),
+    handlerWarnings: () => handlers.warnings(),
+    hasJoined: async () => hasMetOthers(agent) || readiness.check(),
   });
   const maintenance = new MaintenanceService(agent, {
     store: records,

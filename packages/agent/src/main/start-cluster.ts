@@ -1,6 +1,7 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
 import { joinHostPort } from '@tserf/core/internal';
 import { isProviderAddress } from '../node/provider-address.js';
+import { hungTag } from '../node/tags/hung-tag.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { AgentConfig } from './config/agent-config.js';
 
@@ -19,6 +20,7 @@ export async function startCluster(
       node: config.node,
       bind: joinHostPort(config.bind.host, config.bind.port),
       tags: config.tags,
+      hungTag,
       protocol: config.protocol,
       profile: config.profile,
       compression: config.compression,

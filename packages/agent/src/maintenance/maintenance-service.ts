@@ -123,8 +123,11 @@ export class MaintenanceService {
       this.#expiry = after(delayMs, () => void this.#applyOwnRecord());
     }
     services.setMaintenance(own !== undefined);
-    const problem = await setOwnTags(own, (name, value) => agent.setPluginTag(store, name, value));
-    if (own !== undefined) return { isDrained: problem === undefined, problem };
+    await setOwnTags(own, (name, value) => agent.setPluginTag(store, name, value));
+    if (own !== undefined) {
+      const { tagLoss } = agent;
+      return { isDrained: true, problem: tagLoss && `its tags are full, so ${tagLoss}` };
+    }
     return { isDrained: drainedServices(agent.local.tags) === 'all' };
   }
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { printable } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';
 import { drainAll, drainTag } from '../node/tags/drain-tag.js';
-import { type LocalTags, TagsSizeError } from '../node/tags/local-tags.js';
+import type { LocalTags } from '../node/tags/local-tags.js';
 import type { AgentStateFiles } from '../state/agent-state-files.js';
 import { AgentStartError } from '../system/start-error.js';
 import { maintenanceTag, shortTime } from './command.js';
@@ -36,20 +36,12 @@ export async function openRecords(
   return store;
 }
 
-/**
- * Sets or removes the tags that a record implies. Resolves to an error message if the node could
- * not be drained.
- */
+/** Sets or removes the tags that a record implies. Never rejects. */
 export async function setOwnTags(
   own: NodeRecord | undefined,
   setTag: (name: string, value: string | undefined) => Promise<void>,
-): Promise<string | undefined> {
+): Promise<void> {
   const until = own?.type === 'maintenance' ? shortTime(own.untilMs) : undefined;
-  // After any error other than `TagsSizeError`, the tag is still set and spreads by gossip.
-  const [drain] = await Promise.allSettled([
-    setTag(drainTag, own && drainAll),
-    setTag(maintenanceTag, until),
-  ]);
-  if (drain.status === 'fulfilled' || !(drain.reason instanceof TagsSizeError)) return undefined;
-  return `${drainTag}=${drainAll} would exceed the size limit for the node's tags, so the node still receives requests (shorten its other tags)`;
+  // Room is always made for the `drain` tag, and it spreads by gossip even if sending it times out.
+  await Promise.allSettled([setTag(drainTag, own && drainAll), setTag(maintenanceTag, until)]);
 }

@@ -79,8 +79,8 @@ export class Agent<Config = unknown> extends ClusterOperations {
   readonly timeline = new Timeline();
   /** Runs one of the agent's own background loops until it shuts down. */
   readonly supervise: Supervise;
-  /** Called with the problems of those loops whenever they change. */
-  onLoopProblems: ((problems: readonly string[]) => void) | undefined;
+  /** Raises one of the agent's own warnings, or resolves it. The status service provides it. */
+  warn: ((name: string, message: string | undefined) => void) | undefined;
   #config: BaseConfig & Config;
   readonly #reloadableOf: (config: object) => object;
   readonly #rpcListener: RpcPort;
@@ -108,7 +108,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     const { supervise } = new Supervisor({
       signal: stopping.signal,
       logError: (line) => log('ERR', `agent: ${line}`),
-      report: (problems) => this.onLoopProblems?.(problems),
+      report: ([first]) => this.warn?.('agent', first),
     });
     this.supervise = supervise;
     this.addService({ stop: () => stopping.abort() });
@@ -208,6 +208,11 @@ export class Agent<Config = unknown> extends ClusterOperations {
     await sending.catch((error) =>
       this.log('WARN', `agent: Cannot send tags: ${errorText(error)}`),
     );
+  }
+
+  /** What has been given up so that this node's tags fit, if anything. */
+  get tagLoss(): string | undefined {
+    return this.#tags.loss;
   }
 
   /** Calls `listener` now, and whenever this node sends new tags. */

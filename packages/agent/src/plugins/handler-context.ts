@@ -178,7 +178,7 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
   /**
    * Reports an ongoing problem with the plugin itself, such as a missing executable. Pass
    * `undefined` to clear it. The agent logs each change, and `tserf handlers` shows the current
-   * problem.
+   * problem. After 15 seconds it becomes a warning, which all members see and `notify` sends.
    */
   problem(text: string | undefined): void;
   /**

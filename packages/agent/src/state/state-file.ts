@@ -38,6 +38,9 @@ interface QueuedSave<Value> {
 /** Maximum number of operations that may wait for the disk. Further changes are rejected. */
 const queueLimit = 1_000;
 
+/** How long the warning about a cache stays after the file has been rebuilt. */
+const rebuiltWarningMs = 3_600_000;
+
 const defaultRemedy = 'restore it from a backup or move it away, then restart the agent';
 
 /**
@@ -186,6 +189,10 @@ export class StateFile<Value> {
     return this.#damage !== undefined && this.#format.kind === 'cache';
   }
 
+  #endWarning(): void {
+    if (this.#damage === undefined) this.#host.warn(undefined);
+  }
+
   #failedRead(error: unknown): Decoded<Value> {
     const { empty, fallback = empty } = this.#format;
     return { value: fallback, damage: systemErrorText(error) };
@@ -197,7 +204,7 @@ export class StateFile<Value> {
     if (this.#format.kind === 'record') this.#host.warn(this.problem);
     else if (damage !== undefined)
       this.#host.warn(
-        `cannot read ${this.path}: ${damage} (it is being rebuilt, and the original is kept as ${basename(this.path)}.unreadable-*; restart the agent to clear this warning)`,
+        `cannot read ${this.path}: ${damage} (it is being rebuilt, and the original is kept as ${basename(this.path)}.unreadable-*)`,
       );
     return value;
   }
@@ -238,6 +245,7 @@ export class StateFile<Value> {
       this.#isKept = true;
     }
     await storage.write(this.path, text, this.#format.mode ?? 0o600);
+    if (this.#isDamagedCache) setTimeout(() => this.#endWarning(), rebuiltWarningMs).unref();
     this.#damage = undefined;
     this.#saveFailure = undefined;
   }

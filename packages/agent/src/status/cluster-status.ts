@@ -5,9 +5,9 @@ import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
 import { isDrained } from '../node/tags/drain-tag.js';
-import { warningNames } from '../node/tags/warn-tag.js';
-import { type Absence, absenceOf, type StatusFacts } from './facts.js';
-import { headlineOf } from './headline.js';
+import { hungTag } from '../node/tags/hung-tag.js';
+import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
+import { headlineOf, unjoinedHeadline } from './headline.js';
 import { nodeStates } from './node-states.js';
 import type {
   ClusterStatus,
@@ -33,11 +33,15 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
   const services = [...placementsOf(all)]
     .map(([name, placements]) => summarizeService(name, placements, previous.get(name), facts))
     .sort(worstFirst(serviceStates, ({ name }) => name));
+  const { isSettled = true, hasJoined = true } = facts;
+  const headline = headlineOf(services, nodes);
+  // An agent may be unable to join because all the others are down, which must not hide the outage.
+  const canTell = isSettled && (hasJoined || headline.level === 'critical');
   return {
     atMs: facts.nowMs,
     graceMs: facts.graceMs,
-    isSettled: facts.isSettled ?? true,
-    headline: headlineOf(services, nodes),
+    isSettled,
+    headline: canTell ? headline : unjoinedHeadline,
     services,
     nodes,
   };
@@ -72,7 +76,10 @@ interface Node {
   readonly tags: Tags;
   readonly services: readonly LocalService[];
   readonly plugins: readonly string[] | undefined;
+  readonly warnings: readonly NodeWarning[];
   readonly isEphemeral: boolean;
+  /** Whether it may be absent only because this agent has not reached it yet. */
+  readonly isUnreached: boolean;
   readonly absence: Absence | undefined;
   readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
   /**
@@ -118,7 +125,9 @@ function nodesOf(facts: StatusFacts): Node[] {
         services: withDownServices(known?.services ?? [], tags),
         // A live node with a tombstone has come back, and its new entry has not arrived yet.
         plugins: known?.isRemoved ? undefined : known && (known.plugins ?? []),
+        warnings: absence === undefined ? withHungWarning(known?.warnings ?? [], tags) : [],
         isEphemeral,
+        isUnreached: member === undefined && facts.isSettled === false,
         absence,
         maintenance: record?.type === 'maintenance' ? record : undefined,
         isExempt: isEphemeral && isGone === true && record === undefined,
@@ -139,6 +148,12 @@ function withDownServices(services: readonly LocalService[], tags: Tags): readon
   return [...services, ...others.map((name): LocalService => ({ name, condition: 'ready' }))];
 }
 
+function withHungWarning(warnings: readonly NodeWarning[], tags: Tags): readonly NodeWarning[] {
+  if (!Object.hasOwn(tags, hungTag)) return warnings;
+  const message = 'its main thread is blocked, so no checks or handlers run (restart the agent)';
+  return [{ name: 'agent', message }, ...warnings.filter(({ name }) => name !== 'agent')];
+}
+
 function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
   const { absence, maintenance } = node;
   const state = maintenance ? 'maintenance' : (absence?.cause ?? 'alive');
@@ -150,7 +165,11 @@ function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
     isOverdue: state === 'stopped' && absence !== undefined && isOverdue(absence, facts),
     isEphemeral: node.isEphemeral,
     services: node.services.map(({ name }) => name),
-    warnings: [...warningNames(node.tags)],
+    warnings: node.warnings.map(({ name, message }) => ({
+      name,
+      message,
+      sinceMs: node.previous?.warnings.find((each) => each.name === name)?.sinceMs ?? facts.nowMs,
+    })),
     ...(maintenance && {
       maintenance: { by: maintenance.by, untilMs: maintenance.untilMs, reason: maintenance.reason },
     }),
@@ -239,13 +258,16 @@ const doubtVerdicts: Record<Doubt, Verdict> = {
 
 function instanceState({ node, service }: Placement): Verdict {
   if (node.maintenance) return { state: 'maintenance' };
+  if (node.isUnreached && service.condition !== 'empty')
+    return { state: 'unknown', reason: 'this agent has not reached the node yet' };
   if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
   // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
-  // a service is drained.
-  if (downServices(node.tags).includes(service.name)) return { state: 'down' };
+  // a service is drained, and has the names that don't fit.
+  if (service.isDown || downServices(node.tags).includes(service.name)) return { state: 'down' };
   if (service.condition === 'empty') return { state: 'empty' };
   if (isDrained(node.tags, service.name))
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
+  if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };
   return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
 }
 

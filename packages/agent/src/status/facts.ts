@@ -14,6 +14,8 @@ export interface StatusFacts {
   readonly records: readonly NodeRecord[];
   /** See `ClusterStatus.isSettled`. Default: true. */
   readonly isSettled?: boolean;
+  /** False if the agent has seeds, but has not met any other member. Default: true. */
+  readonly hasJoined?: boolean;
   /** The previous result. States that haven't changed keep their `sinceMs` from it. */
   readonly previous?: ClusterStatus | undefined;
 }
@@ -37,11 +39,17 @@ export interface KnownNode {
   readonly node: string;
   readonly services: readonly LocalService[];
   readonly plugins?: readonly string[];
+  readonly warnings?: readonly NodeWarning[] | undefined;
   readonly isEphemeral?: boolean;
   /** Whether the node has left permanently and should not be reported as missing. */
   readonly isRemoved?: boolean;
   /** Undefined while the node is alive. */
   readonly absence?: Absence | undefined;
+}
+
+export interface NodeWarning {
+  readonly name: string;
+  readonly message: string;
 }
 
 export interface Absence {

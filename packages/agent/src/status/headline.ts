@@ -1,5 +1,10 @@
 import type { ClusterStatus, NodeSummary, ServiceSummary } from './protocol.js';
 
+export const unjoinedHeadline: ClusterStatus['headline'] = {
+  level: 'warning',
+  text: 'The status is unknown, because this agent has not joined the cluster yet.',
+};
+
 /** Summarizes the most severe user-visible problem in one sentence. */
 export function headlineOf(
   services: readonly ServiceSummary[],
@@ -26,13 +31,19 @@ export function headlineOf(
     ['warning', nodesThatAre('stopped'), 'nodes', 'has shut down', 'have shut down'],
     ['warning', services.filter(hasWarnings), 'services', 'needs attention', 'need attention'],
     [
+      'warning',
+      nodesThatAre('alive').filter(hasWarnings),
+      'nodes',
+      'has a warning',
+      'have warnings',
+    ],
+    [
       'notice',
       servicesThatAre('maintenance'),
       'services',
       'is down for maintenance',
       'are down for maintenance',
     ],
-    ['notice', nodes.filter(hasWarnings), 'nodes', 'has a warning', 'have warnings'],
     ['notice', nodesThatAre('maintenance'), 'nodes', 'is in maintenance', 'are in maintenance'],
     [
       'notice',

@@ -2,24 +2,25 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberEvent } from '@tserf/core';
 import type { Warning } from '../health/protocol.js';
-import type { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { stateWarning } from '../state/state-files.js';
 import { realClock } from '../system/clock.js';
 import { dataDirOf } from '../system/data-dir.js';
-import { loggerOf } from '../system/log/log-record.js';
 import { clusterStatus, inventoryNodes } from './cluster-status.js';
-import type { InventoryOptions, StatusFacts } from './facts.js';
+import type { InventoryOptions, KnownNode, StatusFacts } from './facts.js';
 import type { Inventory, InventoryHost } from './inventory/inventory.js';
+import type { OwnWarnings, WarningSources } from './own-warnings.js';
 import type { ClusterStatus, InventoryNode } from './protocol.js';
 import type { StatusConfig } from './settings.js';
 
 /** What the status needs from the other parts of an agent. */
-export type StatusSources = Pick<
-  InventoryHost,
-  'records' | 'services' | 'isExpected' | 'plugins' | 'arePluginsRunning'
->;
+export interface StatusSources
+  extends WarningSources,
+    Pick<InventoryHost, 'records' | 'services' | 'isExpected' | 'plugins' | 'arePluginsRunning'> {
+  /** See `StatusFacts.hasJoined`. */
+  hasJoined(): Promise<boolean>;
+}
 
 /**
  * Gathers the facts for `clusterStatus` on a running agent. An agent opens the inventory only if it
@@ -33,15 +34,15 @@ export class NodeStatus {
   readonly #stopping = new AbortController();
   #opening: Promise<Inventory> | undefined;
   #inventory: Inventory | undefined;
-  #openingWarnings: Promise<Warnings> | undefined;
-  #warnings: Warnings | undefined;
+  #openingWarnings: Promise<OwnWarnings> | undefined;
+  #warnings: OwnWarnings | undefined;
   #previous: ClusterStatus | undefined;
 
   constructor(agent: Agent<StatusConfig>, sources: StatusSources) {
     this.#agent = agent;
     this.#sources = sources;
     this.#path = join(dataDirOf(agent.config), '.inventory');
-    agent.onLoopProblems = ([first]) => void this.warn('agent', first);
+    agent.warn = (name, message) => void this.warn(name, message);
     agent.stateFiles.publishWarnings((message) => void this.warn(stateWarning, message));
     agent.subscribe((event) => {
       if ('members' in event) this.#membersChanged(event);
@@ -50,7 +51,8 @@ export class NodeStatus {
 
   async read(): Promise<ClusterStatus> {
     await this.#inventoryIfAny();
-    return this.#compute();
+    (await this.#ownWarnings()).refresh();
+    return this.#compute(await this.#sources.hasJoined());
   }
 
   /** The nodes that are alive or expected back, and what they run. */
@@ -66,16 +68,16 @@ export class NodeStatus {
     return [...new Set([...nodes.map(({ name }) => name), ...ofServices])];
   }
 
-  /** The agent's own warnings, besides those of its plugins. */
-  warnings(): Warning[] {
-    return this.#warnings?.list() ?? [];
+  /** All the warnings of this node. */
+  async warnings(): Promise<Warning[]> {
+    return (await this.#ownWarnings()).list();
   }
 
   /** Raises one of the agent's own warnings, or resolves it if `message` is undefined. */
   async warn(name: string, message: string | undefined): Promise<void> {
-    this.#openingWarnings ??= this.#openWarnings();
-    this.#warnings = await this.#openingWarnings;
-    if (!this.#stopping.signal.aborted) this.#warnings.set('plugin', name, message);
+    if (message === undefined && this.#openingWarnings === undefined) return;
+    const warnings = await this.#ownWarnings();
+    if (!this.#stopping.signal.aborted) warnings.set(name, message);
   }
 
   /** Opens the inventory, and keeps it open. */
@@ -110,7 +112,6 @@ export class NodeStatus {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await (await this.#opening)?.stop();
-    this.#warnings?.clear();
   }
 
   /**
@@ -127,9 +128,10 @@ export class NodeStatus {
     const { Inventory } = await import('./inventory/inventory.js');
     const { InventoryFile, inventoryFormat } = await import('./inventory/inventory-file.js');
     const file = await agent.stateFiles.open(this.#path, inventoryFormat);
+    const warnings = await this.#ownWarnings();
     const host: InventoryHost = {
       ...this.#sources,
-      warn: (message) => void this.warn('checks', message),
+      warnings: () => warnings.published,
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
       self: agent.config.node,
       log: agent.log,
@@ -141,18 +143,34 @@ export class NodeStatus {
       members: () => agent.members(),
     };
     this.#inventory = await Inventory.open(host, (table) => new InventoryFile(file, table));
+    this.#watch(this.#inventory, warnings);
     return this.#inventory;
   }
 
-  async #openWarnings(): Promise<Warnings> {
-    const agent = this.#agent;
-    const { Warnings } = await import('../health/warnings.js');
-    return new Warnings({
-      log: loggerOf((level, text) => agent.log(level, `agent: ${text}`)),
-      // Gauges belong to plugins.
-      gauge() {},
-      setTag: (name, value) => agent.setPluginTag(this, name, value),
+  #watch(inventory: Inventory, warnings: OwnWarnings): void {
+    const { config, supervise, leaving } = this.#agent;
+    warnings.watchClock(() =>
+      inventoryNodes(this.#facts())
+        .filter(({ name, isAlive, plugins }) => isAlive && plugins && name !== config.node)
+        .map(({ name }) => name),
+    );
+    let seenChanges = 0;
+    const update = () => {
+      if (!warnings.refresh() && inventory.changes === seenChanges) return;
+      // This updates the node's own entry, and records when each state started.
+      this.#compute();
+      seenChanges = inventory.changes;
+    };
+    void supervise('updating the status', update, { waitsFirst: true, signal: leaving });
+  }
+
+  #ownWarnings(): Promise<OwnWarnings> {
+    // Loaded on demand, because it needs zod.
+    this.#openingWarnings ??= import('./own-warnings.js').then(({ OwnWarnings }) => {
+      this.#warnings = new OwnWarnings(this.#agent, this.#sources);
+      return this.#warnings;
     });
+    return this.#openingWarnings;
   }
 
   #membersChanged({ type, members }: MemberEvent): void {
@@ -161,9 +179,15 @@ export class NodeStatus {
     if (this.#inventory !== undefined || this.#previous !== undefined) this.#compute();
   }
 
-  #compute(): ClusterStatus {
-    this.#previous = clusterStatus(this.#facts());
+  #compute(hasJoined = true): ClusterStatus {
+    this.#previous = clusterStatus({ ...this.#facts(), hasJoined });
     return this.#previous;
+  }
+
+  /** Without an inventory, a node's warnings appear only in its own status. */
+  #unsharedEntry(): KnownNode[] {
+    const warnings = this.#warnings?.published ?? [];
+    return warnings.length === 0 ? [] : [{ node: this.#agent.config.node, services: [], warnings }];
   }
 
   #facts(): StatusFacts {
@@ -171,7 +195,7 @@ export class NodeStatus {
       nowMs: Date.now(),
       graceMs: this.#agent.config.shutdownGraceMs,
       members: this.#agent.members(),
-      inventory: this.#inventory?.nodes() ?? [],
+      inventory: this.#inventory?.nodes() ?? this.#unsharedEntry(),
       records: this.#sources.records(),
       isSettled: this.#inventory?.isSettled ?? true,
       previous: this.#previous,

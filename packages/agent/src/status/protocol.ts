@@ -93,8 +93,8 @@ const nodeSummarySchema = z.object({
   isOverdue: z.boolean(),
   isEphemeral: z.boolean(),
   services: z.array(z.string()),
-  /** The names in the `warn` tag of a live node. */
-  warnings: z.array(z.string()),
+  /** Empty unless the node is alive. `sinceMs` is when this agent first saw the warning. */
+  warnings: z.array(warningSchema.extend({ sinceMs: time })),
   maintenance: z
     .object({ by: z.string(), untilMs: time, reason: z.string().optional() })
     .optional(),

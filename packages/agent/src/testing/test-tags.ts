@@ -1,5 +1,6 @@
 import type { Tags } from '@tserf/core';
-import { type PluginTag, type TagsListener, visibleTags } from '../node/tags/local-tags.js';
+import type { TagsListener } from '../node/tags/local-tags.js';
+import { type PluginTag, visibleTags } from '../node/tags/visible-tags.js';
 
 /**
  * The tags of a `TestHandler`'s node. They are merged as in an agent, but every change is announced

@@ -100,26 +100,24 @@ describe('the drain tag', () => {
   });
 
   test('drains all services while the names do not fit', async () => {
-    const { plugin, announced, log } = await openNode({ big: 'x'.repeat(460) });
+    const { plugin, announced } = await openNode({ big: 'x'.repeat(460) });
     const deploy = plugin();
 
     await deploy.declare([drained('a'.repeat(64))]);
     await deploy.declare([drained('shop')]);
 
     expect(announced.map(({ drain }) => drain)).toEqual(['true', 'shop']);
-    expect(log).toEqual([expect.stringContaining('so all its services are drained')]);
   });
 
-  test('is retried on the next declaration if there was no room at all', async () => {
-    const { plugin, announced, log, operator } = await openNode({ big: 'x'.repeat(500) });
+  test('displaces the longest tag for as long as there is no room at all', async () => {
+    const tags = { big: 'x'.repeat(490), role: 'web' };
+    const { plugin, announced } = await openNode(tags);
     const deploy = plugin();
 
     await deploy.declare([drained('shop')]);
-    expect(log).toEqual([expect.stringContaining('so the node still receives requests')]);
-    await operator({}, ['big']);
-    await deploy.declare([drained('shop')]);
+    await deploy.declare([]);
 
-    expect(announced.at(-1)).toEqual({ drain: 'shop' });
+    expect(announced).toEqual([{ role: 'web', drain: 'shop' }, tags]);
   });
 
   test('keeps only the empty services of a plugin that crashed', async () => {
@@ -312,4 +310,64 @@ describe('a service', () => {
 
     expect(await probe()).toBe('pending');
   });
+});
+
+describe('what a node publishes', () => {
+  test('says which services are down if the tag has no room for their names', async () => {
+    const { node, plugin, announced } = await openNode({ big: 'x'.repeat(490) });
+    const uptime = plugin();
+
+    uptime.report('blog');
+    uptime.report('the-long-shop', { problem: 'refused' });
+    await advance(0);
+
+    expect(announced.at(-1)).toMatchObject({ down: '*' });
+    expect(node.list().map(({ isDown }) => isDown)).toEqual([undefined, true]);
+    expect(node.known('blog')?.availability).not.toBe('serving');
+  });
+
+  test("includes a failing check next to the operator's own down tag", async () => {
+    const { plugin, announced } = await openNode({ down: 'blog' });
+
+    plugin().report('shop', { problem: 'refused' });
+    await advance(0);
+
+    expect(announced.at(-1)).toEqual({ down: 'blog,shop' });
+  });
+
+  test('is in doubt without a check, before its first result, and while it is inconclusive', async () => {
+    const { node, plugin } = await openNode();
+    const deploy = plugin();
+    const doubt = () => node.list()[0]?.doubt;
+    let verdict: true | 'unknown' = true;
+
+    await deploy.declare(undrained('ready'));
+    expect(doubt()).toBe('no-check');
+    deploy.watch('shop', () => verdict);
+    expect(doubt()).toBe('no-result');
+    await advance(5_000);
+    verdict = 'unknown';
+    await advance(10_000);
+    expect(doubt()).toBeUndefined();
+    await advance(5_000);
+    expect(doubt()).toBe('inconclusive');
+    verdict = true;
+    await advance(5_000);
+    expect(doubt()).toBeUndefined();
+  });
+
+  test.each(['+-', '+--', '++-', '++--', '+++++++++-'])(
+    'has a warning while the results are %s',
+    async (pattern) => {
+      const uptime = (await openNode()).plugin();
+      const results = [...pattern.repeat(6)];
+
+      uptime.watch('shop', () => results.shift() !== '-');
+      await advance(results.length * 5_000);
+      expect(uptime.warnings()).toMatchObject([{ name: 'flapping.shop' }]);
+
+      await advance(200_000);
+      expect(uptime.warnings()).toEqual([]);
+    },
+  );
 });

@@ -1,6 +1,7 @@
 // @module-tag slow
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineHandler } from '../../src/plugin.js';
+import { statusProtocol } from '../../src/status/protocol.js';
 import { TestHandler } from '../../src/testing/index.js';
 import { HandlerCluster } from '../handlers/handler-cluster.js';
 import { FakeCluster } from './fake-cluster.js';
@@ -43,13 +44,15 @@ test("a failing loop of the agent's own raises the warning `agent` until it reco
 }, async () => {
   await using cluster = new HandlerCluster();
   const agent = await cluster.start('web-1');
+  const warnings = async () =>
+    (await agent.call(statusProtocol.requests.status, {})).nodes[0]?.warnings;
   let isBroken = true;
 
   void agent.supervise('counting', () => {
     if (isBroken) throw new Error('oops');
   });
 
-  await vi.waitFor(() => expect(agent.local.tags['warn']).toBe('agent'), 15_000);
+  await vi.waitFor(async () => expect(await warnings()).toMatchObject([{ name: 'agent' }]), 15_000);
   isBroken = false;
-  await vi.waitFor(() => expect(agent.local.tags['warn']).toBeUndefined(), 30_000);
+  await vi.waitFor(async () => expect(await warnings()).toEqual([]), 30_000);
 });

@@ -347,10 +347,9 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
   test('raises a warning that other nodes can read', async () => {
     await act('warn');
 
-    await vi.waitFor(() => expect(agentOf(node).local.tags['warn']).toBe('disk'), soon);
-    expect(await only(agentOf('bare').ask(warningsQuery, {}, there))).toMatchObject({
-      output: [{ name: 'disk', message: 'almost full' }],
-    });
+    const warnings = () => only(agentOf('bare').ask(warningsQuery, {}, there));
+    const output = [{ name: 'disk', message: 'almost full' }];
+    await vi.waitFor(async () => expect(await warnings()).toMatchObject({ output }), soon);
   });
 
   test('adds gauges to its record, and entries to a timeline that other nodes can fetch', async () => {

@@ -78,6 +78,7 @@ test.each([
   ['its only node is starting', [starting], 'starting', true],
   ['no node can check it', [unknown, unknown], 'unknown', true],
   ['it is down on the only node that can check it', [unknown, down], 'unknown', false],
+  ['the agent of its only node hangs', [{ tags: { hung: '1' } }], 'unknown', true],
   ['it has no check', [unchecked], 'unchecked', false],
   ['it has no check, and one node has failed', [unchecked, failed], 'degraded', false],
   ['no node has a release', [empty, { ...empty, status: 'failed' }], 'undeployed', false],
@@ -118,6 +119,25 @@ test('an instance that stays unknown becomes a warning, but one without a check 
     level: 'notice',
     text: 'notes has no health check, so its state is unknown.',
   });
+});
+
+test('an agent that has not joined reports neither "up" nor, at first, an outage', () => {
+  const unknown = { level: 'warning', text: expect.stringContaining('is unknown') };
+  const absent: TestNode = { status: 'reaped' };
+
+  expect(statusOf([serving], { hasJoined: false }).headline).toEqual(unknown);
+  expect(statusOf([absent], { isSettled: false })).toMatchObject({
+    headline: unknown,
+    services: [{ state: 'unknown' }],
+  });
+  expect(statusOf([absent], { hasJoined: false }).headline.level).toBe('critical');
+});
+
+test("a node's warning sets the level, unless the node is in maintenance", () => {
+  const nodes = [{ warnings: [{ name: 'disk', message: 'full' }] }, serving];
+
+  expect(statusOf(nodes).headline).toEqual({ level: 'warning', text: 'web-1 has a warning.' });
+  expect(statusOf(nodes, { records: [maintenanceOf('web-1')] }).headline.level).toBe('notice');
 });
 
 test('versions are listed by how many nodes have them', () => {

@@ -31,8 +31,6 @@ class Network {
   readonly agents = new Map<string, TestAgent>();
   readonly statuses = new Map<string, string>();
   readonly warnings: string[] = [];
-  /** The warning about unchecked services, by node. */
-  readonly unchecked = new Map<string, string | undefined>();
   losesGossip = false;
   transferredEntries = 0;
 
@@ -52,7 +50,7 @@ class Network {
         leaving: stopping.signal,
         config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
         members: () => (hasJoined ? this.#members : []),
-        warn: (message) => this.unchecked.set(self, message),
+        warnings: () => [],
         clock: realClock,
         plugins: () => ['deploy'],
         records: () => [],
@@ -270,16 +268,15 @@ test('the services of a crashed plugin are not treated as removed', async () => 
   expect(services()).toMatchObject([{ total: 2 }]);
 });
 
-test('services cause a warning while their plugin stays down, but not during its restart', async () => {
+test('services are unknown while their plugin stays down, but not during its restart', async () => {
   await network.change('web-2', { services: [], arePluginsRunning: false });
-  await network.pass(minuteMs / 2);
-  expect(network.unchecked.get('web-2')).toBeUndefined();
+  expect(services()).toMatchObject([{ serving: 2 }]);
 
-  await network.pass(minuteMs);
-  expect(network.unchecked.get('web-2')).toContain('no health checks are running for notes');
+  await network.pass(10_000);
+  expect(services()[0]?.nodes[0]).toMatchObject({ node: 'web-2', state: 'unknown' });
 
   await network.change('web-2', { services: [notes], arePluginsRunning: true });
-  expect(network.unchecked.get('web-2')).toBeUndefined();
+  expect(services()).toMatchObject([{ serving: 2 }]);
 });
 
 test('one departed ephemeral node is kept for a service that has no other nodes, until it is removed', async () => {

@@ -4,20 +4,12 @@ import {
   leasesQuery,
   outputsOf,
   readStatus,
-  stateWarning,
-  warningsQuery,
 } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { bool, defineAgentCommand, onStopSignal, printResult, toJson } from '@tserf/command';
 import { choosePaint, watch } from '@tserf/command/terminal';
 import { abortable } from '@tserf/core/internal';
-import {
-  nodeLimit,
-  type RunningRollout,
-  type StatusReport,
-  statusLines,
-  type UnreadableState,
-} from '../format/status-text.js';
+import { type RunningRollout, type StatusReport, statusLines } from '../format/status-text.js';
 
 const exitCodes = { ok: 0, notice: 0, warning: 1, critical: 2 } as const;
 
@@ -31,7 +23,7 @@ export const command = defineAgentCommand({
   usage: 'status [options]',
   description: [
     'Shows the health of the cluster: each service with its version and the number of nodes serving it, the nodes that need attention, and any running rollouts. For details on each node, run "tserf uptime".',
-    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded or starting, a node has failed or shut down, or the agent is unreachable. Maintenance and warnings do not affect the exit code.',
+    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded, starting or in an unknown state, a node has failed or shut down, there is a warning, or the agent is unreachable or has not joined. Maintenance and services without a health check do not affect the exit code.',
   ],
   flags: {
     watch: bool(
@@ -81,35 +73,8 @@ export const command = defineAgentCommand({
 
 async function readReport(client: RpcClient): Promise<StatusReport> {
   const { status, isSerfAgent } = await readStatus(client);
-  if (isSerfAgent) return { status, isSerfAgent, rollouts: [], silent: [], unreadableState: [] };
-  const [{ rollouts, silent }, unreadableState] = await Promise.all([
-    readRollouts(client, status),
-    readUnreadableState(client, status),
-  ]);
-  return { status, isSerfAgent, rollouts, silent, unreadableState };
-}
-
-/** Asks for the details of warnings about state files. The status itself has only their name. */
-async function readUnreadableState(
-  client: RpcClient,
-  status: ClusterStatus,
-): Promise<UnreadableState[]> {
-  const names = status.nodes
-    .filter(({ isAlive, warnings }) => isAlive && warnings.includes(stateWarning))
-    .slice(0, nodeLimit)
-    .map(({ name }) => name);
-  const { outputs } = outputsOf(
-    await askMembers(
-      names,
-      (nodes) => client.ask(warningsQuery, {}, { nodes, timeoutMs: queryTimeoutMs }),
-      { tries: 1 },
-    ),
-  );
-  return names.flatMap((node) =>
-    (outputs.get(node) ?? []).flatMap(({ name, message }) =>
-      name === stateWarning ? { node, message } : [],
-    ),
-  );
+  if (isSerfAgent) return { status, isSerfAgent, rollouts: [], silent: [] };
+  return { status, isSerfAgent, ...(await readRollouts(client, status)) };
 }
 
 /**
@@ -144,7 +109,7 @@ async function readRollouts(client: RpcClient, status: ClusterStatus) {
   };
 }
 
-function jsonOf({ status, rollouts, silent, unreadableState }: StatusReport) {
+function jsonOf({ status, rollouts, silent }: StatusReport) {
   const { atMs, headline, services, nodes } = status;
-  return toJson({ atMs, headline, services, nodes, rollouts, silent, unreadableState });
+  return toJson({ atMs, headline, services, nodes, rollouts, silent });
 }

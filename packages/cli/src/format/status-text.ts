@@ -14,13 +14,6 @@ export interface StatusReport {
   readonly rollouts: readonly RunningRollout[];
   /** The live nodes with services that did not list their rollouts. */
   readonly silent: readonly string[];
-  readonly unreadableState: readonly UnreadableState[];
-}
-
-export interface UnreadableState {
-  readonly node: string;
-  /** The file, what is wrong with it, and the remedy. */
-  readonly message: string;
 }
 
 export interface RunningRollout {
@@ -32,7 +25,7 @@ export interface RunningRollout {
 }
 
 /** Maximum number of nodes listed as needing attention, so that the status fits on one screen. */
-export const nodeLimit = 10;
+const nodeLimit = 10;
 
 /**
  * Beyond this limit, nodes in the same state are counted instead of named, and versions are elided.
@@ -95,16 +88,11 @@ export function statusLines(
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
     table(status.services.map((service) => serviceRow(service, hasVersions))),
-    status.services.flatMap(({ name, warnings }) =>
-      warnings.flatMap(({ message }) => paragraph(`${name}: ${message}`, 'yellow')),
-    ),
     [
       ...table(attention.slice(0, nodeLimit)),
       ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
     ],
-    report.unreadableState.flatMap(({ node, message }) =>
-      paragraph(`${node}: ${message}`, 'yellow'),
-    ),
+    warningLines(status).flatMap((line) => paragraph(line, 'yellow')),
     rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
     silent.length > 0 ? paragraph(silenceNote, 'dim') : [],
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
@@ -170,17 +158,35 @@ function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
     return { cells: [node, `gone${ago(sinceMs)}`, remedy], color: 'yellow' };
   });
   const nodeRows = nodes.flatMap((node): Row[] => {
-    const { name, state, sinceMs, isOverdue, warnings } = node;
+    const { name, state, sinceMs, isOverdue } = node;
     if (state === 'maintenance') return [maintenanceRow(node, atMs)];
-    if (state === 'alive') {
-      const cells = [name, `warning: ${warnings.join(', ')}`, command('uptime', name)];
-      return warnings.length === 0 ? [] : [{ cells }];
-    }
+    if (state === 'alive') return [];
     const what = `${state === 'failed' ? 'failed' : 'shut down'}${ago(sinceMs)}`;
     const remedy = `start it, or: ${remove(name)}`;
     return [{ cells: [name, isOverdue ? `${what}, overdue` : what, remedy], color: 'yellow' }];
   });
   return [...downRows, ...lastNodeRows, ...nodeRows];
+}
+
+/** Nodes with the same warning share a line. */
+function warningLines({ services, nodes }: ClusterStatus): string[] {
+  const nodesByText = new Map<string, string[]>();
+  for (const node of nodes)
+    for (const { name, message } of node.warnings) {
+      const text = `${name}: ${message}`;
+      nodesByText.set(text, [...(nodesByText.get(text) ?? []), node.name]);
+    }
+  const ofNodes = [...nodesByText].map(
+    ([text, names]) => `${shortList(names, nameLimit)}: ${text}`,
+  );
+  const unlisted = ofNodes.length - nodeLimit;
+  return [
+    ...services.flatMap(({ name, warnings }) =>
+      warnings.map(({ message }) => `${name}: ${message}`),
+    ),
+    ...ofNodes.slice(0, nodeLimit),
+    ...(unlisted > 0 ? [`and ${unlisted} more: tserf uptime`] : []),
+  ];
 }
 
 function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: number): Row {

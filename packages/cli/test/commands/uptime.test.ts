@@ -58,16 +58,20 @@ test('services that are down come first, and set the exit code to 1', async () =
   ]);
 });
 
-test('warnings follow the services, and do not affect the exit code', async () => {
-  const nodes = [
-    { name: 'a', tags: { warn: 'disk' } },
-    { name: 'b', tags: { warn: 'shop' } },
+test('warnings follow the services, and set the exit code to 1', async () => {
+  const members = [fakeMember({ name: 'a' }), fakeMember({ name: 'b' })];
+  const inventory = [
+    { node: 'a', services: [], warnings: [{ name: 'disk', message: '92 % full' }] },
+    { node: 'b', services: [], warnings: [{ name: 'shop', message: 'expires' }] },
   ];
-  const agent = agentWith(nodes, answer('a', { ...web, name: 'disk', message: '93 % full' }));
+  const agent = agentKnowing(
+    { members, inventory },
+    answer('a', { ...web, name: 'disk', message: '93 % full' }),
+  );
 
   const { code, stdout } = await run(['uptime'], agent);
 
-  expect(code).toBe(0);
+  expect(code).toBe(1);
   expect(
     stdout
       .split('\n')
@@ -77,7 +81,7 @@ test('warnings follow the services, and do not affect the exit code', async () =
     [''],
     ['NODE', 'WARNING', 'FOR', 'DETAILS'],
     ['a', 'disk', '2.3 d', '93 % full'],
-    ['b', 'shop', '-', 'the node lists it in its "warn" tag'],
+    ['b', 'shop', '-', 'expires'],
     [''],
   ]);
 });

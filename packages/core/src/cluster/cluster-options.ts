@@ -89,6 +89,12 @@ export interface NodeOptions {
    */
   readonly startOffline?: boolean;
   /**
+   * The name of a tag that is set to `1` once the application's thread has been blocked for 15 to
+   * 20 seconds, and removed when it runs again. Other members see such a node as alive, and can't
+   * tell otherwise. It needs the engine's own thread, and room in the tags. Default: none.
+   */
+  readonly hungTag?: string;
+  /**
    * Receives log messages, including those of a failed startup. Pass `console`, or a pino or
    * winston logger. Messages match Serf's where Serf has an equivalent.
    */
@@ -130,6 +136,7 @@ const checks: {
   snapshotFile: textOf,
   rejoinAfterLeave: booleanOf,
   startOffline: booleanOf,
+  hungTag: textOf,
   onEvent: functionOf,
   logger: loggerOf,
   signal: signalOf,
@@ -179,6 +186,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,
+    hungTag: options.hungTag,
   };
 }
 

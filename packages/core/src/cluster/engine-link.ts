@@ -33,7 +33,7 @@ type CommandWithout<C> = C extends { request: number } ? Omit<C, 'request'> : ne
  */
 export type ClusterNotice = Exclude<
   EngineNotice,
-  { type: 'startFailed' } | { type: 'died' } | { type: 'done' }
+  { type: 'startFailed' } | { type: 'died' } | { type: 'done' } | { type: 'ping' }
 >;
 
 export interface EngineListener {
@@ -161,6 +161,9 @@ export class EngineLink {
         this.#finish(engineDiedError(cause));
         break;
       }
+      case 'ping':
+        this.#host.send({ type: 'pong' });
+        break;
       case 'done':
         this.#requests.get(notice.request)?.resolve(notice.result);
         this.#requests.delete(notice.request);

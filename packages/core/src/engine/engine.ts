@@ -165,7 +165,7 @@ export class Engine {
   }
 
   /** Executes a command. The result is delivered in a `done` notice. */
-  execute(command: Exclude<EngineCommand, { type: 'start' | 'received' }>): void {
+  execute(command: Exclude<EngineCommand, { type: 'start' | 'received' | 'pong' }>): void {
     if (this.#isClosed && command.type !== 'shutdown') {
       this.#done(command.request, { type: 'error', message: 'the node is shut down' });
       return;

@@ -39,6 +39,8 @@ export interface EngineOptions {
   readonly rejoinAfterLeave: boolean;
   /** Whether the node stays isolated until the `goOnline` command. */
   readonly startOffline: boolean;
+  /** See `ClusterOptions.hungTag`. */
+  readonly hungTag?: string | undefined;
 }
 
 /** Serf's log levels, from most to least verbose. */
@@ -63,10 +65,14 @@ export type EngineCommand =
       shutdown: { request: number };
       /** Acknowledges that the application has processed this many batches of notices. */
       received: { batches: number };
+      pong: object;
     }>;
 
 /** The request ID reserved for shutdown. Other requests are numbered from 1. */
 export const shutdownRequest = 0;
+
+/** The request ID of the engine's own commands, whose results nobody waits for. */
+export const ownRequest = -1;
 
 /** The result of a command. A join result includes the error for each failed address. */
 export type EngineResult = Tagged<{
@@ -97,6 +103,8 @@ export type EngineNotice =
       queryUndelivered: { request: number; node: string; reason: string };
       /** This node lost a name conflict and must shut down. */
       conflictLost: object;
+      /** Asks whether the application's thread is running. It answers with `pong`. */
+      ping: object;
       memberChanged: { member: SerfMember };
       memberForgotten: { name: string };
       /** A log line. The text doesn't include a timestamp or the level. */

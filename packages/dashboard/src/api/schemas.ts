@@ -47,7 +47,7 @@ export const statusSchema = clusterStatusSchema;
 export const headlineSchema = headline;
 
 export const problemSchema = z.object({
-  kind: z.enum(['service', 'warning', 'handler', 'resource']),
+  kind: z.enum(['service', 'warning', 'resource']),
   name,
   reason: text.optional(),
   since: time.optional(),

@@ -2,6 +2,9 @@ import type { HttpApp, HttpHost } from '@tserf/agent/http';
 import type { Api } from './routes/api.js';
 import { Recorder } from './timeline/recorder.js';
 
+/** No event announces a warning, so the timeline reads them from the status this often. */
+const warningsMs = 5_000;
+
 /**
  * Starts the dashboard as an app on an agent's HTTP listener. It serves the page at `/` and the API
  * under `/api/`. Timeline recording starts immediately, and everything else is loaded on first use.
@@ -17,6 +20,8 @@ import { Recorder } from './timeline/recorder.js';
 export function startDashboard(host: HttpHost): HttpApp {
   const recorder = new Recorder(host.dataDir, host.local, host);
   host.subscribe((event) => recorder.record(event));
+  const recordWarnings = async () => recorder.recordWarnings((await host.status()).nodes);
+  void host.supervise('recording warnings', recordWarnings, { wait: warningsMs, waitsFirst: true });
   let api: Promise<Api> | undefined;
   return {
     async servePublic(exchange) {

@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net';
-import { addressBytes, downServices } from '@tserf/agent/plugin';
+import { addressBytes, mayBeDown } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
 import { groupBy } from '../shared/group-by.js';
@@ -86,7 +86,7 @@ function servingMembers(
     const isDrained = drainFilter(members, service);
     const undrained = members.filter((member) => !isDrained(member));
     const candidates = undrained.length > 0 ? undrained : members;
-    const up = candidates.filter(({ tags }) => !downServices(tags).includes(service ?? role));
+    const up = candidates.filter(({ tags }) => !mayBeDown(tags, service ?? role));
     // If a service is down everywhere, list all candidates anyway, since the checks themselves may
     // be broken.
     return up.length > 0 ? up : candidates;

@@ -37,13 +37,13 @@ test('real agents take turns, and share what was reported', {
   await using cluster = await TestCluster.start(notify, { nodes: ['a', 'b', 'c'], options });
   const { client } = cluster.node('c');
 
-  await client.updateTags({ set: { warn: 'disk' } });
+  await client.updateTags({ set: { down: 'db' } });
   await vi.waitFor(() => expect(messages).not.toEqual([]), generous);
   blocked.add('a');
-  await client.updateTags({ delete: ['warn'] });
-  await vi.waitFor(() => expect(messages.join()).toContain('resolved'), generous);
+  await client.updateTags({ delete: ['down'] });
+  await vi.waitFor(() => expect(messages.join()).toContain('no longer'), generous);
 
-  expect(messages).toEqual(['a: warning about disk on c', 'b: resolved: warning about disk on c']);
+  expect(messages).toEqual(['a: db is down: 0 of 1 serving', 'b: db is no longer monitored']);
   expect(cluster.node('a').handler.problem).toContain('HTTP 503');
 });
 
@@ -55,9 +55,9 @@ test('nodes that cannot tell whether they have the same channel each send', {
   const { shared_as: _, ...options } = shared;
   await using cluster = await TestCluster.start(notify, { nodes: ['a', 'b'], options });
 
-  await cluster.node('b').client.updateTags({ set: { warn: 'disk' } });
+  await cluster.node('b').client.updateTags({ set: { down: 'db' } });
 
-  const expected = ['a: warning about disk on b', 'b: warning about disk on b'];
+  const expected = ['a: db is down: 0 of 1 serving', 'b: db is down: 0 of 1 serving'];
   await vi.waitFor(() => expect(messages.toSorted()).toEqual(expected), generous);
 });
 

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
 
+const fullDisk = { name: 'disk', message: '93 % full' };
+
 const webServers = ['web-1', 'web-2', 'web-3'];
 
 /** What is sent doesn't depend on the number of senders, so these tests have one. */
@@ -118,7 +120,8 @@ describe('nothing is sent for', () => {
   test('a node in maintenance, until that expires while it is still broken', async () => {
     const cluster = await start();
     beginMaintenance(cluster, 'web-2', 10);
-    cluster.setTags('web-2', { down: 'notes', warn: 'disk' });
+    cluster.setTags('web-2', { down: 'notes' });
+    cluster.node('web-2').warnings = [fullDisk];
     await minutes(1);
     await cluster.shutDown('web-2');
     await minutes(8.5);
@@ -191,7 +194,7 @@ test('a flapping service sends a few messages, and no other problem waits for it
     cluster.setTags('web-1', {});
     await seconds(20);
   }
-  cluster.setTags('web-2', { warn: 'disk' });
+  cluster.node('web-2').warnings = [fullDisk];
   await minutes(6);
 
   expect(cluster.takeMessages()).toEqual([
@@ -216,14 +219,14 @@ test('a node that keeps failing briefly is reported', async () => {
 
 test('a reboot does not resolve a warning', async () => {
   const cluster = await start();
-  cluster.setTags('web-1', { warn: 'disk' });
+  cluster.node('web-1').warnings = [fullDisk];
   await minutes(1);
   await cluster.shutDown('web-1');
   await minutes(1);
   await cluster.boot('web-1');
   await minutes(1);
   expect(cluster.takeMessages()).toEqual(['warning about disk on web-1 (93 % full)']);
-  cluster.setTags('web-1', {});
+  cluster.node('web-1').warnings = [];
   await minutes(1);
   expect(cluster.takeMessages()).toEqual(['resolved: warning about disk on web-1']);
 });
@@ -254,5 +257,22 @@ test('a repeated event waits for its quiet period, and other events do not', asy
     'event backup: failed',
     'event deploy: v1',
     'event backup: failed 2 times',
+  ]);
+});
+
+test('a service whose health stays unknown is reported, unless it simply has no check', async () => {
+  const cluster = await start();
+  const notes = { name: 'notes', condition: 'ready' } as const;
+  cluster.node('db-1').services = [{ name: 'db', condition: 'ready', doubt: 'no-check' }];
+  cluster.node('web-1').services = [{ ...notes, doubt: 'inconclusive' }];
+  await seconds(30);
+  expect(cluster.takeMessages()).toEqual([]);
+  await minutes(1);
+  cluster.node('web-1').services = [notes];
+  await minutes(1);
+
+  expect(cluster.takeMessages()).toEqual([
+    'health warning about notes (a failure on web-1 would go unnoticed: its checks are inconclusive)',
+    'resolved: health warning about notes',
   ]);
 });

@@ -260,16 +260,16 @@ test('the credentials in a webhook URL are sent, and redacted if the server echo
 });
 
 test('a warning is sent with its message, and is an incident of lower severity', async () => {
+  const warnings = [{ name: 'disk', message: '93 % full' }];
   const { posts, origin } = await channel();
   const handler = await TestHandler.start(notify, {
     options: { pagerduty: { key: 'KEY', server: origin }, group_wait: '1ms' },
     members,
-    reply: () => ({ 'web-1': [{ name: 'disk', message: '93 % full', forMs: 0 }] }),
+    status: () => ({ inventory: [{ node: 'web-1', services: [], warnings }] }),
   });
 
-  await handler.update('web-1', { warn: 'disk' });
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
-  await handler.update('web-1', {});
+  warnings.pop();
   await vi.waitFor(() => expect(posts).toHaveLength(2), generous);
   await handler.stop();
 

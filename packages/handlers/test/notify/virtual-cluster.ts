@@ -5,7 +5,6 @@ import {
   type KnownNode,
   type NodeRecord,
   RequestError,
-  servicesQuery,
 } from '@tserf/agent/plugin';
 import { Supervisor, testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
@@ -24,6 +23,7 @@ interface VirtualNode {
   absence?: KnownNode['absence'];
   tags: Record<string, string>;
   services: KnownNode['services'];
+  warnings?: KnownNode['warnings'];
   isEphemeral: boolean;
   /** The ID of its channel. Undefined without the plugin. */
   channel: string | undefined;
@@ -238,12 +238,15 @@ export class VirtualCluster {
       nowMs: Date.now(),
       graceMs: 300_000,
       members: this.#membersFor(viewer),
-      inventory: [...this.nodes.values()].map(({ name, services, isEphemeral, absence }) => ({
-        node: name,
-        services,
-        isEphemeral,
-        absence,
-      })),
+      inventory: [...this.nodes.values()].map(
+        ({ name, services, warnings, isEphemeral, absence }) => ({
+          node: name,
+          warnings,
+          services,
+          isEphemeral,
+          absence,
+        }),
+      ),
       records: this.records.filter((each) => each.type === 'retired' || each.untilMs > Date.now()),
     });
     this.#statuses.set(viewer, status);
@@ -261,13 +264,10 @@ export class VirtualCluster {
     return { text: response };
   }
 
-  /** Every failing check reports `refused`, and every warning `93 % full`. */
-  async *#ask(query: unknown, _: unknown, { nodes }: { readonly nodes: readonly string[] }) {
+  /** Every failing check reports `refused`. */
+  async *#ask(_query: unknown, _: unknown, { nodes }: { readonly nodes: readonly string[] }) {
     for (const from of nodes) {
-      const output =
-        query === servicesQuery
-          ? this.node(from).services.map(({ name }) => ({ name, reason: 'refused' }))
-          : [{ name: 'disk', message: '93 % full' }];
+      const output = this.node(from).services.map(({ name }) => ({ name, reason: 'refused' }));
       yield { from, status: 'ok', output };
     }
   }

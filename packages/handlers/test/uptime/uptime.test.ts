@@ -193,7 +193,7 @@ test('other members apply the options of a check, and report its time and warnin
     reply: () => ({ a: { responseMs: 20, warning: 'expires' }, b: { responseMs: 10 } }),
   });
 
-  await expect.poll(() => handler.member('self').tags).toEqual({ warn: 'site' });
+  await expect.poll(() => handler.warnings).toMatchObject([{ name: 'site' }]);
   expect(handler.services).toMatchObject([{ state: 'up', responseMs: 10 }]);
   expect(handler.asked.at(-1)).toMatchObject({ input: { status: 401, contains: 'ok' } });
 });

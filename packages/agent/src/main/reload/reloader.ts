@@ -10,7 +10,7 @@ import type { Agent } from '../services.js';
 import type { ConfigChanges } from './changes.js';
 
 export interface ReloaderParts {
-  readonly agent: Pick<Agent, 'config' | 'reload' | 'log'>;
+  readonly agent: Pick<Agent, 'config' | 'reload' | 'log' | 'warn'>;
   /** Reads the files and applies the original command-line flags. */
   readLayers(): Promise<SettingsLayer[]>;
   readonly console: Console;
@@ -46,9 +46,11 @@ export class Reloader {
 
   /** Resolves when the reload has finished, even if it failed. */
   reload(): Promise<ReloadReport> {
-    this.#waiting ??= this.#withLock(() => {
+    this.#waiting ??= this.#withLock(async () => {
       this.#waiting = undefined;
-      return this.#reload();
+      const report = await this.#reload();
+      if (report !== interrupted) this.#parts.agent.warn?.('reload', warningAbout(report));
+      return report;
     });
     return this.#waiting;
   }
@@ -126,4 +128,11 @@ export class Reloader {
       this.#parts.agent.log('ERR', `agent: ${what}: ${printable(line.trim())}`);
     }
   }
+}
+
+/** Gives only the place of an error, because its text may quote a secret from the file. */
+function warningAbout({ errors: [error] }: ReloadReport): string | undefined {
+  if (error === undefined) return undefined;
+  const place = /[^\s'"]+\.(?:ya?ml|json):\d+/.exec(error)?.[0];
+  return `the last reload failed${place ? ` at ${place}` : ''}, so earlier settings are still in effect (for details, run "tserf reload" on that node)`;
 }

@@ -10,8 +10,8 @@ export const downTag = 'down';
  */
 export const serviceNamePattern = /^(?!(?:true|false)$)[\w.-]{1,64}$/;
 
-/** Maximum number of names to parse from one tag. */
-const serviceLimit = 100;
+/** Maximum number of names to parse from one tag. No more than this fit in a member's tags. */
+const serviceLimit = 256;
 
 /**
  * Returns a member's services that are down, sorted. Invalid names are skipped, because the tag
@@ -19,6 +19,21 @@ const serviceLimit = 100;
  */
 export function downServices(tags: Tags): readonly string[] {
   return namedServices(tags, downTag);
+}
+
+/** Stands in the `down` tag for services whose names don't fit. The inventory then has them. */
+export const unlistedDown = '*';
+
+export function hasUnlistedDown(tags: Tags): boolean {
+  return tags[downTag]?.split(',').includes(unlistedDown) ?? false;
+}
+
+/**
+ * Whether a member's `down` tag names a service, or may have no room to. Don't send it requests in
+ * either case.
+ */
+export function mayBeDown(tags: Tags, service: string): boolean {
+  return hasUnlistedDown(tags) || downServices(tags).includes(service);
 }
 
 /** The valid names in a tag that lists services, sorted. */

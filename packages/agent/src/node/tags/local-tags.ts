@@ -1,18 +1,17 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import type { TagChanges, Tags } from '@tserf/core';
-import {
-  byCodePoint,
-  changeTags,
-  createMutex,
-  errorText,
-  tagsProblem,
-  withRemedy,
-} from '@tserf/core/internal';
+import { changeTags, createMutex, errorText, tagsProblem, withRemedy } from '@tserf/core/internal';
 import type { Log } from '../../system/log/log-record.js';
 import type { NodeConfig } from '../settings.js';
 import { downTag } from './down-tag.js';
-import { drainTag, mergedDrain } from './drain-tag.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
+import {
+  type FittedTags,
+  fittedTags,
+  isRoutingTag,
+  type PluginTag,
+  visibleTags,
+} from './visible-tags.js';
 
 type TagSettings = Pick<NodeConfig, 'tags' | 'tagsFile' | 'protocol'>;
 /** Sends changes to the cluster. */
@@ -26,16 +25,6 @@ const downPauseMs = 10_000;
 
 /** Receives the tags being announced to the cluster, and the subset that the operator set. */
 export type TagsListener = (announced: Tags, operatorTags: Tags) => void;
-
-/** A change was refused because the tags would exceed their size limit. */
-export class TagsSizeError extends Error {}
-
-/** A tag that a plugin has set. */
-export interface PluginTag {
-  readonly plugin: object;
-  readonly name: string;
-  readonly value: string;
-}
 
 /**
  * This node's tags, from the configuration or the tags file plus runtime changes (protocol/agent
@@ -84,7 +73,16 @@ export class LocalTags {
 
   /** The tags of the operator and of the plugins. */
   get current(): Tags {
-    return visibleTags(this.#tags, this.#pluginTags);
+    return this.#fitted.tags;
+  }
+
+  /** What has been given up so that the tags fit, if anything. */
+  get loss(): string | undefined {
+    return this.#fitted.loss;
+  }
+
+  get #fitted(): FittedTags {
+    return fittedTags(this.#tags, this.#pluginTags, this.#settings.protocol);
   }
 
   /** Calls `listener` now and whenever a change is sent. It replaces any previous listener. */
@@ -114,11 +112,9 @@ export class LocalTags {
   async restoreDown(file: string, announce: Announce): Promise<void> {
     this.#downFile = file;
     const value = await readFile(file, 'utf8').catch(() => '');
-    const restored = [{ plugin: this, name: downTag, value }];
-    const tags = visibleTags(this.#tags, restored);
-    if (value === '' || tagsProblem(tags, this.#settings.protocol) !== undefined) return;
-    this.#pluginTags = restored;
-    this.#sentDown = tags[downTag];
+    if (value === '' || tagsProblem(this.#tags, this.#settings.protocol) !== undefined) return;
+    this.#pluginTags = [{ plugin: this, name: downTag, value }];
+    this.#sentDown = this.current[downTag];
     const forget = () => this.setForPlugin(this, downTag, undefined, announce).catch(() => {});
     setTimeout(forget, downPauseMs).unref();
   }
@@ -130,7 +126,7 @@ export class LocalTags {
   update(changes: TagChanges, announce: Announce): Promise<void> {
     return this.#change(announce, async () => {
       const tags = changeTags(this.#tags, changes);
-      this.#checkSize(tags, this.#pluginTags);
+      if (Object.keys(changes.set ?? {}).length > 0) this.#checkSize(tags, this.#pluginTags);
       await this.#save(tags);
       this.#tags = tags;
       return [...Object.keys(changes.set ?? {}), ...(changes.delete ?? [])];
@@ -150,11 +146,10 @@ export class LocalTags {
     return this.#change(announce, async () => {
       const others = this.#pluginTags.filter((tag) => tag.plugin !== plugin || tag.name !== name);
       const changed = value === undefined ? others : [...others, { plugin, name, value }];
-      this.#checkSize(this.#tags, changed);
-      const before = visibleTags(this.#tags, this.#pluginTags)[name];
+      if (value !== undefined && !isRoutingTag(name)) this.#checkSize(this.#tags, changed);
       this.#pluginTags = changed;
-      if (name === downTag) return this.#saveDown().then(() => []);
-      return visibleTags(this.#tags, changed)[name] === before ? [] : [name];
+      if (name === downTag) await this.#saveDown();
+      return [];
     });
   }
 
@@ -171,11 +166,19 @@ export class LocalTags {
     await this.update({ set: Object.fromEntries(changed), delete: gone }, announce);
   }
 
-  /** Runs a change after all earlier ones, and announces the tags whose names it returns. */
+  /**
+   * Runs a change after all earlier ones. Announces the tags that have changed, and those whose
+   * names it returns.
+   */
   async #change(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
     const { announced } = await this.#withLock(async () => {
-      const names = [...(await change())];
-      const tags = visibleTags(this.#tags, this.#pluginTags);
+      const before = this.current;
+      const named = await change();
+      const tags = this.current;
+      const changed = Object.keys({ ...before, ...tags }).filter(
+        (name) => name !== downTag && before[name] !== tags[name],
+      );
+      const names = [...new Set([...named, ...changed])];
       // Piggyback a pending `down` change on any other change. This costs no extra message, and the
       // other tags may need the space that the change frees up.
       if (tags[downTag] !== this.#sentDown && (names.length > 0 || this.#downPause === undefined)) {
@@ -219,8 +222,12 @@ export class LocalTags {
    * fails to start with that file.
    */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
-    const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);
-    if (problem !== undefined) throw new TagsSizeError(problem);
+    const { protocol } = this.#settings;
+    // While the routing tags don't fit anyway, allow a change that doesn't make that worse.
+    const isNoWorse = fittedTags(tags, pluginTags, protocol).loss === this.loss;
+    const counted = pluginTags.filter(({ name }) => !(isNoWorse && isRoutingTag(name)));
+    const problem = tagsProblem(visibleTags(tags, counted), protocol);
+    if (problem !== undefined) throw new Error(problem);
   }
 
   async #save(tags: Tags): Promise<void> {
@@ -233,24 +240,6 @@ export class LocalTags {
       throw error;
     }
   }
-}
-
-/**
- * Merges the operator's and the plugins' tags into the set to announce. If several plugins set the
- * same tag, their values are joined. Operator tags take precedence, except for `drain`, whose
- * values are merged.
- */
-export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
-  const values = new Map<string, string>();
-  for (const { name, value } of pluginTags) {
-    const others = values.get(name);
-    const all = others === undefined ? [value] : `${others},${value}`.split(',');
-    values.set(name, [...new Set(all)].sort(byCodePoint).join(','));
-  }
-  const visible = { ...Object.fromEntries(values), ...tags };
-  const drained = values.get(drainTag);
-  if (drained === undefined) return visible;
-  return { ...visible, [drainTag]: mergedDrain(tags[drainTag], drained) };
 }
 
 /** @throws {TagsFileError} If the configuration has both tags and a tags file. */

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { InputOf } from '@tserf/client';
-import { shortList, type Timer } from '@tserf/core/internal';
+import type { Timer } from '@tserf/core/internal';
 import { serviceLimit } from '../../health/protocol.js';
 import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
 import type { Supervise } from '../../system/supervisor.js';
-import type { KnownNode } from '../facts.js';
+import type { KnownNode, NodeWarning } from '../facts.js';
 import type { StatusConfig } from '../settings.js';
 import type { InventoryFile } from './inventory-file.js';
 import { type inventoryProtocol, pluginLimits } from './protocol.js';
@@ -31,11 +31,7 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
    * to a plugin that is starting or has crashed.
    */
   arePluginsRunning(): boolean;
-  /**
-   * Raises the warning about services that no plugin checks, or resolves it if `message` is
-   * undefined.
-   */
-  warn(message: string | undefined): void;
+  warnings(): readonly NodeWarning[];
 }
 
 /** Interval between anti-entropy rounds. */
@@ -47,10 +43,8 @@ const batchMs = 100;
 /** Polling interval for plugins while any of them is not running. */
 const pluginPollMs = 1_000;
 
-/**
- * How long a plugin may take to start or restart before its unchecked services trigger a warning.
- */
-const uncheckedMs = 60_000;
+/** How long a plugin may take to restart before the health of its services is in doubt. */
+const restartMs = 5_000;
 
 /** How long an agent that hasn't heard from any peer is assumed to be still joining. */
 const settleMs = 15_000;
@@ -90,7 +84,8 @@ export class Inventory {
   readonly #dropped = new Map<string, number>();
   readonly #openedMs: number;
   #isAnnounced = false;
-  #uncheckedSinceMs: number | undefined;
+  /** Since when some plugin has not been running. */
+  #incompleteSinceMs: number | undefined;
   #updateTimer: Pick<Timer, 'cancel'> | undefined;
   #saveTimer: Pick<Timer, 'cancel'> | undefined;
 
@@ -118,6 +113,11 @@ export class Inventory {
     if (this.replicator.hasSynced || this.#host.clock.nowMs() - this.#openedMs > settleMs)
       return true;
     return this.#table.missing().length === 0;
+  }
+
+  /** Increases whenever an entry changes. */
+  get changes(): number {
+    return this.#table.changes;
   }
 
   /** Returns the current state of all nodes. */
@@ -194,12 +194,7 @@ export class Inventory {
   #updateOwnEntry(nowMs: number): void {
     const host = this.#host;
     const before = this.#table.entryOf(host.self);
-    const isComplete = host.arePluginsRunning();
-    if (!isComplete) this.changed(pluginPollMs);
-    const kept = isComplete ? [] : (before?.services ?? []);
-    const current = host.services();
-    this.#warnOfUnchecked(kept, current);
-    const all = [...kept, ...current];
+    const all = [...this.#keptServices(before?.services ?? []), ...host.services()];
     const services = [...new Map(all.map((service) => [service.name, service])).values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .slice(0, serviceLimit);
@@ -207,7 +202,13 @@ export class Inventory {
       .filter((name) => name.length <= pluginLimits.nameLength)
       .sort()
       .slice(0, pluginLimits.count);
-    const content = { isEphemeral: host.config().isEphemeral, isRemoved: false, plugins, services };
+    const content = {
+      isEphemeral: host.config().isEphemeral,
+      isRemoved: false,
+      warnings: host.warnings(),
+      plugins,
+      services,
+    };
     // Bump the revision at every start, so that agents that were offline learn that this node came
     // back in the meantime.
     if (this.#isAnnounced && isDeepStrictEqual({ ...before, ...content }, before)) return;
@@ -224,18 +225,18 @@ export class Inventory {
     for (const service of releases) this.#dropped.delete(service);
   }
 
-  /**
-   * Warns about services whose plugin is not running. Such services never get a `down` tag, so they
-   * would count as serving even after they fail.
-   */
-  #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
-    const checked = new Set(current.map(({ name }) => name));
-    const names = releasesOf({ services: kept }).filter((name) => !checked.has(name));
+  /** While a plugin is not running, any of the previous services may be its own. */
+  #keptServices(previous: readonly LocalService[]): readonly LocalService[] {
+    if (this.#host.arePluginsRunning()) {
+      this.#incompleteSinceMs = undefined;
+      return [];
+    }
+    this.changed(pluginPollMs);
     const nowMs = this.#host.clock.nowMs();
-    this.#uncheckedSinceMs = names.length === 0 ? undefined : (this.#uncheckedSinceMs ?? nowMs);
-    const isLasting = nowMs - (this.#uncheckedSinceMs ?? nowMs) >= uncheckedMs;
-    const message = `no health checks are running for ${shortList(names, 1)} because a plugin is not running: see "tserf handlers"`;
-    this.#host.warn(isLasting ? message : undefined);
+    this.#incompleteSinceMs ??= nowMs;
+    // What was known before the agent started says nothing about the present.
+    if (this.#isAnnounced && nowMs - this.#incompleteSinceMs < restartMs) return previous;
+    return previous.map(({ isDown, ...service }) => ({ ...service, doubt: 'no-plugin' }));
   }
 
   #runRounds(): Promise<void> {

@@ -1,7 +1,7 @@
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
-import { serviceLimit } from '../../health/protocol.js';
+import { serviceLimit, warningSchema } from '../../health/protocol.js';
 import { versionLimit } from '../../health/service-report.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
@@ -12,6 +12,9 @@ export const inventoryLimits = { nodes: 20_000, services: 100_000 };
 
 /** Maximum number of plugins in an entry, and the maximum length of their names. */
 export const pluginLimits = { count: 100, nameLength: 128 };
+
+/** Maximum number of warnings in an entry. */
+export const warningLimit = 32;
 
 /** The number of hashes in a digest. */
 export const bucketCount = 64;
@@ -24,12 +27,20 @@ const entrySchema = z.object({
   /** Makes the entry a tombstone. */
   isRemoved: z.boolean(),
   plugins: z.array(z.string().max(pluginLimits.nameLength)).max(pluginLimits.count).readonly(),
+  warnings: z
+    .array(warningSchema.omit({ forMs: true }))
+    .max(warningLimit)
+    .refine((warnings) => warnings.every(({ message }) => printable(message) === message))
+    .refine((warnings) => new Set(warnings.map(({ name }) => name)).size === warnings.length)
+    .readonly()
+    .optional(),
   services: z
     .array(
       z.object({
         name: z.string().regex(serviceNamePattern),
         condition: z.enum(publishedConditions),
         doubt: z.enum(doubts).optional(),
+        isDown: z.boolean().optional(),
         version: z
           .string()
           .max(versionLimit)

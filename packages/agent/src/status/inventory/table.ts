@@ -141,7 +141,10 @@ export class InventoryTable {
     const row = this.#rows.get(node);
     if (row === undefined || row.entry.isRemoved) return false;
     const revision = row.entry.revision + tombstoneRevisionGap;
-    this.#put({ ...row.entry, revision, isRemoved: true, plugins: [], services: [] }, row.absence);
+    this.#put(
+      { ...row.entry, revision, isRemoved: true, plugins: [], warnings: [], services: [] },
+      row.absence,
+    );
     return true;
   }
 

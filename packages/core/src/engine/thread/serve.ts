@@ -2,8 +2,9 @@ import { remedyOf } from '../../common/remedy.js';
 import { after, type Timer } from '../../common/timer.js';
 import { Engine } from '../engine.js';
 import { EngineStartError } from '../engine-parts.js';
-import { type EngineCommand, type EngineNotice, shutdownRequest } from '../protocol.js';
+import { type EngineCommand, type EngineNotice, ownRequest, shutdownRequest } from '../protocol.js';
 import { Outbox } from './outbox.js';
+import { Watchdog } from './watchdog.js';
 
 /**
  * The engine's end of the channel to the application. Batching more than halves the cost per
@@ -26,6 +27,7 @@ export class EngineServer {
   readonly #port: EnginePort;
   readonly #outbox = new Outbox();
   #engine: Engine | undefined;
+  #watchdog: Watchdog | undefined;
   #inFlight = 0;
   #isFlushing = false;
   #flushedMs = Number.NEGATIVE_INFINITY;
@@ -49,6 +51,9 @@ export class EngineServer {
         this.#inFlight -= command.batches;
         this.#flushSoon();
         break;
+      case 'pong':
+        this.#watchdog?.pong();
+        break;
       default:
         // The application only sends other commands after startup, so the engine exists by now.
         this.#engine?.execute(command);
@@ -62,6 +67,7 @@ export class EngineServer {
       metrics.observe('dropped_events', () => this.#outbox.eventsDropped);
       metrics.observe('dropped_log_lines', () => this.#outbox.logsDropped);
       metrics.observe('dropped_query_answers', () => this.#outbox.answersDropped);
+      if (options.hungTag !== undefined) this.#startWatchdog(options.hungTag);
     } catch (error) {
       if (error instanceof EngineStartError) {
         const { code, message } = error;
@@ -74,10 +80,21 @@ export class EngineServer {
     }
   }
 
+  #startWatchdog(tag: string): void {
+    this.#watchdog = new Watchdog({
+      ping: () => this.#notify({ type: 'ping' }),
+      setHung: (isHung) => {
+        const changes = isHung ? { set: { [tag]: '1' } } : { delete: [tag] };
+        this.#engine?.execute({ type: 'updateTags', request: ownRequest, changes });
+      },
+    });
+  }
+
   #notify(notice: EngineNotice): void {
     this.#outbox.add(notice);
     if (notice.type === 'done' && notice.request === shutdownRequest) this.#isStopping = true;
     if (notice.type === 'died') this.#isStopping = true;
+    if (this.#isStopping) this.#watchdog?.stop();
     const canWait = notice.type === 'event' || notice.type === 'log';
     if (!canWait || performance.now() - this.#flushedMs >= gatherMs) this.#flushSoon();
     else this.#gathering ??= after(gatherMs, () => this.#flush());

@@ -86,8 +86,10 @@ function conditionOf(
 
 export function problemText({ kind, name }: Problem): string {
   if (kind === 'service') return `${name} is down`;
-  if (kind === 'warning') return `${name} needs attention`;
-  return kind === 'handler' ? `handler ${name} is failing` : `${name} is out of sync`;
+  if (kind === 'resource') return `${name} is out of sync`;
+  if (name.startsWith('handler.')) return `${name.replace('.', ' ')} is failing`;
+  if (name.startsWith('flapping.')) return `${name.replace('flapping.', '')} is flapping`;
+  return `${name} needs attention`;
 }
 
 /** Lists a member's services, such as `shop 2.8.0, nginx`. */

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { downServices, downTag, warningNames, warnTag } from '@tserf/agent/http';
+import { downServices, downTag, mayBeDown } from '@tserf/agent/http';
+import type { NodeSummary } from '@tserf/agent/plugin';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
@@ -39,6 +40,8 @@ export class Recorder {
   /** Separate files keep frequent events or tag changes from displacing node failures. */
   readonly #files: Readonly<Record<'nodes' | 'tags' | 'messages', TimelineFile>>;
   readonly #known = new Map<string, { member: SerfMember; since?: number | undefined }>();
+  /** The names of each node's warnings when it was last seen alive. */
+  #warnings = new Map<string, readonly string[]>();
   #count = 0;
   #period: { messages: number; readonly timer: Timer } | undefined;
 
@@ -57,6 +60,26 @@ export class Recorder {
   record(event: MemberEvent | UserEvent | QueryEvent): void {
     if (event.type === 'user' || event.type === 'query') this.#recordMessage(event);
     else this.#recordMembers(event);
+  }
+
+  /** Records the warnings that have been raised or resolved since the last call. */
+  recordWarnings(nodes: readonly Pick<NodeSummary, 'name' | 'isAlive' | 'warnings'>[]): void {
+    const before = this.#warnings;
+    this.#warnings = new Map();
+    /** Nodes with the same change share an entry. */
+    const entries = new Map<string, Fields & Pick<Entry, 'nodes'>>();
+    const note = (type: 'warning' | 'resolved', name: string, node: string) => {
+      const entry = entries.get(`${type} ${name}`) ?? { kind: 'node', type, name, nodes: [] };
+      entries.set(`${type} ${name}`, { ...entry, nodes: [...entry.nodes, node] });
+    };
+    for (const { name: node, isAlive, warnings } of nodes) {
+      const had = before.get(node) ?? [];
+      const has = isAlive ? warnings.map(({ name }) => name) : had;
+      this.#warnings.set(node, has);
+      for (const name of has) if (!had.includes(name)) note('warning', name, node);
+      for (const name of had) if (!has.includes(name)) note('resolved', name, node);
+    }
+    for (const entry of entries.values()) this.add(entry);
   }
 
   add({ at = Date.now(), output, ...fields }: Fields): void {
@@ -152,11 +175,7 @@ function* changesOf(
   const wasDown = downServices(old?.tags ?? {});
   const isDown = downServices(now.tags);
   for (const name of isDown) if (!wasDown.includes(name)) yield { type: 'down', name };
-  for (const name of wasDown) if (!isDown.includes(name)) yield { type: 'up', name };
-  const hadWarnings = warningNames(old?.tags ?? {});
-  const warnings = warningNames(now.tags);
-  for (const name of warnings) if (!hadWarnings.includes(name)) yield { type: 'warning', name };
-  for (const name of hadWarnings) if (!warnings.includes(name)) yield { type: 'resolved', name };
+  for (const name of wasDown) if (!mayBeDown(now.tags, name)) yield { type: 'up', name };
   const Before = tagsText((old ?? now).tags);
   const After = tagsText(now.tags);
   if (Before !== After) yield { type: 'tags', facts: { Before, After } };
@@ -167,9 +186,9 @@ function factsOf([only, other]: readonly SerfMember[]): Entry['facts'] {
   return { Address: joinHostPort(only.address, only.port), Tags: tagsText(only.tags) };
 }
 
-/** Omits the `down` and `warn` tags, whose changes get separate entries. */
+/** Omits the `down` tag, whose changes get separate entries. */
 function tagsText(tags: Tags): string {
-  const pairs = Object.entries(tags).filter(([name]) => name !== downTag && name !== warnTag);
+  const pairs = Object.entries(tags).filter(([name]) => name !== downTag);
   return (
     pairs
       .map((pair) => pair.join('='))

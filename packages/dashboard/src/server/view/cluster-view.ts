@@ -1,12 +1,9 @@
 import { downServices, type HttpHost } from '@tserf/agent/http';
 import {
   type ClusterStatus,
-  type NodeReport,
   type NodeSummary,
   nodeReportQuery,
   servicesQuery,
-  warningNames,
-  warningsQuery,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { within } from '@tserf/core/internal';
@@ -36,7 +33,7 @@ const tickMs = 500;
  */
 const roundMs = (members: number) => Math.max(2_000, members * 15);
 
-/** The interval for polling health check results and warnings. */
+/** The interval for polling health check results. */
 const servicesMs = 15_000;
 
 /** How long each of the first three rounds of queries waits for slow nodes. */
@@ -69,7 +66,6 @@ export class ClusterView {
   readonly #recorder: Recorder;
   readonly #reports;
   readonly #services;
-  readonly #warnings;
   readonly #pluginEntries: PluginEntries;
   #snapshot: Snapshot;
   /** Keyed by service name. */
@@ -77,7 +73,7 @@ export class ClusterView {
   /** Keyed by plugin name. */
   #kindViews = new Map<string, KindView>();
   #coordinates = new Map<string, Node['coordinate']>();
-  /** Each live member's down services and warnings as of the last tick. */
+  /** Each live member's down services as of the last tick. */
   #troubles = new Map<string, string>();
   readonly #pollErrors: unknown[] = [];
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
@@ -107,7 +103,6 @@ export class ClusterView {
     this.#recorder = recorder;
     this.#reports = new Survey(host, nodeReportQuery, {});
     this.#services = new Survey(host, servicesQuery, {});
-    this.#warnings = new Survey(host, warningsQuery, {});
     this.#pluginEntries = new PluginEntries(host);
     this.complete = this.#start().catch((error) => void this.#pollErrors.push(error));
     const tick = async () => {
@@ -222,28 +217,17 @@ export class ClusterView {
   async #pollNodes(): Promise<void> {
     const live = this.#host.members().filter(({ status }) => status === 'alive');
     const down = new Map(live.map(({ name, tags }) => [name, downServices(tags).join()]));
-    const warned = new Map(live.map(({ name, tags }) => [name, warningNames(tags).join()]));
-    const troubles = new Map(
-      live.map(({ name }) => [name, `${down.get(name)} ${warned.get(name)}`]),
-    );
-    const changed = [...down.keys()].filter(
-      (name) => this.#troubles.get(name) !== troubles.get(name),
-    );
-    this.#troubles = troubles;
+    const changed = [...down.keys()].filter((name) => this.#troubles.get(name) !== down.get(name));
+    this.#troubles = down;
     const intervalMs = roundMs(live.length);
     const isRoundDue = this.#isDue('nodes', intervalMs);
     const servicesIntervalMs = Math.max(servicesMs, intervalMs);
     const areServicesDue = this.#isDue('services', servicesIntervalMs);
-    const candidates = areServicesDue ? [...down.keys()] : changed;
     this.#reports.forgetOlderThan(3 * servicesIntervalMs);
     this.#services.forgetOlderThan(3 * servicesIntervalMs);
-    this.#warnings.forgetOlderThan(3 * servicesIntervalMs);
     await Promise.all([
       this.#reports.ask(isRoundDue ? undefined : changed.slice(0, directLimit)),
       this.#services.ask(areServicesDue ? undefined : changed.slice(0, directLimit)),
-      this.#warnings.ask(
-        candidates.filter((name) => warned.get(name) !== '').slice(0, directLimit),
-      ),
       isRoundDue && this.#readCoordinates(),
     ]);
   }
@@ -328,8 +312,7 @@ export class ClusterView {
           .map(
             ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
           ),
-        ...handlerProblems(report, resourceProblems),
-        ...(summary?.warnings ?? []).map((warning) => this.#warningProblem(name, warning)),
+        ...warningProblems(summary, resourceProblems),
       ],
     };
   }
@@ -341,13 +324,6 @@ export class ClusterView {
     const receivedAt = this.#services.receivedAt(node);
     const since = forMs === undefined || receivedAt === undefined ? undefined : receivedAt - forMs;
     return { kind: 'service', name, reason, since };
-  }
-
-  #warningProblem(node: string, name: string): Problem {
-    const warning = this.#warnings.of(node)?.find((each) => each.name === name);
-    const receivedAt = this.#warnings.receivedAt(node);
-    if (warning === undefined || receivedAt === undefined) return { kind: 'warning', name };
-    return { kind: 'warning', name, reason: warning.message, since: receivedAt - warning.forMs };
   }
 }
 
@@ -379,21 +355,18 @@ function awaySince(summary: NodeSummary | undefined): number | undefined {
   return summary?.state === 'failed' || summary?.state === 'stopped' ? summary.sinceMs : undefined;
 }
 
-/** Omits problems in which a rollout plugin merely repeats a problem with one of its resources. */
-function handlerProblems(
-  report: NodeReport | undefined,
+/** Omits warnings in which a rollout plugin merely repeats the problems of its resources. */
+function warningProblems(
+  summary: NodeSummary | undefined,
   resourceProblems: readonly ResourceProblem[],
 ): Problem[] {
-  const problemsOf = (plugin: string | undefined) =>
-    resourceProblems
-      .filter(({ resource }) => resource.kind.plugin === plugin)
-      .map(({ resource, reason }) => ({ name: resource.name, reason }));
-  return (report?.problems ?? [])
-    .filter(({ plugin, reason }) => !onlyRepeats(reason, problemsOf(plugin)))
-    .map(({ handler, reason, sinceMs }) => ({
-      kind: 'handler',
-      name: handler,
-      reason,
+  const shown = resourceProblems.map(({ resource, reason }) => ({ name: resource.name, reason }));
+  return (summary?.warnings ?? [])
+    .filter(({ message }) => !onlyRepeats(message, shown))
+    .map(({ name, message, sinceMs }) => ({
+      kind: 'warning',
+      name,
+      reason: message,
       since: sinceMs,
     }));
 }

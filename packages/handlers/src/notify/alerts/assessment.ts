@@ -83,7 +83,7 @@ function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): 
     case 'maintenance':
       return [];
     case 'alive':
-      return warnings.map((warning) => ({
+      return warnings.map(({ name: warning }) => ({
         subject: { type: 'warning', warning, node },
         urgency: 'now',
       }));
@@ -128,7 +128,9 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
     // re-raised their warnings either.
     const isBack = node.state === 'alive' && !starting.has(node.name);
     if (subject.type === 'warning')
-      return isBack && !node.warnings.includes(subject.warning) ? 'recovered' : undefined;
+      return isBack && !node.warnings.some(({ name }) => name === subject.warning)
+        ? 'recovered'
+        : undefined;
     if (node.state === 'maintenance') return 'maintenance';
     return isBack ? 'recovered' : undefined;
   };

@@ -5,7 +5,6 @@ import {
   outputsOf,
   printable,
   servicesQuery,
-  warningsQuery,
 } from '@tserf/agent/plugin';
 import { keyOf, type Subject } from '../alerts/subject.js';
 import { downInstances, type Reasons } from '../alerts/wording.js';
@@ -17,8 +16,8 @@ const reasonLimit = 200;
 const timeoutMs = 2_000;
 
 /**
- * Queries nodes for failure reasons and warning messages. Returns whatever arrives in time, and
- * never rejects.
+ * Collects the messages in the status, and asks nodes why their checks fail. Returns whatever
+ * arrives in time, and never rejects.
  */
 export async function askReasons(
   subjects: readonly Subject[],
@@ -28,29 +27,26 @@ export async function askReasons(
   const all = subjects.flatMap((subject) =>
     subject.type === 'outage' ? downInstances(status, subject.service).slice(0, 2) : [subject],
   );
-  const nodesWith = (type: 'service' | 'warning') => {
-    const nodes = all.flatMap((subject) => (subject.type === type ? [subject.node] : []));
-    return [...new Set(nodes)].slice(0, nodeLimit);
-  };
+  const failing = new Set(
+    all.flatMap((subject) => (subject.type === 'service' ? subject.node : [])),
+  );
   const reasons = new Map<string, string>();
   const add = (subject: Subject, reason: string | undefined) => {
     if (reason) reasons.set(keyOf(subject), printable(reason.slice(0, reasonLimit)));
   };
   async function askServices(): Promise<void> {
     const send = (nodes: readonly string[]) => ask(servicesQuery, {}, { nodes, timeoutMs });
-    const { outputs } = outputsOf(await askMembers(nodesWith('service'), send, { tries: 1 }));
+    const { outputs } = outputsOf(
+      await askMembers([...failing].slice(0, nodeLimit), send, { tries: 1 }),
+    );
     for (const [node, services] of outputs)
       for (const { name, reason } of services)
         add({ type: 'service', service: name, node }, reason);
   }
-  async function askWarnings(): Promise<void> {
-    const send = (nodes: readonly string[]) => ask(warningsQuery, {}, { nodes, timeoutMs });
-    const { outputs } = outputsOf(await askMembers(nodesWith('warning'), send, { tries: 1 }));
-    for (const [node, warnings] of outputs)
-      for (const { name, message } of warnings)
-        add({ type: 'warning', warning: name, node }, message);
-  }
-  await Promise.allSettled([askServices(), askWarnings()]);
+  await Promise.allSettled([askServices()]);
+  for (const { name: node, warnings } of status.nodes)
+    for (const { name, message } of warnings)
+      add({ type: 'warning', warning: name, node }, message);
   for (const { name: service, nodes, warnings } of status.services) {
     for (const { node, reason } of nodes) add({ type: 'service', service, node }, reason);
     for (const { name, message } of warnings)

@@ -1,4 +1,4 @@
-import { byCodePoint, downServices } from '@tserf/agent/plugin';
+import { byCodePoint, mayBeDown } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
 import { drainFilter } from './drain.js';
@@ -39,7 +39,7 @@ export class BackEndTable {
     const failed = undrained.filter(({ status }) => status === 'failed').map(({ name }) => name);
     const live = undrained.filter(({ status }) => status === 'alive');
     const down = live.filter(({ tags }) =>
-      downServices(tags).includes(service ?? (select['role'] && tags['role']) ?? ''),
+      mayBeDown(tags, service ?? (select['role'] && tags['role']) ?? ''),
     );
     const alive = this.#read(
       live.filter((member) => !down.includes(member)),
@@ -56,8 +56,10 @@ export class BackEndTable {
       );
     }
     const next = dedupeByAddress(alive, lost, problems);
+    // A pool also runs empty in a deploy or a reboot, and the status reports it if that lasts.
+    const isPlanned = selected.length > 0 && live.length + failed.length === 0;
     if (next.length > 0) this.#backEnds = next;
-    else problems.push(this.#emptyProblem());
+    else if (!isPlanned) problems.push(this.#emptyProblem());
     return { backEnds: this.#backEnds, problems };
   }
 

@@ -155,14 +155,18 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
         reason: message,
         forMs,
       }));
-    const reason = 'the node lists it in its "warn" tag';
-    return warnings.map((warning) => ({ node, warning, state: 'warning', reason }));
+    return warnings.map(({ name, message }) => ({
+      node,
+      warning: name,
+      state: 'warning',
+      reason: message,
+    }));
   });
 }
 
 /**
  * Queries the nodes, skipping any that send no valid reply. The problems of skipped nodes can still
- * be read from their tags.
+ * be read from the status.
  */
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,

@@ -148,7 +148,8 @@ test('keeps the last servers when no member is left', () => {
   pool = table.update(members('left', 'left'), 3);
 
   expect(names(pool)).toEqual(['web-2']);
-  expect(pool.problems).toEqual([
+  expect(pool.problems).toEqual([]);
+  expect(table.update(tagged({ down: 'web' }), 4).problems).toEqual([
     'no live member with role=web can serve; keeping the last known servers in the pool',
   ]);
 });
@@ -180,4 +181,10 @@ test('max_loss does not keep a server that is drained as well as down', () => {
   const pool = table.update(tagged({}, { down: 'shop' }, { down: 'shop', drain: 'shop' }), 1);
 
   expect(names(pool)).toEqual(['web-1', 'web-2']);
+});
+
+test('removes a member whose tags have no room to say which of its services are down', () => {
+  const pool = new BackEndTable(options).update(tagged({ down: '*' }, {}), 0);
+
+  expect(names(pool)).toEqual(['web-2']);
 });

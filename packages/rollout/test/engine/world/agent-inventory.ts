@@ -41,7 +41,7 @@ export class AgentInventory {
         services: () => agent.services.list(),
         isExpected: (service) => agent.services.isExpected(service),
         arePluginsRunning: () => agent.isStarted,
-        warn() {},
+        warnings: () => [],
       },
       (table) => this.#file(table),
     ).then((inventory) => {
