@@ -155,7 +155,7 @@ export class CheckHistory {
 
   /** Writes the file. Failures are reported, and the next save retries. */
   async save(): Promise<void> {
-    if (this.services.size === 0) return;
+    if (this.services.size === 0 && this.#savedMs === Number.NEGATIVE_INFINITY) return;
     this.#savedMs = this.#nowMs();
     const saved = { clockMs: this.#savedMs, savedMs: Date.now(), services: [...this.services] };
     const file = this.#open();

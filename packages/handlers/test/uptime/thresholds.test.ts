@@ -45,8 +45,9 @@ test('thresholds warn without taking anything down, until they are removed', asy
   await using handler = await TestHandler.start(uptime, { options: { thresholds } });
 
   await expect
-    .poll(() => handler.member('self').tags)
-    .toEqual({ warn: expect.stringMatching(/disk-no-such-dir,memory$/) });
+    .poll(() => handler.warnings.map(({ name }) => name).join())
+    .toMatch(/disk-no-such-dir,memory$/);
+  expect(handler.member('self').tags).toEqual({});
   expect(handler.warnings.slice(-2)).toMatchObject([
     { message: expect.stringContaining('cannot measure the disk containing /no/such/dir') },
     { message: expect.stringMatching(/^memory is \d+ % full; the threshold is 0.01 %$/) },

@@ -14,5 +14,5 @@ test.each([
 test('the number of services that a member can list is bounded', () => {
   const down = Array.from({ length: 100_000 }, (_, index) => index).join(',');
 
-  expect(downServices({ down })).toHaveLength(100);
+  expect(downServices({ down })).toHaveLength(256);
 });

@@ -166,7 +166,7 @@ test("an operator's tag overrides those of plugins until it is deleted", async (
 test('a plugin tag that is too long is refused, and does not block others', async () => {
   const tags = await open({});
   const plugin = {};
-  await expect(tags.setForPlugin(plugin, 'down', 'x'.repeat(600), announce)).rejects.toThrow(
+  await expect(tags.setForPlugin(plugin, 'note', 'x'.repeat(600), announce)).rejects.toThrow(
     'Encoded length of tags exceeds limit of 512 bytes',
   );
 
