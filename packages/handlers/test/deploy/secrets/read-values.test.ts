@@ -11,9 +11,12 @@ const piped = (input: string | Uint8Array) => recordIo({ input: Buffer.from(inpu
 
 test.each([
   ['A=b', 'b'],
-  ['\ufeff# comment\r\n\r\n  export A = b c  # why\r\n', 'b c'],
+  ['# comment\r\n\r\n  export A = b c  # why\r\n', 'b c'],
   ['A=p#ss$word=', 'p#ss$word='],
   ['A=#1', '#1'],
+  ["A='$HOME $(id)'", '$HOME $(id)'],
+  ['A="\\$HOME"', '$HOME'],
+  ['A=$2b$10$N9qo8uLO', '$2b$10$N9qo8uLO'],
   ['A=', ''],
   ['A= # none', ''],
   ["A='one \\n\n # two' # why", 'one \\n\n # two'],
@@ -27,6 +30,14 @@ test.each([
   ['B="swordfish', 'expected NAME=value'],
   ["B='sword'fish", 'expected NAME=value'],
   ['swordfish/+x==', 'must start with a letter'],
+  [`B=sword\${fish}`, 'does not expand'],
+  ['B="sword:$A@db"', 'does not expand'],
+  ['B=$(cat swordfish)', 'does not expand'],
+  ['B=`swordfish`', 'backticks'],
+  ['B=sword\\ fish', 'backslash'],
+  ['B="encrypted:swordfish"', 'decrypt'],
+  ['B=ENC[AES256_GCM,data:swordfish]', 'decrypt'],
+  ['B=op://shop/db/swordfish', 'decrypt'],
   ['A=swordfish', 'A is set twice'],
   ['PATH=swordfish', 'PATH is reserved'],
 ])('the line %j is an error that does not quote it', (line, message) => {
@@ -38,6 +49,27 @@ test.each([
 test('only the named variables are read from an env file, and all must be present', async () => {
   expect(texts(await readEnvFile('-', ['B'], piped('A=1\nB=2')))).toEqual({ B: '2' });
   await expect(readEnvFile('-', ['C'], piped('A=1'))).rejects.toThrow('does not set C');
+});
+
+test('variables that were not asked for may have any name and value', async () => {
+  const file = piped('PATH=$PATH:/opt\nA=1\nA=2\nB=2');
+
+  expect(texts(await readEnvFile('-', ['B'], file))).toEqual({ B: '2' });
+});
+
+test('says which variables of an env file are empty', async () => {
+  const terminal = recordIo({ input: Buffer.from('A=\nB=1\nC= #1') });
+
+  await readEnvFile('-', [], terminal.io);
+
+  expect(terminal.stderr()).toBe('Warning: standard input sets A, C to an empty value\n');
+});
+
+test.for(['utf8', 'utf16le'] as const)("reads PowerShell's %s", async (encoding) => {
+  const input = (text: string) => piped(Buffer.from(`\ufeff${text}\r\n`, encoding));
+
+  expect(texts(await readEnvFile('-', [], input('A=é')))).toEqual({ A: 'é' });
+  expect(texts(await askForValues(['A'], input('é')))).toEqual({ A: 'é' });
 });
 
 test('one trailing newline is stripped from standard input', async () => {

@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { systemErrorText } from '@tserf/agent/plugin';
-import { CommandError, type Io } from '@tserf/command';
-import { totalLimitBytes, valueProblem } from '../../secrets/names.js';
+import { CommandError, type Io, printLine } from '@tserf/command';
+import { withoutByteOrderMark } from '../../../shared/windows-text.js';
+import { listNames, totalLimitBytes, valueProblem } from '../../secrets/names.js';
 import { parseEnvFile } from './env-file.js';
 
 /** Keeps an endless pipe from exhausting memory. */
@@ -20,14 +21,18 @@ export async function readEnvFile(file: string, names: readonly string[], io: Io
   const source = file === '-' ? 'standard input' : file;
   const bytes = await readAll(file === '-' ? io.input : createReadStream(file), source);
   if (!isUtf8(bytes)) throw new CommandError(`${source} is not UTF-8 text`);
-  const all = parseEnvFile(bytes.toString(), source);
-  if (all.size === 0) throw new CommandError(`${source} does not set any variables`);
+  const all = parseEnvFile(bytes.toString(), source, names);
+  if (all.size === 0 && names.length === 0)
+    throw new CommandError(`${source} does not set any variables`);
   const values = new Map<string, Uint8Array>();
   for (const name of names.length > 0 ? names : all.keys()) {
     const value = all.get(name);
     if (value === undefined) throw new CommandError(`${source} does not set ${name}`);
     values.set(name, checkValue(name, Buffer.from(value)));
   }
+  const empty = [...all.keys()].filter((name) => all.get(name) === '');
+  if (empty.length > 0)
+    printLine(io.stderr, `Warning: ${source} sets ${listNames(empty)} to an empty value`);
   return values;
 }
 
@@ -107,5 +112,5 @@ async function readAll(stream: AsyncIterable<Uint8Array>, source: string): Promi
   }
   if (sizeBytes > inputLimitBytes)
     throw new CommandError(`${source} is too large to be used for secrets`);
-  return Buffer.concat(chunks);
+  return withoutByteOrderMark(Buffer.concat(chunks));
 }
