@@ -26,6 +26,8 @@ export {
   sha256Of,
 } from './manifest/manifest.js';
 export { ManifestBudget } from './manifest/validate.js';
+export { applyIgnoreFiles } from './source/apply-ignore-files.js';
 export { type ChunkSource, FileSet } from './source/file-set.js';
+export { guessMode } from './source/guess-mode.js';
 export { isMacMetadata } from './source/mac-metadata.js';
 export { readDirectory } from './source/read-directory.js';

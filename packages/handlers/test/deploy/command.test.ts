@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { generateKeyPairSync } from 'node:crypto';
+import { chmodSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { sha256Of } from '@tserf/rollout';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -46,14 +48,99 @@ test('strips a single top-level directory and says so, unless told to keep it', 
   expect(kept.output).not.toContain('Stripped');
 });
 
-test('omits .git even from an archive, and warns when a release contains .env', async () => {
+describe.for(['a directory', 'an archive'])('from %s', (kind) => {
+  const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
+
+  function deployTree(texts: Record<string, string>, mode = 0o644) {
+    const dir = testDir();
+    writeTree(join(dir, 'shop'), { 'index.html': 'hello', ...texts });
+    for (const path of Object.keys(texts)) chmodSync(join(dir, 'shop', path), mode);
+    if (kind === 'a directory') return deploy('1', join(dir, 'shop'));
+    execFileSync('tar', ['-cf', 'shop.tar', 'shop'], { cwd: dir });
+    return deploy('1', join(dir, 'shop.tar'));
+  }
+
+  test.for([
+    ['.env', 'is an env file', 'A=hunter2'],
+    ['api/.env.production.local', 'is an env file', 'export A=hunter2'],
+    ['.env.production', 'contains credentials', 'DB=postgres://shop:hunter2@db/shop'],
+    ['prod.env', 'contains credentials', 'A=1\r\nAPI_TOKEN="hunter2"'],
+    ['.npmrc', 'contains credentials', '//registry.npmjs.org/:_authToken=hunter2'],
+    ['config/master.key', 'contains credentials', 'hunter2'],
+    ['ci', 'contains a private key', `${key}`],
+    ['account.json', 'contains a private key', JSON.stringify({ key })],
+    ['a.png', 'is a Git LFS pointer', 'version https://git-lfs.github.com/spec/v1\noid sha256:0'],
+    ['start', 'is a shell script with Windows line endings', '#!/usr/bin/env bash\r\nls\r\n'],
+  ])('refuses %s, which %s', async ([path = '', problem, text = '']) => {
+    const result = await deployTree({ [path]: text });
+
+    expect(result).toEqual(refusal(`${path} ${problem}`));
+    expect(result.output).not.toContain('hunter2');
+  });
+
+  test('accepts what only resembles a secret', async () => {
+    const { code, output } = await deployTree({
+      '.env': '# Nothing yet\nTOKEN=\nKEY=""\n',
+      '.env.example': 'PASSWORD=changeme',
+      '.env.production': 'PORT=80\nNEXT_PUBLIC_MAPS_KEY=abc',
+      '.npmrc': '//registry.npmjs.org/:_authToken=$NPM_TOKEN',
+      'ca.pem': rootCertificates.slice(0, 3).join('\n'),
+      'pem.js': "text.startsWith('-----BEGIN PRIVATE KEY-----')",
+      'node_modules/a/server.key': `${key}`,
+      'venv/lib/python3.11/site-packages/a/key.pem': `${key}`,
+      'test/key.pem': `${key}`,
+    });
+
+    expect(code).toBe(0);
+    expect(output).not.toContain('Warning');
+  });
+
+  test('leaves out .git and what .tserfignore lists', async () => {
+    const texts = { '.git/config': '', '.env': 'A=1', 'tmp/a/b': '', 'tmp/.tserfignore': '!b' };
+
+    const { staged } = await deployTree({ ...texts, '.tserfignore': '.env\r\ntmp/\r\n' });
+
+    expect(staged?.['content']).toEqual({ manifest });
+  });
+
+  test('sends a secret that .tserfignore includes by name, and says who can read it', async () => {
+    const withRules = (rules: string, mode?: number) =>
+      deployTree({ 'api/.env': 'A=1', '.tserfignore': rules }, mode);
+    const warning = 'every user of the nodes can read api/.env';
+
+    expect(await withRules('*\n!api\n!api/**')).toEqual(refusal('!/api/.env'));
+    expect(await withRules('!/api/.env\r\n')).toMatchObject({
+      code: 0,
+      output: expect.stringContaining(warning),
+    });
+    expect(await withRules('!.env', 0o600)).toMatchObject({
+      code: 0,
+      output: expect.not.stringContaining(warning),
+    });
+  });
+
+  test.for<[string, Record<string, string>, number]>([
+    ['manage.py has Windows line endings', { 'manage.py': '#!/usr/bin/python3\r\n' }, 0o755],
+    ['only their owner can read the files', { 'index.html': 'hello' }, 0o600],
+    ['is a file name, not a path', { 'css\\a.css': 'a' }, 0o644],
+    ['is not extracted', { 'a.tar.gz': 'a', '.tserfignore': 'index.html' }, 0o644],
+  ])('warns: %s', async ([warning, texts, mode]) => {
+    expect(await deployTree(texts, mode)).toMatchObject({
+      code: 0,
+      output: expect.stringContaining(warning),
+    });
+  });
+});
+
+test("says which of an archive's files and modes are not deployed", async () => {
   const path = join(testDir(), 'shop.tar');
-  writeFileSync(path, craftTar({ path: '.git/config' }, { path: '.env', text: 'A=1' }));
+  const rules = { path: '.tserfignore', text: 'log' };
+  writeFileSync(path, craftTar(rules, { path: 'log/a' }, { path: 'su', mode: 0o4755 }));
 
-  const { staged, output } = await deploy('1', path);
+  const { output } = await deploy('1', path);
 
-  expect(staged?.['content']).toEqual({ manifest: fileSetOf({ '.env': 'A=1' }).manifest });
-  expect(output).toContain('The release contains .env');
+  expect(output).toContain("Left out what the archive's .tserfignore lists: log\n");
+  expect(output).toContain('Dropped the setuid and setgid bits of su\n');
 });
 
 test('shows no part of a password whose slash was not escaped', async () => {
@@ -92,7 +179,7 @@ test.for<[string, () => string[]]>([
   expect(await deploy(...args())).toEqual(refusal(message));
 });
 
-test('in a Git checkout, the version is the commit, plus a hash if there are uncommitted changes', async () => {
+test('in a Git checkout, the version is the commit, plus a hash if the files differ from it', async () => {
   const dir = testDir();
   const env = { PATH: process.env['PATH'] };
   const git = (line: string) => `${execFileSync('git', line.split(' '), { cwd: dir, env })}`;
@@ -110,6 +197,15 @@ test('in a Git checkout, the version is the commit, plus a hash if there are unc
   expect(dirty).toMatch(new RegExp(`^${commit}-dirty-[0-9a-f]{8}$`));
   writeTree(dir, { new: 'two' });
   expect(await version()).not.toBe(dirty);
+
+  const withHash = new RegExp(`^${commit}-[0-9a-f]{8}$`);
+  writeTree(dir, { '.git/info/exclude': 'new' });
+  expect(await version()).toMatch(withHash);
+  git('clean -qfx');
+  expect(await version()).toBe(commit);
+  git('update-index --assume-unchanged index.html');
+  writeTree(dir, { 'index.html': 'edited' });
+  expect(await version()).toMatch(withHash);
 });
 
 describe('from a URL', () => {
@@ -137,6 +233,7 @@ describe('from a URL', () => {
 
   test.for<[string, RequestListener, string[]]>([
     ['the server responded with 404', (_, response) => response.writeHead(404).end(), []],
+    ['it is JSON', (_, response) => response.end('{"id":1}'), []],
     ['it is a web page', (_, response) => response.end('<html>'), []],
     [
       'specify the -checksum',

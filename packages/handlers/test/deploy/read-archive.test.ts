@@ -131,6 +131,23 @@ describe('archives from real tools', () => {
     expect(modesOf(contents)).toEqual({ css: 0o755, 'css/a.css': 0o644, 'index.html': 0o644 });
   });
 
+  test('scripts and programs become executable if the archive has no real modes', async () => {
+    const texts = { run: '#!/bin/sh\n', server: '\x7fELF', text: 'a' };
+    const tarWith = (mode: number) =>
+      craftTar(...Object.entries(texts).map(([path, text]) => ({ path, text, mode })));
+
+    for (const bytes of [craftZip(texts), tarWith(0o666), tarWith(0)])
+      expect(modesOf(await read(bytes))).toEqual({ run: 0o755, server: 0o755, text: 0o644 });
+    expect(modesOf(await read(tarWith(0o644)))).toMatchObject({ run: 0o644 });
+  });
+
+  test('whoever may read a directory may also enter it', async () => {
+    const dir = (path: string, mode: number) => ({ path, mode, type: 'Directory' }) as const;
+    const tar = craftTar(dir('a', 0o666), dir('b', 0o640), dir('c', 0), { path: 'd' });
+
+    expect(modesOf(await read(tar))).toMatchObject({ a: 0o755, b: 0o750, c: 0o755 });
+  });
+
   test('drops special bits, and write permission for group and others', async () => {
     const tar = craftTar(
       { path: 'bin', type: 'Directory', mode: 0o1777 },

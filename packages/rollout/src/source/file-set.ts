@@ -33,6 +33,8 @@ export class FileSet {
   readonly contents: ValidManifest;
   /** The root, the pages, and the chunks of the files. */
   readonly chunks: readonly Chunk[];
+  /** The paths that a `.tserfignore` asks for explicitly, with a line such as `!.env`. */
+  readonly includedByName: ReadonlySet<string>;
   readonly #source: ChunkSource;
   /** The root and the pages, by hash. */
   readonly #own: ReadonlyMap<string, Uint8Array>;
@@ -70,13 +72,19 @@ export class FileSet {
    * @param entries The entries, in any order. Missing parent directories are added with mode 755.
    * @throws {ManifestError} If the entries do not form a valid manifest, or exceed the limits.
    */
-  constructor(entries: readonly Entry[], source: ChunkSource, limits: ManifestLimits) {
+  constructor(
+    entries: readonly Entry[],
+    source: ChunkSource,
+    limits: ManifestLimits,
+    includedByName: ReadonlySet<string> = new Set(),
+  ) {
     const sorted = withParents(entries).sort((one, other) => comparePaths(one.path, other.path));
     this.contents = validateManifest(sorted, limits);
     const { root, pages } = encodeManifest(this.contents.entries);
     const own = [root, ...pages];
     this.manifest = sha256Of(root);
     this.chunks = [...own.map(chunkOf), ...fileChunks(this.contents.entries)];
+    this.includedByName = includedByName;
     this.#source = source;
     this.#own = new Map(own.map((bytes) => [sha256Of(bytes), bytes]));
   }

@@ -11,7 +11,6 @@ import {
 } from 'node:fs';
 import { join, sep } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/agent/plugin';
-import ignore, { type Ignore } from 'ignore';
 import {
   chunkBytes,
   type Entry,
@@ -23,24 +22,13 @@ import {
 } from '../manifest/manifest.js';
 import { ManifestBudget } from '../manifest/validate.js';
 import { type ChunkSource, FileSet } from './file-set.js';
-import { isMacMetadata } from './mac-metadata.js';
-
-const ignoreFile = '.tserfignore';
-
-/** Names that are ignored at any depth. In a submodule or worktree, `.git` is a file. */
-const alwaysIgnored = ['.git', ignoreFile];
-
-const ignoreOptions = { ignorecase: false, allowRelativePaths: true };
-
-/** The patterns of one `.tserfignore`, and the path of its directory with a trailing slash. */
-interface IgnoreRules {
-  readonly prefix: string;
-  readonly patterns: Ignore;
-}
+import { guessMode } from './guess-mode.js';
+import { IgnoreRules, ignoreFile, isNeverSent } from './ignore-rules.js';
 
 interface Found {
   readonly path: string;
   readonly stats: Stats;
+  readonly isIncludedByName: boolean;
 }
 
 /**
@@ -61,7 +49,7 @@ export function readDirectory(
 ): FileSet {
   const budget = new ManifestBudget(limits);
   const found: Found[] = [];
-  for (const each of walk(dir, '', [])) {
+  for (const each of walk(dir, '', new IgnoreRules())) {
     budget.spend(each.path, each.stats.isFile() ? each.stats.size : 0);
     found.push(each);
   }
@@ -82,7 +70,8 @@ export function readDirectory(
     const target = reading(dir, path, (link) => readlinkSync(link));
     return { path, type: 'link', target: target.replaceAll(sep, '/') };
   });
-  return new FileSet(entries, source, limits);
+  const named = found.filter((each) => each.isIncludedByName).map(({ path }) => path);
+  return new FileSet(entries, source, limits, new Set(named));
 }
 
 const isWindows = process.platform === 'win32';
@@ -91,50 +80,21 @@ function directoryMode({ mode }: Stats): number {
   return manifestMode('directory', mode);
 }
 
-function* walk(dir: string, prefix: string, outer: readonly IgnoreRules[]): Generator<Found> {
+function* walk(dir: string, prefix: string, outer: IgnoreRules): Generator<Found> {
   const names = reading(dir, prefix, (path) => readdirSync(path));
-  const rules = names.includes(ignoreFile) ? [readRules(dir, prefix), ...outer] : outer;
-  for (const name of names.filter((each) => !alwaysIgnored.includes(each))) {
+  const readOwn = () => reading(dir, prefix + ignoreFile, (path) => readFileSync(path));
+  const rules = names.includes(ignoreFile) ? outer.with(prefix, readOwn()) : outer;
+  for (const name of names) {
     const path = prefix + name;
-    if (isMacMetadata(path)) continue;
-    if (name.includes('\ufffd') && !isIgnored(path, rules))
+    if (isNeverSent(path)) continue;
+    if (name.includes('\ufffd') && !rules.ignores(path))
       throw new ManifestError(`the name of ${join(dir, path)} is not valid UTF-8`);
     const stats = reading(dir, path, (file) => lstatSync(file, { throwIfNoEntry: false }));
-    if (isIgnored(stats?.isDirectory() ? `${path}/` : path, rules)) continue;
+    if (rules.ignores(stats?.isDirectory() ? `${path}/` : path)) continue;
     if (stats === undefined) throw changedError(dir, path);
-    yield { path, stats };
-    if (!stats.isDirectory()) continue;
-    const inner = rules.map((each) => rulesInside(`${path}/`, each));
-    yield* walk(dir, `${path}/`, inner);
+    yield { path, stats, isIncludedByName: rules.includesByName(path) };
+    if (stats.isDirectory()) yield* walk(dir, `${path}/`, rules.inside(`${path}/`));
   }
-}
-
-function readRules(dir: string, prefix: string): IgnoreRules {
-  const text = reading(dir, prefix + ignoreFile, (path) => readFileSync(path, 'utf8'));
-  return { prefix, patterns: ignore(ignoreOptions).add(text) };
-}
-
-/**
- * Returns the rules that apply inside a directory. If an inner ignore file re-includes the
- * directory, outer patterns that match it must not apply to its contents.
- */
-function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
-  const { prefix, patterns } = rules;
-  const relative = directory.slice(prefix.length);
-  if (!patterns.ignores(relative)) return rules;
-  // Replace each path component with a wildcard, which avoids having to escape the names. This is
-  // safe because the resulting rules are used only inside this directory.
-  const negation = `!/${relative.replace(/[^/]+/g, '*')}`;
-  return { prefix, patterns: ignore(ignoreOptions).add(patterns).add(negation) };
-}
-
-/** As in Git, the innermost file with a matching pattern wins. */
-function isIgnored(path: string, rules: readonly IgnoreRules[]): boolean {
-  for (const { prefix, patterns } of rules) {
-    const { ignored, unignored } = patterns.test(path.slice(prefix.length));
-    if (ignored || unignored) return ignored;
-  }
-  return false;
 }
 
 /** Records the location of each chunk, and rereads it when it is needed for upload. */
@@ -157,7 +117,7 @@ class DirectorySource implements ChunkSource {
         const chunk = this.#buffer.subarray(0, Math.min(chunkBytes, size - offset));
         if (readSync(file, chunk, 0, chunk.length, offset) < chunk.length)
           throw changedError(this.#dir, path);
-        if (isWindows && offset === 0 && looksExecutable(chunk)) mode = 0o755;
+        if (isWindows && offset === 0) mode = guessMode(chunk);
         const hash = sha256Of(chunk);
         this.#locations.set(hash, { path, offset, size: chunk.length });
         sha256.push(hash);
@@ -185,15 +145,6 @@ class DirectorySource implements ChunkSource {
     if (sha256Of(chunk) !== sha256) throw changedError(this.#dir, path);
     return chunk;
   }
-}
-
-/**
- * Windows has no execute permission, so scripts and Linux executables are recognized by their first
- * bytes.
- */
-function looksExecutable(start: Buffer): boolean {
-  const text = start.toString('latin1', 0, 4);
-  return text.startsWith('#!') || text === '\x7fELF';
 }
 
 function reading<Result>(dir: string, path: string, read: (absolute: string) => Result): Result {

@@ -12,6 +12,7 @@ import {
   readRecipients,
   recipientsFile,
 } from '../../shared/recipients/recipients-file.js';
+import { describeSecret } from '../../shared/secret-files.js';
 import { encryptSecret } from '../../shared/secrets/encryption.js';
 import { parseDestination } from '../destination.js';
 import { kind, protocol } from '../protocol.js';
@@ -19,8 +20,6 @@ import { unlessRefused } from '../unless-refused.js';
 import type { LocalFile } from './read-files.js';
 
 type Context = Omit<RecipientsContext, 'keyCommand'>;
-
-const privateKey = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
 /**
  * Encrypts files for their confirmed recipients, and saves any newly confirmed recipients. The
@@ -56,7 +55,7 @@ export async function encrypt(
 }
 
 /**
- * Rejects if the user probably forgot `-secret`, because a file contains a private key or its path
+ * Rejects if the user probably forgot `-secret`, because a file looks like a secret or its path
  * is known to hold a secret.
  */
 export async function refuseKnownSecret(
@@ -64,9 +63,6 @@ export async function refuseKnownSecret(
   resource: string,
   files: readonly LocalFile[],
 ): Promise<void> {
-  const key = files.find(({ bytes }) => privateKey.test(Buffer.from(bytes).toString('latin1')));
-  if (key !== undefined)
-    throw new CommandError(`${key.path} contains a private key: specify -secret or -secret=false`);
   // Ignore errors, so that plain files can be pushed even if the home directory is unreadable.
   const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
   const paths = [resource, ...files.map(({ path }) => path)];
@@ -76,5 +72,9 @@ export async function refuseKnownSecret(
     const path = [secret, ...parts].find((each) => paths.includes(each));
     if (path !== undefined)
       throw new CommandError(`${path} was previously a secret: specify -secret or -secret=false`);
+  }
+  for (const { path, localName, bytes } of files) {
+    const secret = describeSecret(path, bytes) ?? (localName && describeSecret(localName, bytes));
+    if (secret) throw new CommandError(`${path} ${secret}: specify -secret or -secret=false`);
   }
 }

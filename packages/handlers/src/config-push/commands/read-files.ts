@@ -18,6 +18,8 @@ const resourceLimit = 1_024;
 export interface LocalFile {
   /** The absolute path on the nodes. */
   readonly path: string;
+  /** The name on this machine, if it may differ from the one on the nodes. */
+  readonly localName?: string;
   readonly bytes: Uint8Array;
   readonly isExecutable: boolean;
 }
@@ -70,7 +72,12 @@ export async function readFiles(
       sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
     // Never treat a pipe such as /dev/stdin (size 0) as executable, because its mode is
     // meaningless.
-    files.push({ path, bytes, isExecutable: size > 0 && (mode & 0o100) !== 0 });
+    files.push({
+      path,
+      localName: basename(source),
+      bytes,
+      isExecutable: size > 0 && (mode & 0o100) !== 0,
+    });
   }
   return files;
 }

@@ -1,4 +1,4 @@
-import { bool, commandTable, printLine, showText, text } from '@tserf/command';
+import { bool, CommandError, commandTable, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
 import { subcommands } from '../app/options.js';
@@ -6,6 +6,7 @@ import { imageContentSchema } from '../app/release.js';
 import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
+import { reviewFiles } from './review-files.js';
 
 /**
  * The `tserf deploy` command. If the first argument is not a subcommand, it is the name of an app.
@@ -15,7 +16,7 @@ export const command = defineRolloutCommand(kind, {
   argument: 'file',
   description: [
     'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. The deploy stops if it would take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues even if this command is interrupted. Exits with 0 when all live targets run the release.',
-    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only changed data is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
+    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only changed data is sent. A .tserfignore in the source works like .gitignore. Files that look like secrets are refused, unless it has a line such as !.env for each. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
     'No source is needed for a container, or for a release that is still stored on the nodes. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
@@ -66,11 +67,15 @@ export const command = defineRolloutCommand(kind, {
     const nameOf = version === undefined ? await versionFromGit(source) : () => version;
     const keepsTopDir = flags['keep-top-dir'];
     const files = await readSource(source, { sha256, keepsTopDir, limits, progress, printNote });
-    if (files.contents.entries.some(({ path }) => path === '.env'))
-      printNote(
-        'The release contains .env, which is not encrypted (to exclude it, list it in .tserfignore)',
-      );
-    return { version: nameOf(files.manifest), files };
+    try {
+      const { refusal, warnings } = reviewFiles(files);
+      if (refusal !== undefined) throw new CommandError(refusal);
+      for (const warning of warnings) printNote(`Warning: ${warning}`);
+      return { version: nameOf(files), files };
+    } catch (error) {
+      files.close();
+      throw error;
+    }
   },
 });
 

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { redactUrl, systemErrorText } from '@tserf/agent/plugin';
+import { redactUrl, shortList, systemErrorText } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import type { ProgressBar } from '@tserf/command/terminal';
 import { type FileSet, type ManifestLimits, readDirectory } from '@tserf/rollout/commands';
@@ -67,8 +67,17 @@ async function readCheckedArchive(path: string, name: string, options: SourceOpt
   // Imported lazily, because deploying a directory needs neither archive library.
   const { readArchive } = await import('./archive/read-archive.js');
   const onProgress = (fraction: number) => progress.show('reading the archive', fraction);
-  const { files, strippedDir } = await readArchive(path, { name, keepsTopDir, limits, onProgress });
+  const { files, strippedDir, ignored, setuidFiles } = await readArchive(path, {
+    name,
+    keepsTopDir,
+    limits,
+    onProgress,
+  });
   if (strippedDir !== undefined)
     printNote(`Stripped the top-level directory ${strippedDir}/ (to keep it, add -keep-top-dir)`);
+  if (ignored.length > 0)
+    printNote(`Left out what the archive's .tserfignore lists: ${shortList(ignored, 5)}`);
+  if (setuidFiles.length > 0)
+    printNote(`Dropped the setuid and setgid bits of ${shortList(setuidFiles, 5)}`);
   return files;
 }

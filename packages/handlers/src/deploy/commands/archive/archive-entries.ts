@@ -1,6 +1,8 @@
 import { TserfError } from '@tserf/agent/plugin';
 import {
+  type ChunkSource,
   type Entry,
+  guessMode,
   isMacMetadata,
   ManifestBudget,
   type ManifestLimits,
@@ -8,17 +10,24 @@ import {
 } from '@tserf/rollout/commands';
 import type { FileContent } from './spool.js';
 
+/** What archivers record on a system without file modes. */
+const placeholderModes = [0, 0o666];
+
 /**
  * Collects the entries of an archive. As during extraction, a later entry replaces an earlier one
  * with the same path.
  */
 export class ArchiveEntries {
+  /** The files that have lost a setuid or setgid bit. */
+  readonly setuidFiles: string[] = [];
+  readonly #chunks: ChunkSource;
   readonly #byPath = new Map<string, Entry>();
   readonly #budget: ManifestBudget;
   /** Whether the archive has an entry for `.`, such as the one that `tar -C build .` creates. */
   #hasRoot = false;
 
-  constructor(limits: ManifestLimits) {
+  constructor(limits: ManifestLimits, chunks: ChunkSource) {
+    this.#chunks = chunks;
     this.#budget = new ManifestBudget(limits);
   }
 
@@ -27,12 +36,19 @@ export class ArchiveEntries {
     this.#budget.spend(name, size);
   }
 
-  addFile(name: string, mode: number, content: FileContent): void {
-    this.#add({ path: pathOf(name), type: 'file', mode: manifestMode('file', mode), ...content });
+  addFile(name: string, givenMode: number, content: FileContent): void {
+    const path = pathOf(name);
+    if (givenMode & 0o6000) this.setuidFiles.push(path);
+    const mode = placeholderModes.includes(givenMode & 0o777)
+      ? this.#guessMode(content)
+      : givenMode;
+    this.#add({ path, type: 'file', mode: manifestMode('file', mode), ...content });
   }
 
-  addDirectory(name: string, mode: number): void {
+  addDirectory(name: string, givenMode: number): void {
     const path = pathOf(name);
+    // Tools on Windows omit the permission to enter a directory, so grant it to all who may read it.
+    const mode = givenMode & 0o777 ? givenMode | ((givenMode & 0o444) >> 2) : 0o755;
     if (path === '') this.#hasRoot = true;
     else this.#add({ path, type: 'directory', mode: manifestMode('directory', mode) });
   }
@@ -67,6 +83,10 @@ export class ArchiveEntries {
     const isInside = ({ path, type }: Entry) =>
       path.startsWith(`${top}/`) || (path === top && type === 'directory');
     return this.all.every(isInside) ? top : undefined;
+  }
+
+  #guessMode({ sha256: [first] }: FileContent): number {
+    return guessMode(first === undefined ? new Uint8Array() : this.#chunks.read(first));
   }
 
   #add(entry: Entry): void {

@@ -1,7 +1,12 @@
 import { open } from 'node:fs/promises';
 import { errorText, TserfError } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
-import { type Entry, FileSet, type ManifestLimits } from '@tserf/rollout/commands';
+import {
+  applyIgnoreFiles,
+  type Entry,
+  FileSet,
+  type ManifestLimits,
+} from '@tserf/rollout/commands';
 import { Header } from 'tar/header';
 import { ArchiveEntries } from './archive-entries.js';
 import { readTar } from './read-tar.js';
@@ -26,6 +31,15 @@ export interface ArchiveOptions {
   onProgress(fraction: number): void;
 }
 
+/** An archive's files, and how they differ from what it contains. */
+interface Archive {
+  readonly files: FileSet;
+  readonly strippedDir: string | undefined;
+  /** The paths that its `.tserfignore` files exclude. */
+  readonly ignored: readonly string[];
+  readonly setuidFiles: readonly string[];
+}
+
 /**
  * Reads a `.tar`, `.tar.gz` or `.zip` file, detecting the format from its content. Entry names are
  * never used as paths on disk.
@@ -36,18 +50,18 @@ export interface ArchiveOptions {
 export async function readArchive(
   path: string,
   { name, keepsTopDir, limits, onProgress }: ArchiveOptions,
-): Promise<{ readonly files: FileSet; readonly strippedDir: string | undefined }> {
+): Promise<Archive> {
   let spool: Spool | undefined;
   try {
     const format = await formatOf(path);
-    const entries = new ArchiveEntries(limits);
     spool = new Spool();
+    const entries = new ArchiveEntries(limits, spool);
     if (format === 'zip') await readZip(path, { entries, spool, onProgress });
     else await readTar(path, { entries, spool, onProgress, isGzip: format === 'gzip' });
     const strippedDir = keepsTopDir ? undefined : entries.topDir;
     const list = strippedDir === undefined ? entries.all : inside(strippedDir, entries.all);
-    const sent = list.filter(({ path }) => !path.split('/').includes('.git'));
-    return { files: new FileSet(sent, spool, limits), strippedDir };
+    const { files, ignored } = applyIgnoreFiles(new FileSet(list, spool, limits), limits);
+    return { files, strippedDir, ignored, setuidFiles: entries.setuidFiles };
   } catch (error) {
     spool?.close();
     throw new CommandError(`${name}: ${errorText(error)}`);
@@ -84,11 +98,15 @@ async function formatOf(path: string): Promise<'zip' | 'gzip' | 'tar'> {
       'INVALID',
       `${other} is not supported: extract it, and deploy the directory`,
     );
-  // Servers often return an HTML error page, sometimes with status 200.
-  const isPage = buffer.toString('latin1').trimStart().startsWith('<');
-  const what = bytesRead === 0 ? ' (it is empty)' : isPage ? ' (it is a web page)' : '';
-  throw new TserfError(
-    'INVALID',
-    `it is not a .tar, .tar.gz or .zip file${what || ' (to deploy a single file, put it in a directory)'}`,
-  );
+  const hint = hintFor(buffer.toString('utf8', 0, bytesRead).trimStart());
+  throw new TserfError('INVALID', `it is not a .tar, .tar.gz or .zip file (${hint})`);
+}
+
+/** Servers often return a login page or a description of the file, even with status 200. */
+function hintFor(start: string): string {
+  if (start === '') return 'it is empty';
+  if (start.startsWith('<')) return 'it is a web page';
+  if (start.startsWith('{')) return 'it is JSON';
+  if (start.startsWith('version https://git-lfs')) return 'it is a Git LFS pointer';
+  return 'to deploy a single file, put it in a directory';
 }

@@ -74,8 +74,7 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   const type = mode & constants.S_IFMT;
   entries.reserve(name, entry.uncompressedSize);
   await checkName(zip, entry, name);
-  if (name.endsWith('/') || type === constants.S_IFDIR)
-    return entries.addDirectory(name, mode & 0o777 || 0o755);
+  if (name.endsWith('/') || type === constants.S_IFDIR) return entries.addDirectory(name, mode);
   if (entry.isEncrypted()) throw new TserfError('INVALID', `${name} is encrypted`);
   if (!entry.canDecodeFileData())
     throw new TserfError(
@@ -87,9 +86,9 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   if (type !== 0 && type !== constants.S_IFREG)
     throw new TserfError('INVALID', `${name} is not a file, directory or link`);
   for await (const part of contentOf(zip, entry, name)) spool.write(part);
-  // Make entries with no file type world-readable. Python's `writestr` gives them mode 600 by
-  // default, which is rarely what the archive's author intended.
-  entries.addFile(name, type === 0 ? mode | 0o644 : mode, spool.endFile());
+  // Of an entry with no file type, believe only that it is executable. Python's `writestr` gives
+  // such entries mode 600 by default, which is rarely what the archive's author intended.
+  entries.addFile(name, type === 0 ? mode | 0o666 : mode, spool.endFile());
 }
 
 async function* contentOf(zip: ZipFile, entry: Entry, name: string): AsyncGenerator<Buffer> {
