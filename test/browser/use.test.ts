@@ -122,7 +122,7 @@ test.each([
   ],
   [
     'Roll back to 5.11…',
-    'deploy rollback api 5.11',
+    'deploy rollback -to role=api api 5.11',
     'Roll back on 5 nodes',
     ['api/rollback', { kind: 'deploy', resource: 'api', spec: 'spec-5.12' }],
   ],
@@ -196,7 +196,7 @@ test('an action that is not allowed shows the reason and the command instead of 
   await click(page, 'Roll back to 5.11…');
 
   await expectText(page.locator('dialog')).toMatch(
-    /Commands must be signed\. tserf deploy rollback api 5.11 Close$/,
+    /Commands must be signed\. tserf deploy rollback -to role=api api 5.11 Close$/,
   );
 });
 

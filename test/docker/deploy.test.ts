@@ -314,7 +314,7 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   expect(cluster.node('web').auditLog[0]?.command).toContain(`"digest":"${digest}"`);
   publish('3', 'echo moved; exec sleep 1000');
   await succeeds(app, '2.1');
-  await succeeds('rollback', app);
+  await succeeds('rollback', app, '3');
   expect(await logs()).toBe('web | first\n');
   await succeeds(app, '2.1');
   await succeeds(app, '3');

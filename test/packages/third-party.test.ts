@@ -129,7 +129,7 @@ test('rollback restores the previous version, and history lists every rollout', 
   await tserf('flag new-checkout 50');
   expect(percents()).toEqual([50, 50, 50]);
 
-  expect((await tserf('flag rollback new-checkout')).code).toBe(0);
+  expect((await tserf('flag rollback new-checkout 25%')).code).toBe(0);
 
   expect(percents()).toEqual([25, 25, 25]);
   expect((await tserf('history')).stdout).toMatch(/25%.*\n.*100%.*\n.*50%.*\n.*rollback/);

@@ -57,7 +57,7 @@ test('no request is lost while releases, their files and the load balancer chang
     `# new\n${readFileSync(haproxy.config)}`,
     '-to=role=lb',
   );
-  const undone = await site.run('balancer', 'deploy', 'rollback', 'shop', '-batch=1');
+  const undone = await site.run('balancer', 'deploy', 'rollback', 'shop', '1.0', '-batch=1');
   await traffic.stop();
 
   expect(undone.code, site.report(undone)).toBe(0);

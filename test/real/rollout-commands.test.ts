@@ -58,10 +58,10 @@ test('a rollback after a failed deploy leaves the good release in place', async 
   ]);
 
   for (const agent of [balancer, 'web-2']) {
-    const { code, result } = await fleet.run(agent, 'deploy', 'rollback', 'shop');
+    const { code, result } = await fleet.run(agent, 'deploy', 'rollback', 'shop', '1.1');
 
     expect(code).toBe(1);
-    expect(result).toContain('nothing to roll back: shop 1.2 did not succeed');
+    expect(result).toContain('nothing to roll back: 1.1 is still the desired version');
     expect(result).toContain('tserf deploy rollback shop 1.0');
   }
   expect(await fleet.answers(...webs)).toEqual(['1.1 hello', '1.1 hello']);

@@ -40,7 +40,7 @@ test('a rollback works after every node was replaced, and a fleet can be scaled 
   // Only web-2 has the releases now, and it has never run 1.0.
   await fleet.until(() => expect(fleet.stores('web-2', '1.0')).toBe(true));
   await fleet.agent(balancer).leave();
-  const done = await fleet.run('web-2', 'deploy', 'rollback', 'shop');
+  const done = await fleet.run('web-2', 'deploy', 'rollback', 'shop', '1.0');
 
   expect(done, fleet.report(done)).toMatchObject({
     code: 0,

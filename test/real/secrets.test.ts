@@ -29,9 +29,11 @@ function push(content: string, ...args: readonly string[]) {
   return site.run('web', 'push', file, `-path=${path}`, '-to=role=db', recipients, ...args);
 }
 
-async function pushSecret(content: string, ...args: readonly string[]): Promise<void> {
+/** Resolves to the version. */
+async function pushSecret(content: string, ...args: readonly string[]): Promise<string> {
   const done = await push(content, '-secret', '-canary=0', '-batch=100%', ...args);
   expect(done.code, site.report(done)).toBe(0);
+  return done.result.version;
 }
 
 /** Lists the files on these nodes that contain the text. */
@@ -75,7 +77,7 @@ test('only confirmed nodes get a secret, even if they were offline', async () =>
   const shown = `known host  ${await keyOf('db-1')}  db-1\n  UNPROVEN    ${await keyOf('db-2')}  db-2`;
   const unconfirmed = await push('swordfish-1', '-secret', `-known-hosts=${knownHosts}`);
   expect(unconfirmed).toMatchObject({ code: 1, stderr: expect.stringContaining(shown) });
-  await pushSecret('swordfish-1', accept);
+  const first = await pushSecret('swordfish-1', accept);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
   expect((await push('swordfish-1')).result).toContain('was previously a secret');
   const byColleague = await push('swordfish-1', '-recipients=/dev/null');
@@ -100,7 +102,7 @@ test('only confirmed nodes get a secret, even if they were offline', async () =>
   }, generous);
   expect(read('db-2')).toBe('swordfish-2');
   await eventually(async () => {
-    const back = await site.run('web', 'push', 'rollback', path);
+    const back = await site.run('web', 'push', 'rollback', path, first);
     expect(back, site.report(back)).toMatchObject(withoutMallory);
   }, generous);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);

@@ -96,7 +96,7 @@ test.for<[string, () => Envelope]>([
   ['for a different action or resource', () => byAda({ action: 'event' })],
   ['in the future', () => byAda({}, Date.now() + 3_600_000)],
   ['has signed the content', () => ({ ...byAda(otherFiles), original: first.spec })],
-  ['for these nodes', () => ({ ...byAda({ isRollback: true, to: {} }), undoes: first.spec })],
+  ['for these nodes', () => ({ ...byAda({ inheritsTargets: true, to: {} }), undoes: first.spec })],
 ])('a member cannot get a spec admitted or committed: %s', async ([reason, envelope]) => {
   expect(await admit(envelope())).toContain(reason);
   expect(await commit(envelope())).toContain(reason);

@@ -49,7 +49,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(readTree(target.current)).toEqual(installed(2));
     await target.start();
 
-    await target.change('deploy', 'rollback', 'shop');
+    await target.change('deploy', 'rollback', 'shop', '1');
     await cutPower();
     expect(readTree(target.current)).toEqual(installed(1));
     await target.start();
@@ -100,12 +100,12 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await pushMotd('replaced');
 
     const first = writeTree(target.path('first'), { main: '1', 'sites/a': 'a', 'sites/b': 'b' });
-    await target.change('push', first, '-path=/etc/web');
+    const pushed = await target.change('push', first, '-path=/etc/web', '-format=json');
     await survives(join(etc, 'web'), readTree(first));
     const second = writeTree(target.path('second'), { main: '1', 'sites/a': 'a' });
     await target.change('push', second, '-path=/etc/web');
     await survives(join(etc, 'web'), readTree(second));
-    await target.change('push', 'rollback', '/etc/web/');
+    await target.change('push', 'rollback', '/etc/web/', JSON.parse(pushed.stdout).version);
     expect(readTree(join(etc, 'web'))).toEqual(readTree(first));
   });
 

@@ -35,6 +35,7 @@ export {
 export { protocolVersion } from './protocol/messages.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
 export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
+export { type RollbackProposal, RollbackRefusedError } from './protocol/rollback.js';
 export {
   type Plan,
   readSpec,

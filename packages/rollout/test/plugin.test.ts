@@ -81,7 +81,11 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
 
   expect(await run('rollback', 'top')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('nothing to roll back'),
+    stdout: expect.stringContaining('replace 2 with 1 on a, b:\n  tserf banner rollback top 1\n'),
+  });
+  expect(await run('rollback', 'top', '2')).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/nothing to roll back.*\n +tserf banner rollback top 1\n/s),
   });
   expect(banners()).toEqual(['blue two', 'blue two']);
   expect(await run('rollback', 'top', '1')).toMatchObject({ code: 0 });
@@ -131,7 +135,7 @@ test('a signed spec with content cannot become the desired state without a rollo
   const { privateKey } = key;
   const unsigned = { spec: { command: JSON.stringify({ ...fields, content: {} }) } };
 
-  await expect(handler.call(forget, { envelopes: [signed({ content: {} })] })).rejects.toThrow(
+  await expect(handler.call(forget, { envelope: signed({ content: {} }) })).rejects.toThrow(
     'requires a rollout',
   );
   await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow(

@@ -58,9 +58,9 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
     "self says: this node has no app shpo in its 'apps' option",
   );
   await expect(update('../3')).rejects.toThrow('version must have');
-  await expect(rollOut(handler, kind, { type: 'rollback', resource: 'shpo' })).rejects.toThrow(
-    'shpo has no version yet',
-  );
+  await expect(
+    rollOut(handler, kind, { type: 'rollback', resource: 'shpo', version: '1', to: {} }),
+  ).rejects.toThrow('shpo has no version yet');
   expect(handler.counters).not.toHaveProperty('failed');
 
   rmSync(isAlive);

@@ -68,7 +68,7 @@ test("only a dry run's spec is signed as a dry run", async () => {
   expect((await give(`deploy shop 1.2 ${build}`)).given).not.toHaveProperty('isDryRun');
 });
 
-test.for(['deploy shop 1.2', 'deploy rollback shop'])(
+test.for(['deploy shop 1.2', 'deploy rollback shop 6.6'])(
   'the spec of "%s" tells the nodes that its signer has not seen the content',
   async (line) => {
     expect((await give(line)).given).toMatchObject({ resource: 'shop', isKept: true });
@@ -125,4 +125,9 @@ test('an agent cannot redirect a rollback to a different version than the one na
     given: undefined,
     stdout: expect.stringContaining('the agent proposed 6.6 instead of 1.1'),
   });
+});
+
+test('a rollback signs targets from the agent only without -to, and marks them', async () => {
+  expect((await give('deploy rollback shop 6.6')).given).toHaveProperty('inheritsTargets', true);
+  expect((await give('deploy rollback shop 6.6 -to=a=b')).given).toHaveProperty('to', { a: 'b' });
 });

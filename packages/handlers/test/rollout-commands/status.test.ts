@@ -183,7 +183,6 @@ test("the history's JSON has the documented fields, and omitted entries make it 
     beganMs: 0,
     endedMs: 1_000,
     nodes: { count: 12, names: ['web-1'] },
-    follows: 'x',
   };
   const history = [
     { kind, entries: [entry], omitted: 4, silent: { count: 0, names: [] } },

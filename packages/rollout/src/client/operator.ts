@@ -8,10 +8,11 @@ import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
 import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
+import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollback.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import {
   currentVersion,
-  type Envelope,
+  isForAll,
   type Plan,
   type Signed,
   type SpecFields,
@@ -125,6 +126,7 @@ export class Operator {
     for (let redrafts = 0; redrafts < redraftsLimit; ) {
       const turn = await requests.turn({ change, by, ticket });
       if (turn.status === 'no-release') throw new NoReleaseError(change.resource);
+      if (turn.status === 'refused') throw new RollbackRefusedError(turn);
       const reply =
         turn.status === 'ready'
           ? await requests.start({
@@ -143,6 +145,17 @@ export class Operator {
       }
     }
     throw new TserfError('CONFLICT', `${change.resource} keeps changing: run the command again`);
+  }
+
+  /**
+   * Asks which version a rollback would restore. Show the result to the user before submitting it.
+   *
+   * @throws {RollbackRefusedError} If there isn't exactly one such version.
+   */
+  async proposeRollback(resource: string, to: SpecFields['to']): Promise<RollbackProposal> {
+    const reply = await this.#options.requests.proposeRollback({ resource, to });
+    if ('reason' in reply) throw new RollbackRefusedError(reply);
+    return reply;
   }
 
   /**
@@ -191,22 +204,20 @@ export class Operator {
   ): Promise<void> {
     const { requests, by } = this.#options;
     const plan = { canary: 0, batch: '100%', maxFailures: 0 };
-    const envelopes: Envelope[] = [];
-    for (const { version, to, earliestMs } of await requests.managed({ resource, mayBeUnknown })) {
-      const key = this.#newKey();
-      const atMs = await this.#timeFrom(earliestMs, options);
-      const spec = await this.#sign({
-        resource,
-        version,
-        to,
-        by,
-        plan,
-        atMs,
-        rolloutKey: key.publicKey,
-      });
-      envelopes.push({ spec, commit: key.prove(specIdOf(spec), { type: 'commit' }) });
-    }
-    await requests.forget({ envelopes });
+    const draft = await requests.managed({ resource, mayBeUnknown });
+    if (draft === null) return;
+    const key = this.#newKey();
+    const spec = await this.#sign({
+      resource,
+      version: draft.version,
+      to: {},
+      by,
+      plan,
+      atMs: await this.#timeFrom(draft.earliestMs, options),
+      rolloutKey: key.publicKey,
+    });
+    const commit = key.prove(specIdOf(spec), { type: 'commit' });
+    await requests.forget({ envelope: { spec, commit } });
   }
 
   /** Signs a committed spec again, so that nodes accept it for as long as this key is valid. */
@@ -280,15 +291,18 @@ function subjectOf(change: Change, draft: Draft) {
       return { version, content, to, before, migrated, restartsOwner, isKept: isKept || undefined };
     }
     case 'rollback': {
-      // Only a rollback takes its version and targets from the agent. Targets accept these only if
-      // the envelope contains evidence for them.
-      const { version, content, to, migrated } = draft;
-      if (version !== (change.version ?? version))
+      // A rollback takes its content from the agent, and its targets unless the operator named them.
+      // Nodes accept these only if the envelope contains evidence for them.
+      const { version, content, before, migrated } = draft;
+      if (version !== change.version)
         throw new TserfError(
           'CONFLICT',
           `the agent proposed ${version} instead of ${change.version}`,
         );
-      return { version, content, to, migrated, isKept: true, isRollback: true };
+      const targets = isForAll(change)
+        ? { to: draft.to, inheritsTargets: true }
+        : { to: change.to };
+      return { version, content, ...targets, before, migrated, isKept: true, isRollback: true };
     }
     case 'restart':
       return { ...currentVersion, to: change.to, isRestart: true };

@@ -7,6 +7,7 @@ import {
   type FlagTable,
   showValue,
   signerFlags,
+  toFlag,
 } from '@tserf/command';
 import { NoReleaseError } from '../client/operator.js';
 import { ownerOf } from '../protocol/auxiliary.js';
@@ -18,6 +19,7 @@ import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
 import { paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
+import { submitRollback } from './rollback.js';
 import { signAgain } from './sign.js';
 import { stageUpdate } from './stage-update.js';
 import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
@@ -118,19 +120,26 @@ function pauseProblem({ flags }: UpdateContext<FlagTable>): string | undefined {
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
-    description:
-      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. Failed rollouts are rolled back automatically. If the last rollout failed, this command therefore does nothing and exits with 1, unless you specify the version to restore.',
-    flags: { ...paceFlags, ...signerFlags },
-    examples: example(kind, definition, 'rollback', 'Restore the previous version.'),
+    description: [
+      'Goes back to the previous version, which you name. In a terminal, you can omit the version, and confirm the one that is shown. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
+      'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired changes nothing and exits with 1.',
+    ],
+    flags: { ...toFlag, ...paceFlags, ...signerFlags },
+    examples: example(
+      kind,
+      definition,
+      'rollback',
+      'Show the previous version, and ask to restore it.',
+    ),
     failure: 'Error rolling back',
     check: ({ flags }) => planProblem(rollbackPlan(flags.batch)),
     async run(context, client) {
       const { args, flags } = context;
-      const [resource = '', version] = args;
+      const [resource = ''] = args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
-      const change = { type: 'rollback', resource, version } as const;
-      const rollout = await submitter.submit(change, { plan, waits: !flags['no-wait'] });
+      const pace = { plan, waits: !flags['no-wait'] };
+      const rollout = await submitRollback(submitter, { version: args[1], to: flags.to }, pace);
       return followRollout(submitter, rollout, { review: definition.review });
     },
   });

@@ -21,6 +21,7 @@ import {
 import { requestsOf } from '../client/requests.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { actionFor, type RolloutKind } from '../protocol/kind.js';
+import { sampleText } from '../protocol/limits.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Plan, Spec } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
@@ -139,9 +140,12 @@ export class Submitter {
         this.#report(`Waiting for ${description}, coordinated by ${coordinator}`);
       waitedFor = description;
     };
-    const onDraft = ({ version, to }: Draft) => {
-      if (change.type === 'rollback')
-        this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
+    const onDraft = ({ version, to, keepers }: Draft) => {
+      if (change.type !== 'rollback') return;
+      this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
+      if (keepers === undefined) return;
+      const stays = keepers.count > 0 ? `stays on ${sampleText(keepers)}, and ` : '';
+      this.#report(`Note: the version being undone ${stays}may still be installed on new nodes`);
     };
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
     const { isAttached, ...rollout } = await this.operator

@@ -14,7 +14,6 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { expectedNodes } from '../host/expected-nodes.js';
 import { type Answer, askEach, isInMaintenance, type RolloutHost } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
-import type { HistoryEntry } from '../protocol/history.js';
 import type { Spec } from '../protocol/spec.js';
 import { type Classification, classify } from './classify.js';
 
@@ -44,8 +43,6 @@ export interface Census extends Classification {
    * come first.
    */
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
-  /** The most recent rollout of the resource, as recorded by each target. */
-  readonly lastRollouts: readonly HistoryEntry[];
   /** Whether any live target has a version. */
   readonly hasRelease: boolean;
   /** Whether any live target has a migration. */
@@ -153,7 +150,6 @@ export class CensusTaker {
       nodes,
       unknown,
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
-      lastRollouts: [...targets.values()].flatMap(({ last }) => last ?? []),
       hasRelease: [...targets.values()].some(({ release }) => release === 'installed'),
       canMigrate: [...targets.values()].some(({ migration }) => migration !== undefined),
       migrated: this.#migrated(

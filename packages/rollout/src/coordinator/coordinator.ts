@@ -7,10 +7,11 @@ import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/hos
 import { envelopeLimitBytes, jsonBytes, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Change, StartReply, Turn } from '../protocol/requests.js';
+import type { RollbackProposal } from '../protocol/rollback.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { compare, type Envelope, readSpec, type Spec } from '../protocol/spec.js';
+import { compare, type Envelope, isForAll, readSpec, type Spec } from '../protocol/spec.js';
 import { type Census, CensusTaker } from './census.js';
-import { fingerprintOf, holderOf, type Intent } from './descriptions.js';
+import { fingerprintOf, holderOf, type Intent, intentOf } from './descriptions.js';
 import { Drafts } from './drafts.js';
 import { isMigrationDue } from './migration.js';
 import { Queue } from './queue.js';
@@ -96,27 +97,44 @@ export class Coordinator {
       await this.#requireState(change.resource);
       const behind = await this.#queue.ahead(ticket);
       if (behind !== undefined) return await this.#waiting(behind, change, ticket);
-      if (change.type === 'rollback') await this.catchUp(change.resource);
-      const census = await this.census.take(this.#drafts.intentOf(change));
-      const intent = this.#drafts.intentOf(change);
+      if (change.type === 'rollback') await this.#requireVersion(change.resource);
+      const intent = intentOf(change);
+      const census = await this.census.take(intent);
       const blocker = await this.#blocker(census, intent, by, ticket);
       if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
       if (change.type === 'restart' && !census.hasRelease) {
         this.#queue.leave(ticket);
         return { status: 'no-release' };
       }
-      const own = this.#parts.history.lastRollout(change.resource);
-      const lastRollouts = [...(own ? [own] : []), ...census.lastRollouts];
-      return { status: 'ready', draft: await this.#drafts.draft(change, census, lastRollouts) };
+      const needsAll = change.type === 'rollback' && !isForAll(change);
+      const relevant = needsAll ? await this.census.take({ ...intent, to: {} }) : census;
+      return { status: 'ready', draft: await this.#drafts.draft(change, relevant) };
     } catch (error) {
       this.#queue.leave(ticket);
       throw error;
     }
   }
 
+  /** Finds the version for a rollback that names none. */
+  async proposeRollback(resource: string, to: Spec['to']): Promise<RollbackProposal> {
+    await this.#requireVersion(resource);
+    const census = await this.census.take({ resource, to: {} });
+    const holder = census.ahead[0]?.holder;
+    const running = holder && (await this.#progressOf(holder));
+    // The operator most likely wants to undo that rollout, not the one before it.
+    if (running?.resource === resource && running.action === 'update') {
+      const cancel = `tserf ${this.#host.kind.command} cancel ${resource}`;
+      throw new TserfError(
+        'BUSY',
+        `${holder?.description} is in progress: undo it with "${cancel}", or wait for it to finish and repeat this command`,
+      );
+    }
+    return (await this.#drafts.rollback({ resource, to }, census)).proposal;
+  }
+
   /** Acquires the leases for a spec, and runs its rollout in the background. */
   async start(envelope: Envelope, privateKey: string, ticket?: string): Promise<StartReply> {
-    const { host, store } = this.#parts;
+    const host = this.#host;
     let staysQueued = false;
     try {
       const spec = await this.verified(envelope);
@@ -130,7 +148,7 @@ export class Coordinator {
         envelope,
         privateKey,
         by: await this.#parts.verifier.signerOf(spec),
-        follows: store.newest(spec.resource)?.id,
+        replaces: this.#drafts.replacedBy(spec, census),
         beganMs: host.clockMs(),
         services: [...census.scope.services],
         unknown: sampleOf(census.unknown),
@@ -206,6 +224,12 @@ export class Coordinator {
     store.assertReadable();
   }
 
+  async #requireVersion(resource: string): Promise<void> {
+    const { store } = this.#parts;
+    await this.catchUp(resource);
+    if (store.newest(resource)?.content === undefined) throw store.noVersionError(resource);
+  }
+
   async #requireState(resource: string): Promise<void> {
     await this.requireSpecs();
     this.#parts.store.migrations.assertReadable(resource);
@@ -218,7 +242,7 @@ export class Coordinator {
   async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
     await this.#parts.antiEntropy.compareWith(shuffled(this.#host, targets).slice(0, 3));
-    return !this.#drafts.isOutdated(spec, census);
+    return !(await this.#drafts.isOutdated(spec, census));
   }
 
   async #blocker(census: Census, intent: Intent, by: string, ticket: string | undefined) {
@@ -233,26 +257,17 @@ export class Coordinator {
     // that it has already restarted would not pick up that change.
     if (change.type === 'restart') return { status: 'waiting', behind };
     const { id: rollout, coordinator, fingerprint } = behind;
-    const isRepeated = fingerprint === fingerprintOf(this.#host, this.#drafts.intentOf(change));
-    const isRelative = change.type === 'rollback' && change.version === undefined;
-    if (!isRepeated && !isRelative) return { status: 'waiting', behind };
-    // Confirm that the other rollout is actually running before attaching to it. It may itself be
-    // queued, or its coordinator may have died.
-    const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
-    if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
-    if (!isRepeated) {
-      if (reply.resource !== change.resource || reply.action === 'restart')
-        return { status: 'waiting', behind };
-      // Fail instead of waiting. Once the other rollout has finished, "the previous version" would
-      // mean a different version, and this rollback would undo someone else's rollout.
-      const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
-      throw new TserfError(
-        'BUSY',
-        `${behind.description} is in progress: undo it with "${cancel}", or wait for it to finish and repeat this command`,
-      );
-    }
+    const isRepeated = fingerprint === fingerprintOf(this.#host, intentOf(change));
+    if (!isRepeated || !(await this.#progressOf(behind))) return { status: 'waiting', behind };
     this.#queue.leave(ticket);
     return { status: 'running', rollout, coordinator };
+  }
+
+  /** Undefined unless the holder is running. It may be queued, or its coordinator may have died. */
+  async #progressOf(holder: LeaseHolder): Promise<Progress | undefined> {
+    const input = { rollout: holder.id, offset: 0 };
+    const { reply } = await this.#host.ask(holder.coordinator, 'progress', input);
+    return reply && (await this.#isRunning(reply, holder)) ? reply : undefined;
   }
 
   /**

@@ -2,7 +2,8 @@ import { describeOtherNodes, type LeaseHolder } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import type { Change } from '../protocol/requests.js';
+import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
 import type { FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
@@ -10,8 +11,21 @@ import type { Roster } from './roster.js';
 /** The change that a command requests, without its plan. */
 export type Intent = Pick<
   Spec,
-  'resource' | 'version' | 'content' | 'to' | 'isRollback' | 'isRestart' | 'restartsOwner'
+  | 'resource'
+  | 'version'
+  | 'content'
+  | 'to'
+  | 'isRollback'
+  | 'inheritsTargets'
+  | 'isRestart'
+  | 'restartsOwner'
 >;
+
+/** A rollback's intent has no content, because that depends on the state when its turn comes. */
+export function intentOf(change: Change): Intent {
+  if (change.type === 'restart') return { ...change, ...currentVersion, isRestart: true };
+  return { ...change, isRollback: change.type === 'rollback' };
+}
 
 /** Describes a rollout or a queued command as a lease holder. */
 export function holderOf(
@@ -35,7 +49,10 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  const { resource, version, content, to } = intent;
+  const { resource, version } = intent;
+  // Only what the operator has asked for counts, not what the agent has filled in.
+  const content = intent.isRollback ? undefined : intent.content;
+  const to = intent.inheritsTargets ? {} : intent.to;
   return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent)]);
 }
 

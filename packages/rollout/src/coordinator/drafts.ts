@@ -1,10 +1,12 @@
-import { TserfError } from '@tserf/agent/plugin';
+import { isDeepStrictEqual } from 'node:util';
+import { assignmentsBefore, placeSpecs, selectedNames } from '../desired-state/placement.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
-import { askAll, type RolloutHost } from '../host/host.js';
-import type { HistoryEntry } from '../protocol/history.js';
+import { askAll, type Member, type RolloutHost } from '../host/host.js';
+import { sampleOf } from '../protocol/limits.js';
 import { migratedLimit } from '../protocol/migration.js';
 import type { Change, Draft } from '../protocol/requests.js';
+import { RollbackRefusedError } from '../protocol/rollback.js';
 import {
   currentVersion,
   isSame,
@@ -12,10 +14,12 @@ import {
   type Signed,
   type Spec,
   type Version,
-  versionBefore,
 } from '../protocol/spec.js';
 import type { Census } from './census.js';
 import type { Intent } from './descriptions.js';
+import { decideRollback, type Fleet, type Rollback, rollbackChoices } from './rollback.js';
+
+type RollbackRequest = Pick<Spec, 'resource' | 'to'> & { readonly version?: string };
 
 /**
  * Fills in the parts of a spec that its signer cannot know. Error messages are shown to the
@@ -32,98 +36,99 @@ export class Drafts {
     this.#verifier = verifier;
   }
 
-  /**
-   * Resolves a change against the desired state. Rollbacks are idempotent: a second rollback
-   * resolves to the same version as the first.
-   */
-  intentOf(change: Change): Intent {
-    if (change.type === 'update') return change;
+  /** @param census For a rollback, a census of all nodes, whatever its `to`. */
+  async draft(change: Change, census: Census): Promise<Draft> {
     const { resource } = change;
+    const earliestMs = (this.#store.newest(resource)?.atMs ?? 0) + 1;
     if (change.type === 'restart')
-      return { ...currentVersion, resource, to: change.to, isRestart: true };
-    const newest = this.#store.newest(resource);
-    if (newest?.content === undefined) throw this.#store.noVersionError(resource);
-    // If there is no previous version, `draft` reports the error once the targets have responded.
-    const { version, content } = newest.isRollback ? newest : (newest.before ?? newest);
-    return { resource, version, content, to: newest.to, isRollback: true };
+      return { ...currentVersion, to: change.to, earliestMs, evidence: {} };
+    const subject =
+      change.type === 'rollback'
+        ? await this.#rollbackSubject(change, census)
+        : await this.#updateSubject(change);
+    const migrated = census.migrated.length > 0 ? census.migrated.slice(-migratedLimit) : undefined;
+    const isRollback = change.type === 'rollback';
+    const before = await this.#before({ ...subject, resource, isRollback }, census);
+    const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
+    const evidence = { ...subject.evidence, previous };
+    return { ...subject, before, migrated, earliestMs, evidence };
   }
 
   /**
-   * @param lastRollouts The resource's most recent rollouts, as recorded by this node and the
-   *   targets.
+   * Resolves a rollback against the desired state.
+   *
+   * @param census A census of all nodes, whatever the rollback's `to`.
+   * @throws {RollbackRefusedError} With the rollbacks to choose from.
    */
-  async draft(
-    change: Change,
-    census: Census,
-    lastRollouts: readonly HistoryEntry[],
-  ): Promise<Draft> {
-    const intent = this.intentOf(change);
-    const { resource, version, content, to } = intent;
-    const newest = this.#store.newest(resource);
-    const earliestMs = (newest?.atMs ?? 0) + 1;
-    if (change.type === 'restart') return { version, content, to, earliestMs, evidence: {} };
-    const migrated = census.migrated.length > 0 ? census.migrated.slice(-migratedLimit) : undefined;
-    if (change.type === 'rollback' && newest !== undefined) {
-      this.#checkRollback(change, newest, lastRollouts);
-      const evidence = {
-        original: await this.#original(resource, intent),
-        undoes: newest.envelope.spec,
-      };
-      return { version, content, to, migrated, earliestMs, evidence };
-    }
-    const before = this.before(intent, census);
-    const isKept = change.type === 'update' && change.isKept;
-    const evidence = {
-      original: isKept ? await this.#keptOriginal(resource, intent) : undefined,
-      previous: before && (await this.#knownOriginal(resource, before)),
-    };
-    return { version, content, to, before, migrated, earliestMs, evidence };
-  }
-
-  /** Returns the version that a rollback of this update would restore. */
-  before(intent: Intent, { nodes }: Census): Version | undefined {
-    const targets = nodes.flatMap(({ name, role }) =>
-      role === 'target' ? (this.#host.member(name) ?? []) : [],
-    );
-    return versionBefore(intent, this.#store.newestFor(targets, intent.resource));
+  async rollback(request: RollbackRequest, census: Census): Promise<Rollback> {
+    const { resource } = request;
+    const { decision, fleet } = await this.#decideRollback(request, census);
+    if (fleet.specs.length === 0) throw this.#store.noVersionError(resource);
+    if (decision.type === 'rollback') return decision;
+    const choices = rollbackChoices(fleet);
+    throw new RollbackRefusedError({ status: 'refused', reason: decision.reason, choices });
   }
 
   /** Whether another rollout has succeeded since this spec was drafted. */
-  isOutdated(spec: Spec, census: Census): boolean {
+  async isOutdated(spec: Spec, census: Census): Promise<boolean> {
     const newest = this.#store.newest(spec.resource);
     if (newest !== undefined && newest.atMs >= spec.atMs) return true;
     if (spec.isRestart) return false;
-    if (spec.isRollback) return newest?.envelope.spec.command !== spec.envelope.undoes?.command;
-    return !isSame(spec.before, this.before(spec, census));
+    if (!isDeepStrictEqual(spec.before, await this.#before(spec, census))) return true;
+    if (!spec.isRollback) return false;
+    const { decision } = await this.#decideRollback(spec, census);
+    return decision.type === 'refusal' || !isDeepStrictEqual(decision.content, spec.content);
   }
 
-  #checkRollback(
-    { resource, version: expected }: Extract<Change, { type: 'rollback' }>,
-    newest: Spec,
-    lastRollouts: readonly HistoryEntry[],
-  ): void {
-    const previous = newest.isRollback ? newest.version : newest.before?.version;
-    const latestFirst = lastRollouts.toSorted((one, other) => other.beganMs - one.beganMs);
-    const failed = latestFirst.find(
-      ({ action, result, follows }) =>
-        action === 'update' && result !== 'succeeded' && follows === newest.id,
-    );
-    if (failed !== undefined && expected === undefined) {
-      const command = `tserf ${this.#host.kind.command} rollback ${resource} ${previous}`;
-      const further =
-        previous === undefined || newest.isRollback ? '' : ` To go back further, run "${command}"`;
-      throw new TserfError(
-        'CONFLICT',
-        `nothing to roll back: ${resource} ${failed.version} did not succeed, and its nodes roll back automatically. The last successful rollout (${newest.version}) still applies.${further}`,
-      );
-    }
-    if (previous === undefined)
-      throw new TserfError('NOT_FOUND', `${resource} had no version before ${newest.version}`);
-    if (expected !== undefined && expected !== previous)
-      throw new TserfError(
-        'CONFLICT',
-        `a rollback of ${resource} would restore ${previous}, not ${expected} (to get another version, roll it out explicitly)`,
-      );
+  /** Returns the other versions that a spec's targets should have until it is committed. */
+  replacedBy(spec: Spec, census: Census): string[] {
+    const versions = this.#targets(census).flatMap((member) => {
+      const desired = this.#store.desiredFor(member, spec.resource);
+      return desired?.content === undefined || isSame(desired, spec) ? [] : desired.version;
+    });
+    return [...new Set(versions)];
+  }
+
+  async #updateSubject(change: Extract<Change, { type: 'update' }>) {
+    const { resource, version, content, to, isKept } = change;
+    const original = isKept ? await this.#keptOriginal(resource, change) : undefined;
+    return { version, content, to, evidence: { original } };
+  }
+
+  async #rollbackSubject(change: Extract<Change, { type: 'rollback' }>, census: Census) {
+    const { resource, version } = change;
+    const { content, undoes, keepers } = await this.rollback(change, census);
+    const original = await this.#original(resource, { version, content });
+    const evidence = { original, undoes: undoes?.envelope.spec };
+    return {
+      version,
+      content,
+      to: (undoes ?? change).to,
+      keepers: keepers && sampleOf(keepers),
+      evidence,
+    };
+  }
+
+  async #decideRollback({ resource, version, to }: RollbackRequest, census: Census) {
+    const members = this.#targets(census);
+    const fleet: Fleet = {
+      specs: await placeSpecs(this.#store.of(resource), members),
+      nodes: members.map(({ name }) => name).sort(),
+    };
+    const selected = await selectedNames(to, members);
+    return { fleet, decision: decideRollback({ version, to, selected }, fleet) };
+  }
+
+  async #before(intent: Intent, census: Census): Promise<Spec['before']> {
+    const members = this.#targets(census);
+    const specs = await placeSpecs(this.#store.of(intent.resource), members);
+    return assignmentsBefore(intent, [...(await selectedNames(intent.to, members))], specs);
+  }
+
+  /** Nodes that are down count too, because they will catch up. */
+  #targets({ nodes, unknown }: Census): Member[] {
+    const names = nodes.flatMap(({ name, role }) => (role === 'bystander' ? [] : name));
+    return [...names, ...unknown].flatMap((name) => this.#host.member(name) ?? []);
   }
 
   /**
@@ -135,7 +140,8 @@ export class Drafts {
     const own = await this.#verifier.originalOf(resource, version, kept);
     if (own !== undefined) return own;
     const original = await this.#original(resource, version);
-    if (this.#store.of(resource).some(({ before }) => isSame(before, version))) return original;
+    const previous = this.#store.of(resource).flatMap(({ before }) => before ?? []);
+    if (previous.some((each) => isSame(each, version))) return original;
     const spec = original && readSpec({ spec: original });
     return spec && (await this.#verifier.rejection(spec)) === undefined ? original : undefined;
   }

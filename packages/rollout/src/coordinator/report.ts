@@ -43,6 +43,7 @@ export function progressOf(
     action: actionOf(spec),
     coordinator,
     spec,
+    replaces: state.replaces,
     nodeCount: nodes.length,
     nodes: withFewOutputs(nodes),
     unknown,
@@ -56,7 +57,7 @@ export function progressOf(
 export function entryOf(
   progress: Progress,
   { result, reason }: Outcome,
-  { endedMs, follows }: Pick<HistoryEntry, 'endedMs' | 'follows'>,
+  endedMs: number,
 ): HistoryEntry {
   const { id, resource, version, action, by, coordinator, beganMs, migration } = progress;
   const listed: readonly NodeState[] =
@@ -76,7 +77,6 @@ export function entryOf(
     result,
     reason: reason && clipReason(reason + (migration ? migrationNotes[migration.state] : '')),
     nodes: sampleOf(nodes.map(({ name }) => name)),
-    follows,
   };
 }
 

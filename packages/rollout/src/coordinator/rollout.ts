@@ -446,8 +446,7 @@ export class Rollout {
   }
 
   #entryOf(outcome: Outcome): HistoryEntry {
-    const { follows } = this.#state;
-    const entry = entryOf(this.progress, outcome, { endedMs: this.#host.clockMs(), follows });
+    const entry = entryOf(this.progress, outcome, this.#host.clockMs());
     return { ...entry, title: auxiliaryTitle(this.#host.kind, this.spec) };
   }
 

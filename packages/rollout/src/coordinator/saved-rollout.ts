@@ -15,8 +15,7 @@ const savedRolloutSchema = z.object({
   privateKey: z.string(),
   /** The verified signer. The spec's own `by` field is only what the CLI claimed. */
   by: z.string(),
-  /** The ID of the resource's newest committed spec when the rollout started. */
-  follows: z.string().optional(),
+  replaces: z.array(z.string()),
   beganMs: z.number(),
   services: z.array(z.string()),
   unknown: nodeSampleSchema,

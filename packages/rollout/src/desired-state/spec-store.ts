@@ -168,12 +168,7 @@ export class SpecStore {
 
   /** The newest spec that selects this member. */
   desiredFor(member: Member, resource: string): Spec | undefined {
-    return this.newestFor([member], resource);
-  }
-
-  /** The newest spec that selects any of these members. */
-  newestFor(members: readonly Member[], resource: string): Spec | undefined {
-    return this.of(resource).findLast((spec) => members.some((each) => this.selects(spec, each)));
+    return this.of(resource).findLast((spec) => this.selects(spec, member));
   }
 
   /** Whether a spec selects a member. The spec must come from this store. */
@@ -310,7 +305,7 @@ export class SpecStore {
     const selector = await memberSelector(spec.to).catch(() => undefined);
     if (selector === undefined) return rejected('malformed', 'the spec has an invalid pattern');
     this.#selectors.set(spec, selector);
-    this.#specs.set(spec.resource, remember(this.of(spec.resource), spec).toSorted(compare));
+    this.#specs.set(spec.resource, remember(this.of(spec.resource), spec));
     this.#digest = undefined;
     return { status: 'ok' };
   }

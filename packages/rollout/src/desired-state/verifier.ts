@@ -180,8 +180,11 @@ export class Verifier {
     if (spec.isKept && !(await this.originalOf(resource, spec, [envelope.original])))
       return `no current operator has signed the content of ${version}: upload it again`;
     const isForSameNodes = (undone: Spec) => hasSameTargets(undone, spec);
-    if (spec.isRollback && !(await this.#firstSigned(resource, [envelope.undoes], isForSameNodes)))
-      return `no current operator has signed this version for these nodes: roll out ${version} explicitly`;
+    if (
+      spec.inheritsTargets &&
+      !(await this.#firstSigned(resource, [envelope.undoes], isForSameNodes))
+    )
+      return 'no current operator has signed a version for these nodes: select them with -to';
     return undefined;
   }
 

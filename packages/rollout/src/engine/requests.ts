@@ -4,6 +4,7 @@ import { controlSchema } from '../protocol/control.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
+import { type RollbackRefusal, RollbackRefusedError } from '../protocol/rollback.js';
 import { isProven } from '../protocol/rollout-key.js';
 import { type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
@@ -23,7 +24,9 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       const signatures = host.operators?.policy.signatures;
       return signatures === undefined ? null : { signatures, action: host.action(resource) };
     },
-    turn: ({ change, by, ticket }) => coordinator.turn(change, by, ticket),
+    turn: ({ change, by, ticket }) => coordinator.turn(change, by, ticket).catch(refusalOf),
+    proposeRollback: ({ resource, to }) =>
+      coordinator.proposeRollback(resource, to).catch(refusalOf),
     start: ({ envelope, privateKey, ticket }) => coordinator.start(envelope, privateKey, ticket),
     dryRun: ({ envelope, privateKey }) => parts.dryRuns.run(envelope, privateKey),
     verify: (input) => verifyEverywhere(parts, input),
@@ -36,12 +39,12 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     async managed({ resource, mayBeUnknown }) {
       await coordinator.catchUp(resource);
       const newest = store.newest(resource);
-      if (newest === undefined && mayBeUnknown) return [];
+      if (newest === undefined && mayBeUnknown) return null;
       if (newest === undefined) throw store.noVersionError(resource);
-      const specs = store.of(resource).filter(({ content }) => content !== undefined);
-      return specs.map(({ version, to }) => ({ version, to, earliestMs: newest.atMs + 1 }));
+      if (store.of(resource).every(({ content }) => content === undefined)) return null;
+      return { version: newest.version, earliestMs: newest.atMs + 1 };
     },
-    forget: ({ envelopes }) => forget(parts, envelopes),
+    forget: ({ envelope }) => forget(parts, envelope),
     expiring: ({ resource }) => expiringSpecs(parts, resource),
     renew: ({ renewal }) => renew(parts, renewal),
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
@@ -91,24 +94,28 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
 }
 
 /** Stops managing a resource on all nodes. Installed versions are left in place. */
-async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promise<null> {
+async function forget(parts: EngineParts, envelope: Envelope): Promise<null> {
   const { host, store, verifier, coordinator } = parts;
-  const specs = await Promise.all(envelopes.map((envelope) => coordinator.verified(envelope)));
-  if (specs.some(({ content }) => content !== undefined))
+  const spec = await coordinator.verified(envelope);
+  if (spec.content !== undefined)
     throw new TserfError('INVALID', 'a spec with content requires a rollout');
-  for (const spec of specs) {
-    const [reply] = await store.learn([spec.envelope]);
-    if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
-    if (!store.of(spec.resource).some(({ id }) => id === spec.id))
-      throw new TserfError(
-        'CONFLICT',
-        `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
-      );
-    await verifier.record(spec, 'succeeded', 'forget');
-    // Silent members get the spec through anti-entropy, like those that are down.
-    await askAll(host, 'commit', { envelope: spec.envelope }, { tries: 2 });
-  }
+  const [reply] = await store.learn([spec.envelope]);
+  if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
+  if (!store.of(spec.resource).some(({ id }) => id === spec.id))
+    throw new TserfError(
+      'CONFLICT',
+      `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
+    );
+  await verifier.record(spec, 'succeeded', 'forget');
+  // Silent members get the spec through anti-entropy, like those that are down.
+  await askAll(host, 'commit', { envelope }, { tries: 2 });
   return null;
+}
+
+/** A refusal is sent as a reply, because an error would reach the client only as text. */
+function refusalOf(error: unknown): RollbackRefusal {
+  if (error instanceof RollbackRefusedError) return error.refusal;
+  throw error;
 }
 
 function noReply(coordinator: string, failure: NoReply): Error {

@@ -23,7 +23,6 @@ const savedSchema = z.object({
   envelope: storedEnvelopeSchema,
   outcomes: z.partialRecord(z.enum(stepNames), stepOutcomeSchema),
   isFinished: z.boolean(),
-  lastChange: storedEnvelopeSchema.optional(),
 });
 
 export type SavedAdmission = z.output<typeof savedSchema> | undefined;
@@ -42,10 +41,6 @@ export const admissionFormat: StateFormat<SavedAdmission> = {
  */
 export class Admission {
   readonly spec: Spec;
-  /**
-   * The last admitted update or rollback. This is the same as `spec`, unless `spec` is a restart.
-   */
-  readonly lastChange: Spec | undefined;
   readonly check: RequestedCheck;
   readonly #host: RolloutHost;
   readonly #file: StateFile<SavedAdmission>;
@@ -57,20 +52,14 @@ export class Admission {
     const saved = file.value;
     const spec = readSpec(saved?.envelope);
     if (saved === undefined || spec === undefined) return undefined;
-    const admission = new Admission(host, file, spec, readSpec(saved.lastChange));
+    const admission = new Admission(host, file, spec);
     admission.#outcomes = saved.outcomes;
     admission.#isFinished = saved.isFinished;
     return admission;
   }
 
-  constructor(
-    host: RolloutHost,
-    file: StateFile<SavedAdmission>,
-    spec: Spec,
-    earlierChange: Spec | undefined,
-  ) {
+  constructor(host: RolloutHost, file: StateFile<SavedAdmission>, spec: Spec) {
     this.spec = spec;
-    this.lastChange = spec.isRestart ? earlierChange : spec;
     this.check = new RequestedCheck(host);
     this.#host = host;
     this.#file = file;
@@ -114,9 +103,8 @@ export class Admission {
   }
 
   async save(): Promise<void> {
-    const { envelope, isRestart } = this.spec;
-    const lastChange = isRestart ? this.lastChange?.envelope : undefined;
-    const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished, lastChange };
+    const { envelope } = this.spec;
+    const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished };
     await this.#file.save(saved);
   }
 }

@@ -151,8 +151,8 @@ export class Executor {
 
   /** The specs whose content this node needs, in addition to the desired state. */
   get specs(): readonly Spec[] {
-    const admitted = this.#admission?.lastChange;
-    return [...this.#journal.specs, ...(admitted ? [admitted] : [])];
+    const admitted = this.#admission?.spec;
+    return [...this.#journal.specs, ...(admitted && !admitted.isRestart ? [admitted] : [])];
   }
 
   get isRunning(): boolean {
@@ -200,7 +200,7 @@ export class Executor {
     // The earlier rollout has lost its lease, so no one can cancel it anymore.
     if (!spec.isRestart && !isSame(spec, this.#task?.spec)) this.#haltTask('halt-unless-serving');
     const file = this.#parts.files.admissions.file(this.name);
-    this.#admission = new Admission(this.#host, file, spec, this.#admission?.lastChange);
+    this.#admission = new Admission(this.#host, file, spec);
     await this.#admission.save();
   }
 

@@ -6,8 +6,7 @@ import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
-import type { HistoryEntry } from '../protocol/history.js';
-import { clipReason, sampleOf } from '../protocol/limits.js';
+import { clipReason } from '../protocol/limits.js';
 import type {
   Acknowledgment,
   GrantType,
@@ -16,7 +15,7 @@ import type {
   Rejection,
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
-import { compare, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import { readSpec, type Spec, specIdOf } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
 import type { NodeParts } from './executors.js';
 
@@ -58,7 +57,6 @@ export class Target {
       service,
       digest: store.digest,
       release: isInstalled ? 'installed' : isExpected ? 'expected' : 'none',
-      last: this.#lastRollout(name),
       ...this.#migrationsOf(name, resource, asked),
     };
   }
@@ -214,33 +212,6 @@ export class Target {
     if (service === undefined || host.leases.holderOfToken(fencingToken, serviceKey(service)))
       return undefined;
     return rejected('refused', `${name} now belongs to the service ${service}: repeat the command`);
-  }
-
-  /**
-   * Returns the resource's last rollout. A rollout whose coordinator died leaves no history entry,
-   * so it is reported as interrupted unless it was committed.
-   */
-  #lastRollout(resource: string): HistoryEntry | undefined {
-    const { store, history, executors } = this.#parts;
-    const last = history.lastRollout(resource);
-    const admitted = executors.find(resource)?.admission?.lastChange;
-    const newest = store.newest(resource);
-    if (admitted === undefined || newest === undefined || compare(admitted, newest) <= 0)
-      return last;
-    if (admitted.isRollback || admitted.id === last?.id) return last;
-    return {
-      id: admitted.id,
-      resource,
-      action: 'update',
-      version: admitted.version,
-      by: admitted.by,
-      coordinator: 'unknown',
-      beganMs: admitted.atMs,
-      endedMs: admitted.atMs,
-      result: 'interrupted',
-      nodes: sampleOf([]),
-      follows: newest.id,
-    };
   }
 
   async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {

@@ -29,13 +29,6 @@ export class HistoryStore {
     this.#file = file;
   }
 
-  /** The latest update or rollback. */
-  lastRollout(resource: string): HistoryEntry | undefined {
-    return this.#entries.findLast(
-      (entry) => entry.resource === resource && ['update', 'rollback'].includes(entry.action),
-    );
-  }
-
   withIds(ids: readonly string[]): HistoryEntry[] {
     const wanted = new Set(ids);
     return this.#entries.filter(({ id }) => wanted.has(id));

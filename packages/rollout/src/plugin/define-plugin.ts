@@ -3,7 +3,6 @@ import {
   type CallFunctions,
   defineHandler,
   type HandlerDefinition,
-  memberSelector,
   type Protocol,
   reasonOf,
   z,
@@ -12,6 +11,7 @@ import type { MemberEvent, SerfMember } from '@tserf/core';
 import { readStatus } from '../client/requests.js';
 import { ContentStore } from '../content/content-store.js';
 import { StoreJobs } from '../content/store-jobs.js';
+import { selectedNames } from '../desired-state/placement.js';
 import { Engine } from '../engine/engine.js';
 import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
@@ -251,17 +251,19 @@ function announcedSpecs(engine: Engine): Spec[] {
 
 /** Returns the manifests that are needed to apply these specs or to roll them back. */
 function manifestsOf(specs: readonly Spec[]): string[] {
-  const versions = specs.flatMap((spec) => [spec, spec.before]);
+  const versions = specs.flatMap((spec) => [spec, ...(spec.before ?? [])]);
   return versions.flatMap((version) => manifestOf(version) ?? []);
 }
 
 /**
  * Whether a member may read a manifest's files. It may only if it is a target of a spec that
- * references the manifest, as either the new version or the previous version.
+ * references the manifest, as either the new version or the member's own previous version.
  */
 async function isTargetOf(specs: readonly Spec[], manifest: string, member: SerfMember) {
+  const selects = async ({ to }: Pick<Spec, 'to'>) => (await selectedNames(to, [member])).size > 0;
   for (const spec of specs)
-    if (manifestsOf([spec]).includes(manifest) && (await memberSelector(spec.to))(member))
-      return true;
+    for (const each of [spec, ...(spec.before ?? [])])
+      if (manifestOf(each) === manifest && (await selects(spec)) && (await selects(each)))
+        return true;
   return false;
 }

@@ -3,7 +3,7 @@ import type { Executor } from '../executor/executor.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { takeFitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
-import { batchSize, failureLimit, type Spec } from '../protocol/spec.js';
+import { batchSize, failureLimit, isSame, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
@@ -66,7 +66,9 @@ async function specOf(spec: Spec, { parts }: Engine): Promise<ResourceView['spec
   const { id, version, before, to, atMs } = spec;
   const by = signers.get(spec) ?? (await parts.verifier.signerOf(spec));
   signers.set(spec, by);
-  return { id, version, previous: before?.version, to, by, at: atMs };
+  const [first, ...others] = spec.isRollback ? [] : (before ?? []);
+  const previous = others.every((other) => isSame(other, first)) ? first?.version : undefined;
+  return { id, version, previous, to, by, at: atMs };
 }
 
 function rolloutOf(progress: Progress): ResourceView['rollout'] {

@@ -36,8 +36,6 @@ export const historyEntrySchema = z.object({
   reason: reasonSchema.optional(),
   /** The nodes that now have the version or, after a failure, the nodes on which it failed. */
   nodes: nodeSampleSchema,
-  /** The ID of the resource's newest committed spec when the rollout started. */
-  follows: idSchema.optional(),
 });
 
 /** A finished rollout or reconciliation. Times are milliseconds since the epoch. */

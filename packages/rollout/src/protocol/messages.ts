@@ -174,8 +174,6 @@ export const engineMessages = {
         digest: digestSchema,
         /** `expected` means that the member has no version yet, but a committed spec selects it. */
         release: z.enum(['installed', 'expected', 'none']).optional(),
-        /** The resource's most recent update or rollback in the member's history. */
-        last: historyEntrySchema.optional(),
         /**
          * Undefined if the resource has no migration on this member. `interrupted` means that the
          * last migration started on this member never finished.

@@ -2,7 +2,7 @@ import { z } from '@tserf/agent/plugin';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
-import { envelopeSchema, specSchema } from './spec.js';
+import { envelopeSchema, specSchema, specsLimit } from './spec.js';
 
 /**
  * The states of a target in a rollout. See docs/internals/protocol/rollouts.md, "States of a
@@ -108,6 +108,8 @@ export const progressSchema = historyEntrySchema
   .extend({
     action: rolloutActionSchema,
     spec: specSchema.extend({ id: z.string(), envelope: envelopeSchema }),
+    /** The other versions that the targets keep or return to, unless the rollout succeeds. */
+    replaces: z.array(specSchema.shape.version).max(specsLimit).optional(),
     nodeCount: z.int().nonnegative(),
     /**
      * One page of targets, sorted by name with the coordinator last. `readProgress` returns all

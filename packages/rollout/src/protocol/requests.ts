@@ -10,13 +10,13 @@ import { dryRunSchema } from './dry-run.js';
 import { historyEntrySchema } from './history.js';
 import { idSchema, nodeSampleSchema, reasonSchema } from './limits.js';
 import { progressSchema } from './progress.js';
+import { rollbackProposalSchema, rollbackRefusalSchema } from './rollback.js';
 import {
   envelopeSchema,
   type Plan,
   signedRenewalSchema,
   signedSchema,
   specSchema,
-  specsLimit,
   versionSchema,
 } from './spec.js';
 import { rolloutRefSchema, statusSchema } from './status.js';
@@ -57,11 +57,10 @@ const changeSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('rollback'),
     resource,
-    /**
-     * The version that the operator expects the rollback to restore. If given, the rollback is
-     * allowed even right after a failed rollout.
-     */
-    version: version.optional(),
+    /** The version to go back to. */
+    version,
+    /** If empty, all nodes that have a desired version. */
+    to,
   }),
   z.object({ type: z.literal('restart'), resource, to }),
 ]);
@@ -74,6 +73,8 @@ const draftSchema = versionSchema.extend({
   to,
   before,
   migrated,
+  /** Set if a rollback leaves the undone version to other nodes: these, and new ones. */
+  keepers: nodeSampleSchema.optional(),
   /** The earliest `atMs` that makes the spec newer than all known specs. */
   earliestMs: z.number(),
   /** The earlier specs to include in the envelope. */
@@ -94,6 +95,7 @@ const turnSchema = z.discriminatedUnion('status', [
   rolloutRefSchema.extend({ status: z.literal('running') }),
   /** No live target of a restart has a version. */
   z.object({ status: z.literal('no-release') }),
+  rollbackRefusalSchema,
 ]);
 
 export type Turn = Readonly<z.output<typeof turnSchema>>;
@@ -123,7 +125,7 @@ const statusRequestSchema = z.object({
 const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
 /**
- * Returns the plan for a rollback. It has no canary and continues despite failures, because the
+ * Returns the plan for a rollback. It has no canary and continues past failed steps, because the
  * version being replaced is assumed to be worse.
  */
 export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {
@@ -149,6 +151,12 @@ export const engineRequests = {
     permission: 'plugin',
     input: z.object({ change: changeSchema, by, ticket: idSchema.optional() }),
     output: turnSchema,
+  },
+  /** Finds the version for a rollback that names none, unless that would be a guess. */
+  proposeRollback: {
+    permission: 'plugin',
+    input: z.object({ resource, to }),
+    output: z.union([rollbackProposalSchema, rollbackRefusalSchema]),
   },
   /** Acquires the leases for a spec, and coordinates its rollout in the background. */
   start: {
@@ -195,18 +203,18 @@ export const engineRequests = {
     output: z.object({ nodes: nodeSampleSchema, refusal: reasonSchema.optional() }),
   },
   /**
-   * Returns the target sets for which a resource is managed. Fails if it was never managed, unless
-   * `mayBeUnknown` is set.
+   * Drafts the spec that forgets a resource, or returns null if it is not managed. Fails if it was
+   * never managed, unless `mayBeUnknown` is set.
    */
   managed: {
     permission: 'plugin',
     input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
-    output: z.array(draftSchema.pick({ version: true, to: true, earliestMs: true })),
+    output: draftSchema.pick({ version: true, earliestMs: true }).nullable(),
   },
-  /** Stores committed specs without content, which mark a resource as unmanaged. */
+  /** Stores a committed spec without content, which marks a resource as unmanaged. */
   forget: {
     permission: 'plugin',
-    input: z.object({ envelopes: z.array(envelopeSchema).max(specsLimit) }),
+    input: z.object({ envelope: envelopeSchema }),
     output: z.null(),
   },
   /**

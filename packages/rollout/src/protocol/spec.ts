@@ -66,29 +66,40 @@ export const planSchema = z.object({
 /** How a rollout proceeds: canaries, batch size, tolerated failures and an optional pause. */
 export type Plan = Readonly<z.output<typeof planSchema>>;
 
-/** The signed fields of a {@link Spec}. */
-export const specSchema = versionSchema.extend({
-  /** The signing time, in milliseconds since the epoch. The latest spec wins. */
-  atMs: z.int().positive(),
-  resource: resourceSchema,
+/** The part of a spec that says which nodes should have which version. */
+export const assignmentSchema = versionSchema.extend({
   /** Selects the targets. See `memberSelector`. */
   to: z
     .record(z.string(), z.string())
     .refine((to) => Object.keys(to).length <= 20, 'has too many patterns'),
+});
+
+export type Assignment = Readonly<z.output<typeof assignmentSchema>>;
+
+/** Maximum number of assignments in a spec's `before`. */
+export const beforeLimit = 16;
+
+/** The signed fields of a {@link Spec}. */
+export const specSchema = assignmentSchema.extend({
+  /** The signing time, in milliseconds since the epoch. The latest spec wins. */
+  atMs: z.int().positive(),
+  resource: resourceSchema,
   /** The claimed issuer, such as `ada@laptop`. */
   by: nameSchema,
   plan: planSchema,
   /**
-   * The version that rolling back this spec would restore. It is not set in the spec of a rollback,
-   * which makes rollbacks idempotent.
+   * The targets' previous desired versions, for a rollback. The last one that selects a node applies
+   * to it. Undefined if there were none, and empty if they were too varied to record.
    */
-  before: versionSchema.optional(),
+  before: z.array(assignmentSchema).max(beforeLimit).optional(),
   /**
    * Earlier versions that were committed or migrated. Each spec carries the list forward, so that
    * it survives even if all the nodes that saw those versions are replaced.
    */
   migrated: migratedSchema.optional(),
   isRollback: z.boolean().optional(),
+  /** Set if the signer of a rollback named no targets, and obtained `to` from the cluster. */
+  inheritsTargets: z.boolean().optional(),
   /**
    * Makes each target reactivate its installed version. Such a spec is never stored as desired
    * state, and cannot serve as evidence.
@@ -140,7 +151,7 @@ export const envelopeSchema = z.object({
    * content.
    */
   original: signedSchema.optional(),
-  /** For a rollback, the spec being undone. It proves that an operator chose these targets. */
+  /** For a spec with `inheritsTargets`, an earlier spec in which an operator chose them. */
   undoes: signedSchema.optional(),
   /** The `original` that a rollback from this spec will need. */
   previous: signedSchema.optional(),
@@ -221,24 +232,24 @@ export function isSame(one: Version | undefined, other: Version | undefined): bo
 }
 
 /**
- * Returns the version that a rollback from `next` would restore, given the newest spec for the same
- * targets. Rolling out the same version again does not change which version a rollback restores.
- */
-export function versionBefore(next: Version, newest: Spec | undefined): Version | undefined {
-  if (newest?.content === undefined) return undefined;
-  return isSame(newest, next) ? newest.before : versionSchema.parse(newest);
-}
-
-/**
- * Adds a committed spec, keeping only the newest for each set of targets. Returns `specs` itself if
- * nothing changes.
+ * Adds a committed spec, and drops those that it supersedes. Returns `specs` itself if nothing
+ * changes.
  */
 export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
-  const known = specs.find((each) => hasSameTargets(each, spec));
-  if (known !== undefined && compare(known, spec) >= 0) return specs;
-  const others = specs.filter((each) => each !== known);
-  const newest = [...others, spec].sort(compare).slice(-specsLimit);
-  return newest.includes(spec) ? newest : specs;
+  if (specs.some((known) => known.id === spec.id || supersedes(known, spec))) return specs;
+  const others = specs.filter((known) => !supersedes(spec, known));
+  const all = [...others, spec].sort(compare);
+  // A spec for all nodes is never evicted, or those that it has superseded could come back.
+  const evicted = all.length > specsLimit ? all.find((each) => !isForAll(each)) : undefined;
+  return evicted === spec ? specs : all.filter((each) => each !== evicted);
+}
+
+function supersedes(one: Spec, other: Spec): boolean {
+  return (isForAll(one) || hasSameTargets(one, other)) && compare(one, other) > 0;
+}
+
+export function isForAll({ to }: Pick<Spec, 'to'>): boolean {
+  return Object.keys(to).length === 0;
 }
 
 export function hasSameTargets(one: Pick<Spec, 'to'>, other: Pick<Spec, 'to'>): boolean {

@@ -56,7 +56,7 @@ export const specViewSchema = z.object({
   version: name,
   previous: name
     .optional()
-    .describe('The version that a rollback restores. Absent if no rollback is possible.'),
+    .describe('The version that a rollback restores. Absent unless there is exactly one.'),
   to: patterns,
   by: name,
   at: time,

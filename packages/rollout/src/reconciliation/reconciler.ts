@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import { reasonOf } from '@tserf/agent/plugin';
+import { selectedNames } from '../desired-state/placement.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
@@ -284,7 +285,10 @@ export class Reconciler {
     const host = this.#host;
     if (before === undefined || host.nowMs() < progress.prefetchAtMs) return;
     progress.prefetchAtMs = Number.POSITIVE_INFINITY;
-    host.prefetch(before).catch((error) => {
+    const fetches = before.map(async (previous) => {
+      if ((await selectedNames(previous.to, [host.self])).size > 0) await host.prefetch(previous);
+    });
+    Promise.all(fetches).catch((error) => {
       progress.prefetchAtMs = host.nowMs() + prefetchRetryMs;
       host.log.debug(`${resource}: cannot fetch the previous version: ${reasonOf(error)}`);
     });

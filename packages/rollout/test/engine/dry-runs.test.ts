@@ -145,7 +145,7 @@ test('a dry run’s signature is not valid evidence for a kept version or a roll
     [seal(fields).envelope.spec, 'admitted'],
   ]) {
     expect(await admit({ isKept: true }, { original: evidence })).toMatchObject({ status });
-    expect(await admit({ isRollback: true }, { undoes: evidence })).toMatchObject({ status });
+    expect(await admit({ inheritsTargets: true }, { undoes: evidence })).toMatchObject({ status });
   }
 });
 

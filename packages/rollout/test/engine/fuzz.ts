@@ -89,7 +89,12 @@ function signSpecs(keys: readonly TestKey[]): Sealed[] {
   const sign = (key: TestKey, index: number, fields = {}) =>
     seal({ atMs: startMs + index, version: `${index}`, ...fields }, (all) => key.sign(all));
   const deploys = keys.map((key, index) => sign(key, index));
-  const back = sign(pick(keys), keys.length, { version: '0', isRollback: true, isKept: true });
+  const back = sign(pick(keys), keys.length, {
+    version: '0',
+    isRollback: true,
+    inheritsTargets: true,
+    isKept: true,
+  });
   const evidence = { original: deploys[0]?.envelope.spec, undoes: deploys[1]?.envelope.spec };
   return [...deploys, { ...back, envelope: { ...back.envelope, ...evidence } }];
 }

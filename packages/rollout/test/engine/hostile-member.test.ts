@@ -247,7 +247,7 @@ test('a rollout’s final message can be sent, no matter what reason a node give
   web[0].refusal = '\x1b'.repeat(100_000);
 
   expect((await world.finish(rollout)).end?.code).toBe('node-failed');
-  expect(web[0].engine().parts.history.lastRollout('shop')?.result).toBe('failed');
+  expect(web[0].history().at(-1)?.result).toBe('failed');
 });
 
 describe('a member that replays the spec of a repeated command', () => {

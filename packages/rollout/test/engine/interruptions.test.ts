@@ -3,7 +3,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { fingerprintOf } from '../../src/coordinator/descriptions.js';
 import { ChangeJournal } from '../../src/executor/journal.js';
 import type { AgentServices } from './world/agent-services.js';
-import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
@@ -83,20 +82,6 @@ test('a step finishes even if its outcome cannot be audited', async () => {
   expect((await deploy('bad')).end?.code).toBe('node-failed');
   expect((await deploy('2')).end?.result).toBe('succeeded');
   expect(versions()).toEqual(['2', '2']);
-});
-
-test('a rollback after a deploy whose coordinator has died keeps the good release', async () => {
-  const { world, web, ops, client, deploy, versions } = await runningCluster(2);
-  await deploy('2');
-  await world.finish(client.update('shop', '3'));
-  await world.until(() => versions()[0] === '3');
-
-  ops.crash();
-
-  await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow(
-    'nothing to roll back: shop 3 did not succeed',
-  );
-  await world.until(() => versions().every((version) => version === '2'), 2 * minute);
 });
 
 test('an unlock that arrives after the commit reports that', async () => {

@@ -7,12 +7,12 @@ import { readSpec, type Spec } from '../../src/protocol/spec.js';
 // releases must understand them. New fields must be optional, and nothing here may ever change.
 
 const command =
-  '{"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}},"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
-const id = '095dc02a7192a663072ee365ce8ae6f91f89a5f2';
+  '{"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":[{"version":"1.1","content":{},"to":{}}],"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
+const id = '92f4fd213497e35bb9aa90c7dc3cd1ba0f6e6c4e';
 const commit =
-  '4CkiAsnwtBJve_yTFrziEDXVzUobZKNbjyfwnAcGunDpBCmy_zAIKIqPM5Aw2Srgsy1JPGyfL3YvSK65V66nBQ';
+  'wKDy87h3T9EFDXepH-BI09WRWT9X5kNvVv8CAxojeFZ-JUC-dBQB5rfAEJrd66BP14IeoHRVZhWC5mbmDe3wBA';
 const proof =
-  'CwvB6-IX9kjRduSkTQzaXROh3UHJjmN8av_oXv3bE_lg6VUJwpTn7rddFlC8RvUq-PYAjzfdtgNgFmCo5nDHCw';
+  'zb2u1b8VxGqCZDKrKp5m74l4Kb1oRklBBbduGt3H5rWyVV_qbDZU3Ub0ywo5If74SjthYvDBv_RQaWmycIz8Bg';
 
 const signed = { command, signature: 'U1NIU0lH' };
 const envelope = { spec: signed, original: signed, undoes: signed, previous: signed, commit };
@@ -34,11 +34,7 @@ const ok = { status: 'ok' };
 const state = { resource: 'shop', version: '1.2', desired: '1.2', isCurrent: true };
 
 test.for<[MessageName, input: object, reply: unknown]>([
-  [
-    'inspect',
-    { resource: 'shop' },
-    { status: 'target', service: 'shop', digest: 'd1', last: entry },
-  ],
+  ['inspect', { resource: 'shop' }, { status: 'target', service: 'shop', digest: 'd1' }],
   ['admit', { envelope, ...grant }, { status: 'admitted', holds: 'other' }],
   ['step', { ...name, step: 'apply', ...grant, sources: ['ops'] }, { status: 'started' }],
   ['poll', { ...name, step: 'apply' }, { status: 'failed', reason: 'not healthy', output: 'log' }],
@@ -77,7 +73,7 @@ test.for<[MessageName, input: object, reply: unknown]>([
 test('specs and proofs from version 1 are accepted', () => {
   const spec = readSpec(envelope) as Spec;
 
-  expect(spec).toMatchObject({ id, version: '1.2', before: { version: '1.1' } });
+  expect(spec).toMatchObject({ id, version: '1.2', before: [{ version: '1.1' }] });
   expect(isProven(spec, { type: 'commit' }, commit)).toBe(true);
   expect(isProven(spec, { type: 'apply', node: 'web-1', fencingToken: 't1' }, proof)).toBe(true);
 });

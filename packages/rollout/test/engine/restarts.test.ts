@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { NoReleaseError } from '../../src/client/operator.js';
-import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
@@ -128,7 +127,7 @@ describe('a restart', () => {
     const restart = seal({ version: '9', atMs, isRestart: true });
     const update = seal({ version: '9', atMs, to: { zone: 'a' } });
     const kept = committed(seal({ version: '9', atMs, isKept: true }));
-    const back = committed(seal({ version: '9', atMs, isKept: true, isRollback: true }));
+    const back = committed(seal({ version: '9', atMs, isKept: true, inheritsTargets: true }));
 
     for (const envelope of [
       committed(restart),
@@ -142,7 +141,7 @@ describe('a restart', () => {
 });
 
 describe('a rollback', () => {
-  test('does not mistake a failed restart for a failed deploy', async () => {
+  test('ignores a failed restart', async () => {
     const { web, deploy, restart, rollback, versions } = await runningCluster(2);
     await deploy('2');
     web[0].service().settings = 'bad';
@@ -152,28 +151,6 @@ describe('a rollback', () => {
     await rollback();
 
     expect(versions()).toEqual(['1', '1']);
-  });
-
-  test('still detects a failed deploy after a restart', async () => {
-    const { deploy, restart, rollback } = await runningCluster(2);
-    await deploy('2');
-    await deploy('bad');
-    await restart();
-
-    await expect(rollback()).rejects.toMatchObject({ code: 'CONFLICT' });
-  });
-
-  test('still detects a deploy whose coordinator died, even after a restart', async () => {
-    const { world, web, ops, client, deploy, versions } = await runningCluster(2);
-    await deploy('2');
-    await world.finish(client.update('shop', '3'));
-    await world.until(() => versions()[0] === '3');
-    ops.crash();
-    await world.clock.run(2 * minute);
-    const other = new Client(web[1]);
-    await world.finish(other.follow(other.restart('shop')));
-
-    await expect(world.finish(other.rollback('shop'))).rejects.toThrow('shop 3 did not succeed');
   });
 
   test('waits for a running restart', async () => {

@@ -3,66 +3,6 @@ import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
-describe('rollback', () => {
-  test.for([true, false])(
-    'restores the previous version, even when repeated (signed: %s)',
-    async (isSigned) => {
-      const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
-      expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
-      await deploy('3');
-
-      for (const _ of ['first', 'repeated']) {
-        expect((await rollback()).end?.result).toBe('succeeded');
-        expect(versions()).toEqual(['2', '2', '2']);
-      }
-    },
-  );
-
-  test.for([
-    ['a new version', '3', {}, '2'],
-    ['the same version again', '2', {}, '1'],
-    ['other content under the same name', '2', { size: 1 }, '2'],
-  ] as const)('after %s restores what ran before it', async ([, version, content, back]) => {
-    const { world, client, deploy } = await runningCluster(1);
-    await deploy('2');
-    const change = { type: 'update', resource: 'shop', version, content, to: {} } as const;
-
-    const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
-
-    expect(turn).toMatchObject({ draft: { before: { version: back, content: {} } } });
-  });
-
-  test('does nothing after an automatic rollback, unless the version is specified', async () => {
-    const { world, web, deploy, rollback, versions } = await runningCluster(2);
-    await deploy('2');
-    await deploy('bad');
-
-    await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
-    await expect(world.finish(new Client(web[1]).rollback('shop'))).rejects.toThrow(
-      'nothing to roll back',
-    );
-    expect(versions()).toEqual(['2', '2']);
-
-    await rollback('1');
-    expect(versions()).toEqual(['1', '1']);
-  });
-
-  test('undoes the last spec, even if an earlier one came from a clock that is an hour ahead', async () => {
-    const { world, client, deploy, rollback, versions } = await runningCluster(3, {
-      isSigned: false,
-    });
-    client.clockErrorMs = 60 * minute;
-    await world.finish(client.follow(client.update('shop', '2')));
-    client.clockErrorMs = 0;
-    await deploy('3', { to: { zone: 'b' } });
-    expect(versions()).toEqual(['2', '3', '3']);
-
-    await rollback();
-
-    expect(versions()).toEqual(['2', '2', '2']);
-  });
-});
-
 describe('a node that dies', () => {
   test('just before the rollout is skipped', async () => {
     const { web, deploy } = await runningCluster(3);

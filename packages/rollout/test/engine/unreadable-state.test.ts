@@ -112,7 +112,7 @@ test('an invalid entry does not discard the rest of the history', async () => {
 
   await restartWith([ops], 'history.json', damaged);
 
-  expect(ops.engine().parts.history.lastRollout('shop')?.version).toBe('1');
+  expect(ops.history().at(-1)?.version).toBe('1');
   expect(ops.disk.state.deploy.get('history.json.unreadable')).toBe(damaged);
 });
 

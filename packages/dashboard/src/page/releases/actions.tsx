@@ -93,7 +93,7 @@ function askToCancel(resource: Resource, rollout: Rollout): void {
   });
 }
 
-function askToRollBack(resource: Resource, { id, version, previous = '' }: Spec): void {
+function askToRollBack(resource: Resource, { id, version, to, previous = '' }: Spec): void {
   const changing = resource.nodes.filter(
     (node) => node.state !== 'unknown' && node.desired === version && node.version !== previous,
   );
@@ -101,7 +101,12 @@ function askToRollBack(resource: Resource, { id, version, previous = '' }: Spec)
   openDialog({
     title: `Roll ${resource.name} back to ${previous}?`,
     text: `This replaces ${version}, the last version whose rollout succeeded. The rollback updates ${nodes}, a few at a time, and may restart services.`,
-    command: kindCommand(resource.kind.command, ['rollback'], resource.name, previous),
+    command: kindCommand(
+      resource.kind.command,
+      ['rollback', ...toFlags(to)],
+      resource.name,
+      previous,
+    ),
     action: action(`Roll back on ${nodes}`, 'rollback', {
       kind: resource.kind.plugin,
       resource: resource.name,

@@ -68,7 +68,14 @@ function ReleaseRemedies(props: { service: Service; resource: Resource; node: st
         </Remedy>
       )}
       {isSuspect && spec.previous !== undefined && (
-        <Remedy command={kindCommand(kind.command, ['rollback'], name, spec.previous)}>
+        <Remedy
+          command={kindCommand(
+            kind.command,
+            ['rollback', ...toFlags(spec.to)],
+            name,
+            spec.previous,
+          )}
+        >
           {spec.version} was rolled out
           <Ago at={spec.at} />. If that is the cause, roll back:
         </Remedy>

@@ -4,6 +4,7 @@ import {
   type Change,
   type EngineRequests,
   Operator,
+  RollbackRefusedError,
   requestsOf,
   rollbackPlan,
   rolloutProtocol,
@@ -47,9 +48,13 @@ export const rolloutRoutes = {
           rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
         if (isUndone) return undefined;
         if (spec?.id !== request.spec) throw outdated(resource);
-        const back = { type: 'rollback', resource, version: spec.previous } as const;
-        return async (operator) =>
-          !(await operator.submit(back, rollbackPlan(), noWait)).isAttached;
+        return async (operator) => {
+          const { to } = spec;
+          const { version } = await operator.proposeRollback(resource, to);
+          if (version !== spec.previous) throw outdated(resource);
+          const back = { type: 'rollback', resource, version, to } as const;
+          return !(await operator.submit(back, rollbackPlan(), noWait)).isAttached;
+        };
       }),
   }),
 
@@ -125,7 +130,7 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
     const { content, to, plan } = progress.spec;
     const changes = {
       update: { type: 'update', resource, version, content, to },
-      rollback: { type: 'rollback', resource, version },
+      rollback: { type: 'rollback', resource, version, to },
       restart: { type: 'restart', resource, to },
     } satisfies Record<Rollout['action'], Change>;
     return !(await operator.submit(changes[progress.action], plan, noWait)).isAttached;
@@ -168,6 +173,10 @@ async function change(
       host.call(request, input),
     );
     const hasChanged = await command(new Operator({ requests, by }), requests).catch((error) => {
+      if (error instanceof RollbackRefusedError) {
+        const line = `tserf ${current().kind.command} rollback ${target.resource}`;
+        throw new HttpStatusError(409, `${error.message}: run "${line}" to see the choices`);
+      }
       const remedy = errorCode(error) === 'NO_PLUGIN' ? ': use an agent that has this plugin' : '';
       throw new HttpStatusError(409, errorText(error) + remedy);
     });

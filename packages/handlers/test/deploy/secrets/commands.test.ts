@@ -217,7 +217,11 @@ test('an agent cannot make a command sign old, missing or other files', {
     const relay: Relay = async (name, send) => (name === 'secrets' ? lie : send());
     expect(await secret('set lied B', { input: 'b' }, relay)).toMatchObject(exitsWith(1, message));
   }
-  expect(await deploy('rollback', 'lied/secrets')).toMatchObject({ code: 1 });
+  const { stdout: advice } = await deploy('rollback', 'lied/secrets');
+  const previous = advice.trim().split(' ').at(-1) ?? '';
+  expect(await deploy('rollback', 'lied/secrets', previous)).toMatchObject(
+    exitsWith(1, 'secrets can only be changed with'),
+  );
   expect(await deploy('restart', 'lied/secrets')).toMatchObject({ code: 1 });
   expect(await read()).toEqual(newest);
 

@@ -83,10 +83,11 @@ export class Client {
     );
   }
 
-  rollback(resource: string, version?: string) {
-    return this.operator.submit({ type: 'rollback', resource, version }, rollbackPlan(), {
-      waits: true,
-    });
+  /** Without a version, the operator confirms the one that the agent proposes. */
+  async rollback(resource: string, named?: string, to: Spec['to'] = {}) {
+    const version = named ?? (await this.operator.proposeRollback(resource, to)).version;
+    const change = { type: 'rollback', resource, version, to } as const;
+    return this.operator.submit(change, rollbackPlan(), { waits: true });
   }
 
   restart(resource: string, { to = {}, plan, waits = true, onWait }: UpdateOptions = {}) {

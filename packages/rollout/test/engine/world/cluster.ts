@@ -52,7 +52,8 @@ export async function emptyCluster(
     /** Rolls out a version of `shop`, and resolves to the final progress. */
     deploy: (version: string, update?: UpdateOptions) =>
       world.finish(begin('shop', version, update)),
-    rollback: (version?: string) => world.finish(client.follow(client.rollback('shop', version))),
+    rollback: (version?: string, to?: UpdateOptions['to']) =>
+      world.finish(client.follow(client.rollback('shop', version, to))),
     restart: (update?: UpdateOptions) =>
       world.finish(client.follow(client.restart('shop', update))),
     /** The installed version of a resource on each server. */

@@ -94,6 +94,12 @@ export class Machine {
     return service;
   }
 
+  /** The rollouts of apps that this machine has recorded, oldest first. */
+  history() {
+    const { history } = this.engine().parts;
+    return history.withIds(history.idsOf('rollouts', 0));
+  }
+
   engine(plugin: PluginName = 'deploy'): Engine {
     const engine = this.agent?.engines.get(plugin);
     if (engine === undefined) throw new Error(`${plugin} is not running on ${this.name}`);

@@ -1,0 +1,32 @@
+import { recordIo } from '@tserf/command/testing';
+import { expect, test } from 'vitest';
+import { command } from '../../src/deploy/commands/index.js';
+import { agentWith } from './fake-coordinator.js';
+import { run } from './run.js';
+
+const proposal = { version: '1.1', to: {}, replaces: ['1.2'], nodes: { count: 1, names: ['a.b'] } };
+
+test.for([
+  ['y', 0, expect.objectContaining({ version: '1.1' })],
+  ['n', 1, null],
+] as const)('a rollback without a version asks first (%s)', async ([key, code, sent]) => {
+  const agent = agentWith({ proposeRollback: [proposal] });
+  const { io, stderr, press } = recordIo({ size: { columns: 80, rows: 24 } });
+
+  const running = command.run(['rollback', 'shop'], { io, connect: agent.connect });
+  await expect.poll(stderr, { timeout: 20_000 }).toContain('Replace shop 1.2 with 1.1 on a.b?');
+  press(key);
+
+  expect(await running).toBe(code);
+  expect(agent.sent()).toEqual(sent);
+});
+
+test('a refusal prints commands that can be pasted into a shell', async () => {
+  const choices = [{ ...proposal, to: { name: 'a\\.b|c' } }];
+  const agent = agentWith({ turn: [{ status: 'refused', reason: 'no', choices }] });
+
+  expect(await run(['deploy', 'rollback', 'shop', '1'], agent)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("\n  tserf deploy rollback shop 1.1 -to 'name=a\\.b|c'\n"),
+  });
+});

@@ -1,0 +1,159 @@
+import { describe, expect, test } from 'vitest';
+import { minute } from './world/clock.js';
+import { emptyCluster, runningCluster } from './world/cluster.js';
+
+describe('rollback', () => {
+  test.for([true, false])(
+    'restores the previous version, even when repeated (signed: %s)',
+    async (isSigned) => {
+      const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
+      expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
+      await deploy('3');
+
+      for (const _ of ['first', 'repeated']) {
+        expect((await rollback('2')).end?.result).toBe('succeeded');
+        expect(versions()).toEqual(['2', '2', '2']);
+      }
+    },
+  );
+
+  test.for([
+    ['a new version', '3', {}, '2'],
+    ['the same version again', '2', {}, '1'],
+    ['other content under the same name', '2', { size: 1 }, '2'],
+  ] as const)('after %s restores what ran before it', async ([, version, content, back]) => {
+    const { world, client, deploy } = await runningCluster(1);
+    await deploy('2');
+    const change = { type: 'update', resource: 'shop', version, content, to: {} } as const;
+
+    const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
+
+    expect(turn).toMatchObject({ draft: { before: [{ version: back, content: {} }] } });
+  });
+
+  test('to the desired version changes nothing, not even the way back', async () => {
+    const { deploy, rollback, versions } = await runningCluster(2);
+    await deploy('2');
+    await deploy('bad');
+
+    await expect(rollback('2')).rejects.toThrow('nothing to roll back: 2 is still the desired');
+    expect(versions()).toEqual(['2', '2']);
+
+    await rollback('1');
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('undoes the last spec, even if an earlier one came from a clock that is an hour ahead', async () => {
+    const { world, client, deploy, rollback, versions } = await runningCluster(3, {
+      isSigned: false,
+    });
+    client.clockErrorMs = 60 * minute;
+    await world.finish(client.follow(client.update('shop', '2')));
+    client.clockErrorMs = 0;
+    await deploy('3', { to: { zone: 'b' } });
+    expect(versions()).toEqual(['2', '3', '3']);
+
+    await rollback();
+
+    expect(versions()).toEqual(['2', '2', '2']);
+  });
+});
+
+/** Starts three servers and runs these deploys, each written as `VERSION [KEY=PATTERN]`. */
+async function clusterAfter(deploys: string) {
+  const cluster = await emptyCluster(3);
+  for (const line of deploys.split(', ')) {
+    const [version = '', pattern] = line.split(' ');
+    const { end } = await cluster.deploy(version, { to: selectorOf(pattern) });
+    expect(end?.result).toBe('succeeded');
+  }
+  return cluster;
+}
+
+function selectorOf(pattern: string | undefined): Record<string, string> {
+  return Object.fromEntries(pattern ? [pattern.split('=')] : []);
+}
+
+describe('after rollouts to different nodes, a rollback', () => {
+  test.for([
+    ['1, 2, 2 name=web-2', '1 1 1'],
+    ['1, 2 name=web-2, 2', '1 1 1'],
+    ['1, trial name=web-3', '1 1 1'],
+    ['1, 2 zone=a, 2 zone=b', '1 1 1'],
+    ['1 zone=b, 2 zone=b', ' 1 1'],
+  ] as const)('finds the only previous version: %s', async ([deploys, expected]) => {
+    const { rollback, versions } = await clusterAfter(deploys);
+
+    await rollback();
+
+    expect(versions().join(' ')).toBe(expected);
+  });
+
+  test.for([
+    {
+      deploys: '1, trial zone=b, 2',
+      reason: 'different versions before 2',
+      choices: { '1 -to name=web-1': '1 2 2', 'trial -to zone=b': '2 trial trial' },
+    },
+    {
+      deploys: '1, 2',
+      to: 'zone=a',
+      reason: 'web-2, web-3 would keep 2',
+      choices: { '1': '1 1 1' },
+    },
+    {
+      deploys: 'live zone=b, 1 zone=a, 2 zone=a',
+      version: '1',
+      reason: '1 is not the previous version of web-2, web-3',
+      choices: { '1 -to zone=a': '1 live live' },
+    },
+  ])('is refused with commands that work: $reason', async (given) => {
+    const { rollback } = await clusterAfter(given.deploys);
+
+    const { refusal } = await rollback(given.version, selectorOf(given.to)).catch((error) => error);
+
+    expect(refusal.reason).toContain(given.reason);
+    const results: Record<string, string> = {};
+    for (const { version, to } of refusal.choices) {
+      const cluster = await clusterAfter(given.deploys);
+      await cluster.rollback(version, to);
+      const patterns = Object.entries(to).map((pair) => pair.join('='));
+      results[[version, ...patterns].join(' -to ')] = cluster.versions().join(' ');
+    }
+    expect(results).toEqual(given.choices);
+  });
+
+  test('counts a node that is down', async () => {
+    const { web, clock, rollback } = await clusterAfter('1, trial name=web-3, 2');
+    web[2].crash();
+    await clock.run(minute);
+
+    await expect(rollback()).rejects.toThrow('different versions');
+  });
+
+  test('of a trial leaves the way back from the release open', async () => {
+    const { rollback, versions } = await clusterAfter('1, 2, trial zone=a');
+    await rollback('2');
+
+    await expect(rollback()).rejects.toThrow('already a rollback');
+    await rollback('1');
+
+    expect(versions()).toEqual(['1', '1', '1']);
+  });
+});
+
+test('a spec for all nodes supersedes the older ones, even on a node that was down', async () => {
+  const { world, web, clock, deploy } = await clusterAfter('1, trial name=web-3');
+  web[2].crash();
+  await clock.run(minute);
+  await deploy('2', { to: {} });
+  await deploy('3', { to: {} });
+
+  web[2].start();
+  await clock.run(2 * minute);
+
+  for (const machine of world.machines)
+    expect(machine.engine().parts.store.all).toMatchObject([
+      { version: '3', before: [{ version: '2' }] },
+    ]);
+});
