@@ -44,7 +44,7 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
 
 /** A rollout can succeed and still exit with 1, if some nodes have yet to catch up. */
 export function isCommitted({ exitCode, result }: Output): boolean {
-  return exitCode === 0 || result === 'succeeded';
+  return exitCode === 0 || result === 'incomplete';
 }
 
 /**

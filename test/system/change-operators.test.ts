@@ -90,7 +90,7 @@ test('a revocation reaches the other nodes if one fails or lacks the plugin, and
   const failing = await operators(a, 'revoke', `${bob.path}.pub`);
 
   expect(failing.code).toBe(1);
-  expect(failing.stdout).toMatch(/b {2}rejected: the file on this node is newer/);
+  expect(failing.stdout).toMatch(/b {2}failed: the file on this node is newer/);
   expect(read('a', 'revoked_keys')).toContain(bob.line.split(' ')[1]);
 
   await a.join(await start('c', { hasPlugin: false }));

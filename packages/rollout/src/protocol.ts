@@ -22,7 +22,7 @@ export type { Auxiliaries } from './protocol/auxiliary.js';
 export { sha256Schema } from './protocol/content.js';
 export type { ControlVerb } from './protocol/control.js';
 export type { DryRun } from './protocol/dry-run.js';
-export { type HistoryEntry, historyEntrySchema } from './protocol/history.js';
+export { type HistoryEntry, historyEntrySchema, isInEffect } from './protocol/history.js';
 export {
   type Content,
   defineRolloutKind,

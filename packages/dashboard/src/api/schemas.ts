@@ -177,6 +177,7 @@ export const entrySchema = z.object({
     'up',
     'resolved',
     'succeeded',
+    'incomplete',
     'canceled',
     'interrupted',
     'sent',

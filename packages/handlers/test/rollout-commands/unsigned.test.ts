@@ -3,11 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
 import { recordIo } from '@tserf/command/testing';
-import type { Progress } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
 import { command as deploy } from '../../src/deploy/commands/index.js';
 import { fileSetOf } from '../shared/files.js';
-import { plan, testSpec } from '../shared/rollouts.js';
 import { agentWith, node, progress, readyTurn, rollout, succeeded } from './fake-coordinator.js';
 import { run } from './run.js';
 
@@ -175,23 +173,14 @@ test('a rollout that stops at the last serving node says why, and which nodes we
   expect(code).toBe(1);
 });
 
-const tolerant = testSpec({ resource: 'shop', version: '1.2', plan: { ...plan, maxFailures: 1 } });
+test('an incomplete rollout exits with 1, and does not claim success', async () => {
+  const nodes = [node('web-1', 'done'), node('web-2', 'rejected')];
+  const end = { result: 'incomplete', code: 'nodes-left-out', atMs: 0 } as const;
 
-test.each<[string, Progress['nodes'][number]['state'], number, Partial<Progress>]>([
-  ['an update', 'unchanged', 0, {}],
-  ['an update', 'skipped', 0, {}],
-  ['an update', 'unreachable', 1, {}],
-  ['an update', 'rejected', 1, {}],
-  ['an update', 'still-down', 1, {}],
-  ['an update that allows a failure', 'failed', 0, { spec: tolerant }],
-  ['a rollback', 'failed', 1, { action: 'rollback', spec: tolerant }],
-  ['an unconfirmed update', 'done', 1, { end: { ...succeeded, code: 'unconfirmed' } }],
-])('%s that succeeds with a node that is %s exits with %i', async (_, state, code, more) => {
-  const nodes = [node('web-1', 'done'), node('web-2', state)];
+  const { code, stdout } = await run(shop, endingWith(progress(nodes, { end })));
 
-  const result = await run(shop, endingWith(progress(nodes, { end: succeeded, ...more })));
-
-  expect(result.code).toBe(code);
+  expect(stdout).toContain('shop 1.2 is incomplete: it is in effect on 1 of 2 nodes');
+  expect(code).toBe(1);
 });
 
 test('unreachable members are listed', async () => {

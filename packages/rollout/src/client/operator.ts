@@ -173,6 +173,7 @@ export class Operator {
       to,
       by,
       plan,
+      migrateOn: change.migrateOn,
       isDryRun: true,
       atMs: Math.floor(this.#environment.clockMs()),
       rolloutKey: key.publicKey,
@@ -286,9 +287,18 @@ export class Operator {
 function subjectOf(change: Change, draft: Draft) {
   switch (change.type) {
     case 'update': {
-      const { version, content, to, isKept, restartsOwner } = change;
+      const { version, content, to, isKept, restartsOwner, migrateOn } = change;
       const { before, migrated } = draft;
-      return { version, content, to, before, migrated, restartsOwner, isKept: isKept || undefined };
+      return {
+        version,
+        content,
+        to,
+        before,
+        migrated,
+        migrateOn,
+        restartsOwner,
+        isKept: isKept || undefined,
+      };
     }
     case 'rollback': {
       // A rollback takes its content from the agent, and its targets unless the operator named them.

@@ -17,7 +17,7 @@ import { rollbackPlan } from '../protocol/requests.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
-import { paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
+import { migrateFlag, paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { submitRollback } from './rollback.js';
 import { signAgain } from './sign.js';
@@ -86,7 +86,7 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       definition.description ??
       `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or that join later, catch up automatically.`,
     ...(examples !== undefined && { examples }),
-    flags: { ...definition.flags, ...updateFlags },
+    flags: { ...definition.flags, ...(definition.canMigrate && migrateFlag), ...updateFlags },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',
     check(context) {
@@ -98,7 +98,8 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const own = context as UpdateContext<FlagTable>;
       const resource = (await definition.resource?.(own)) ?? args[0] ?? '';
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const staged = await stageUpdate(definition, own, submitter);
+      const migrateOn = (own as UpdateContext<typeof migrateFlag>).flags['migrate-on'];
+      const staged = { ...(await stageUpdate(definition, own, submitter)), migrateOn };
       const plan = planOf(own.flags);
       if (flags['dry-run'])
         return dryRunResult(staged, await submitter.operator.dryRun(staged, plan));

@@ -68,6 +68,8 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly argument?: ArgumentKind;
   /** Flags in addition to those common to all rollouts, such as `-to` and `-batch`. */
   readonly flags?: Flags;
+  /** Adds `-migrate-on`. Set it if the kind's resources may have a `migrate` step. */
+  readonly canMigrate?: boolean;
   /** A sample resource name for the examples in the subcommands' help. */
   readonly exampleResource?: string;
   /** The prefix for error messages. Default: `Error starting the rollout`. */
@@ -94,8 +96,8 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
    */
   update?(context: UpdateContext<Flags>, session: UpdateSession): Update<C> | Promise<Update<C>>;
   /**
-   * Adjusts the result of a finished rollout or rollback before it is printed. If any node is
-   * `rejected` or `unreachable`, the command exits with 1.
+   * Adjusts the result of a finished rollout or rollback before it is printed. The command exits
+   * with 0 only if `end.result` is `succeeded`.
    */
   review?(progress: Progress, client: RpcClient): Promise<Progress>;
 }

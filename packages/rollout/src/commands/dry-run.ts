@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { countNodes, type JsonValue, type Result, showCount, showValue } from '@tserf/command';
 import type { DryRun } from '../protocol/dry-run.js';
 import { type NodeSample, sampleText } from '../protocol/limits.js';
-import { outputLines } from './progress-text.js';
+import { outputLines, skippedMigrationText } from './progress-text.js';
 import type { Staged } from './submit.js';
 
 type Group = DryRun['groups'][number];
@@ -14,15 +14,10 @@ const resultTexts: Readonly<Record<Group['result'], string>> = {
   accepted: 'would change',
   validated: 'would change; validation passed',
   failed: 'would fail',
-  rejected: 'would be excluded',
+  rejected: 'would reject it',
+  excluded: 'would be excluded',
   unreachable: 'unreachable',
   skipped: 'would be skipped',
-};
-
-const migrationTexts = {
-  due: 'The migration would run on one node, before the first batch.',
-  done: 'The migration would not run, because this version was already migrated or rolled out.',
-  blocked: 'The migration would not run, because the rollout would stop before it.',
 };
 
 /**
@@ -31,13 +26,14 @@ const migrationTexts = {
  */
 export function dryRunResult({ resource, version }: Staged, dryRun: DryRun): Result {
   const { groups, targetCount, omittedCount, lastServingNode, migration, behind } = dryRun;
-  const hasProblem = ({ result }: Group) => ['failed', 'rejected', 'unreachable'].includes(result);
-  const ok = !groups.some(hasProblem) && lastServingNode === undefined;
+  const hasProblem = ({ result }: Group) =>
+    ['failed', 'rejected', 'excluded', 'unreachable'].includes(result);
+  const ok = !groups.some(hasProblem) && lastServingNode === undefined && migration !== 'blocked';
   const sections = [
     [showValue(`Dry run of ${resource} ${version}: ${countNodes(targetCount)}`)],
     ...groups.map((group) => groupLines(group, groups)),
     omittedCount > 0 ? [`Not shown: ${countNodes(omittedCount)}`] : [],
-    migration === undefined ? [] : [migrationTexts[migration]],
+    migrationLines(dryRun),
     batchLines(dryRun),
     [
       ...(behind === undefined ? [] : [showValue(`The rollout would wait for ${behind}.`)]),
@@ -82,13 +78,29 @@ function changeLines({ counts, changes }: Group): string[] {
   return [...lines, `  and ${showCount(more)} more (total: ${summary})`];
 }
 
-function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] {
+function migrationLines({ migration, migrationNode }: DryRun): string[] {
+  const texts = {
+    due: `The migration would run on ${migrationNode}, before the first batch.`,
+    done: `The migration would not run, ${skippedMigrationText}`,
+    blocked: 'The migration would not run, because the rollout would stop before it.',
+  };
+  return migration === undefined ? [] : [showValue(texts[migration])];
+}
+
+function batchLines({
+  batches,
+  laterCount,
+  lastServingNode,
+  hasTooManyFailures,
+}: DryRun): string[] {
+  if (hasTooManyFailures)
+    return ['The rollout would stop before any node changes (see -max-failures).'];
   const lines = batches.map(({ nodes, isCanary }, index) =>
     showValue(`  ${index + 1}. ${sampleText(nodes)}${isCanary ? ' (canary)' : ''}`),
   );
   const heading = lines.length > 0 ? ['Batches:'] : [];
   if (lastServingNode !== undefined) {
-    const stop = `The rollout would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime).`;
+    const stop = `The rollout would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime, and "tserf retire" for a node that is gone for good).`;
     return [...heading, ...lines, stop];
   }
   return [...heading, ...lines, ...(laterCount > 0 ? [`  then ${countNodes(laterCount)}`] : [])];
@@ -119,7 +131,9 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
     })),
     later_count: dryRun.laterCount,
     last_serving_node: dryRun.lastServingNode ?? null,
+    too_many_failures: dryRun.hasTooManyFailures ?? false,
     migration: dryRun.migration ?? null,
+    migration_node: dryRun.migrationNode ?? null,
     behind: dryRun.behind ?? null,
   };
 }

@@ -53,8 +53,20 @@ export const updateFlags = {
     'Cancel a paused rollout that was not promoted within this time. Default: 30m.',
   ),
   ...paceFlags,
-  'max-failures': integer('N', 'Roll back all changed nodes if more than this many nodes fail.', 0),
+  'max-failures': integer(
+    'N',
+    'Roll back all changed nodes if more than this many nodes fail or reject the change.',
+    0,
+  ),
   ...signerFlags,
+} satisfies FlagTable;
+
+/** The flag of the kinds whose resources have a `migrate` step. */
+export const migrateFlag = {
+  'migrate-on': text(
+    'NODE',
+    'Run the migration on this target, even if the version has already been migrated.',
+  ),
 } satisfies FlagTable;
 
 type PlanFlags = Pick<FlagValues<typeof updateFlags>, 'canary' | 'batch'> &

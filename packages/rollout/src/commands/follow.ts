@@ -11,7 +11,6 @@ import {
 } from '@tserf/command';
 import { readProgress } from '../client/requests.js';
 import type { Progress } from '../protocol/progress.js';
-import { failureLimit } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import { rolloutJson } from './json.js';
 import {
@@ -129,7 +128,7 @@ export async function watchRollout(
 
 /** Returns the text, JSON and exit code for a finished rollout. */
 export function rolloutResult(progress: Progress, isCanceling = false): Result {
-  const ok = isCanceling ? isUndone(progress) : isComplete(progress);
+  const ok = isCanceling ? isUndone(progress) : progress.end?.result === 'succeeded';
   const note = unknownNote(progress);
   return {
     text: resultText(progress),
@@ -137,22 +136,6 @@ export function rolloutResult(progress: Progress, isCanceling = false): Result {
     ...(note !== undefined && { note }),
     exitCode: ok ? 0 : 1,
   };
-}
-
-/**
- * Whether the version is committed and all live targets have it, apart from the allowed number of
- * failures.
- */
-function isComplete(progress: Progress): boolean {
-  const { action, end, spec } = progress;
-  // A rollback keeps going when nodes fail, but it only counts as complete if none of them did.
-  const allowed = action === 'rollback' ? 0 : failureLimit(spec.plan);
-  return (
-    end?.result === 'succeeded' &&
-    end.code === undefined &&
-    countInState(progress.nodes, 'rejected', 'unreachable') === 0 &&
-    countInState(progress.nodes, 'failed', 'unhealthy', 'still-down') <= allowed
-  );
 }
 
 function isUndone(progress: Progress): boolean {

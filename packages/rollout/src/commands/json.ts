@@ -26,9 +26,7 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
       reason: reason ?? null,
       output: output || null,
     })),
-    migration: progress.migration
-      ? { node: progress.migration.node, state: progress.migration.state }
-      : null,
+    migration: progress.migration ? { node: null, ...progress.migration } : null,
     unknown: { count: progress.unknown.count, names: progress.unknown.names },
   };
 }

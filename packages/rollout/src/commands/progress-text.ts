@@ -1,5 +1,6 @@
 import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
+import { isInEffect } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { sampleText } from '../protocol/limits.js';
 import {
@@ -49,6 +50,9 @@ const problemsLimit = 20;
  * reprinted at most this often.
  */
 const countIntervalMs = 10_000;
+
+export const skippedMigrationText =
+  'because this version was already migrated or rolled out. To run it, add -migrate-on=NODE.';
 
 /** Indents the output of a command or a service, to go below the line about its node. */
 export function outputLines(output: string | undefined, prefix = '    | '): string[] {
@@ -145,7 +149,7 @@ export function resultText(progress: Progress): string {
  * counted as targets, because there is no way to tell whether they have the resource.
  */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
-  if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
+  if (!isInEffect(end?.result) || unknown.count === 0) return undefined;
   const outlook =
     action === 'restart' ? 'not restarted' : 'will be updated later if they have the plugin';
   return `Not reached, and ${outlook}: ${showValue(sampleText(unknown))}`;
@@ -169,11 +173,12 @@ function summaryOf(progress: Progress): string {
   const { nodes, end } = progress;
   const title = titleOf(progress);
   const reason = showText(end?.reason ?? '');
-  if (end?.result === 'succeeded') {
+  if (isInEffect(end?.result)) {
     const current = countInState(nodes, 'done', 'unchanged');
     const where =
       current === nodes.length ? countNodes(current) : `${current} of ${countNodes(nodes.length)}`;
-    return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
+    if (end?.result === 'succeeded') return `${title} succeeded on ${where}`;
+    return `${title} is incomplete: it is in effect on ${where}${end?.code === 'unconfirmed' ? `, but ${reason}` : ''}`;
   }
   if (end?.code === 'migration-interrupted')
     return `${title} was stopped, because its migration was interrupted; no node has changed`;
@@ -223,7 +228,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
       `The nodes will finish their current step, and ${next}. To retry the rollout, repeat the command.`,
     ];
   }
-  if (end?.result === 'succeeded') {
+  if (isInEffect(end?.result)) {
     const isBehind = countInState(nodes, 'skipped', 'unreachable', ...failedStates) > 0;
     if (!isBehind) return [];
     const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
@@ -243,13 +248,14 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
   ];
 }
 
-/** Describes the state in which an unsuccessful rollout left its migration. */
-function migrationNoteOf({ migration, end, version }: Progress): readonly string[] {
-  if (migration === undefined || end?.result === 'succeeded') return [];
+/** Describes a skipped migration, or the state in which an unsuccessful rollout left one. */
+function migrationNoteOf({ migration, end, version, spec }: Progress): readonly string[] {
+  if (migration?.state === 'skipped') return [`The migration was skipped, ${skippedMigrationText}`];
+  if (migration === undefined || isInEffect(end?.result)) return [];
   const { node, state } = migration;
   const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check its state before you retry. It is never retried automatically, but repeating the command runs it again.`;
   const notes = {
-    succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command does not run it again.`,
+    succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command ${spec.migrateOn === undefined ? '' : 'without -migrate-on '}does not run it again.`,
     failed:
       'Changes that the migration made before it failed were not undone. Repeating the command runs it again.',
     running: unknown,

@@ -14,6 +14,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { expectedNodes } from '../host/expected-nodes.js';
 import { type Answer, askEach, isInMaintenance, type RolloutHost } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
+import type { MigratorState } from '../protocol/migration.js';
 import type { Spec } from '../protocol/spec.js';
 import { type Classification, classify } from './classify.js';
 
@@ -45,8 +46,8 @@ export interface Census extends Classification {
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
   /** Whether any live target has a version. */
   readonly hasRelease: boolean;
-  /** Whether any live target has a migration. */
-  readonly canMigrate: boolean;
+  /** The live targets that have a migration, with the state of their last one. */
+  readonly migrators: ReadonlyMap<string, MigratorState>;
   /** The keys of versions whose migration must not run again, oldest first. */
   readonly migrated: readonly string[];
 }
@@ -151,7 +152,9 @@ export class CensusTaker {
       unknown,
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
       hasRelease: [...targets.values()].some(({ release }) => release === 'installed'),
-      canMigrate: [...targets.values()].some(({ migration }) => migration !== undefined),
+      migrators: new Map(
+        [...targets].flatMap(([name, { migration }]) => (migration ? [[name, migration]] : [])),
+      ),
       migrated: this.#migrated(
         resource,
         [...targets.values()].flatMap(({ migrated }) => migrated ?? []),
@@ -184,8 +187,9 @@ function whyNoTargets({
 }: MemberReplies<Answer<{ readonly status: string; readonly reason?: string }>>): string {
   for (const [name, { reply, failure }] of replies) {
     if (reply?.reason !== undefined) return `${name} says: ${reply.reason}`;
-    if (failure === 'incompatible') return `${name} uses a different protocol version`;
+    if (failure === 'incompatible')
+      return `${name} uses a different protocol version: upgrade tserf on all nodes`;
   }
   const hint = silent.length === 0 ? '' : ` (${silent[0]} is not responding)`;
-  return `no live member both matches these tags and runs the plugin${hint}`;
+  return `no live member both matches these tags and runs the plugin${hint}: see "tserf members" and "tserf handlers"`;
 }

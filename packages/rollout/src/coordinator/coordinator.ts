@@ -13,7 +13,7 @@ import { compare, type Envelope, isForAll, readSpec, type Spec } from '../protoc
 import { type Census, CensusTaker } from './census.js';
 import { fingerprintOf, holderOf, type Intent, intentOf } from './descriptions.js';
 import { Drafts } from './drafts.js';
-import { isMigrationDue } from './migration.js';
+import { planMigration } from './migration.js';
 import { Queue } from './queue.js';
 import { Rollout, type RolloutParts } from './rollout.js';
 import { LeaseHeldError } from './rollout-error.js';
@@ -154,7 +154,7 @@ export class Coordinator {
         unknown: sampleOf(census.unknown),
         nodes: Roster.recordsOf(census),
         stage: 'admitting',
-        migration: isMigrationDue(spec, census) ? { state: 'due' } : undefined,
+        migration: planMigration(spec, census),
         isFirstRelease: false,
         sources: [],
         isPromoted: false,

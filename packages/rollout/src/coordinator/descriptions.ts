@@ -1,6 +1,6 @@
-import { describeOtherNodes, type LeaseHolder } from '@tserf/agent/plugin';
+import { describeOtherNodes, type LeaseHolder, type OtherNode } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { auxiliaryTitle } from '../protocol/auxiliary.js';
+import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
 import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
@@ -19,6 +19,7 @@ export type Intent = Pick<
   | 'inheritsTargets'
   | 'isRestart'
   | 'restartsOwner'
+  | 'migrateOn'
 >;
 
 /** A rollback's intent has no content, because that depends on the state when its turn comes. */
@@ -49,15 +50,19 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  const { resource, version } = intent;
+  const { resource, version, migrateOn } = intent;
   // Only what the operator has asked for counts, not what the agent has filled in.
   const content = intent.isRollback ? undefined : intent.content;
   const to = intent.inheritsTargets ? {} : intent.to;
-  return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent)]);
+  return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent), migrateOn]);
 }
 
 /** Returns an error if the rollout cannot proceed with the targets that admitted it. */
-export function admissionFailure(roster: Roster, spec: Spec): RolloutError | undefined {
+export function admissionFailure(
+  roster: Roster,
+  spec: Spec,
+  { kind }: RolloutHost,
+): RolloutError | undefined {
   const leased = roster.targets.filter(({ wasGone }) => !wasGone);
   const rejecting = roster.inState('rejected');
   // Abort if at least half of the targets consider the spec to be dated in the future. Once
@@ -75,7 +80,7 @@ export function admissionFailure(roster: Roster, spec: Spec): RolloutError | und
     return new RolloutError(
       'failed',
       'no-release',
-      `no live target has a release of ${spec.resource}`,
+      `no live target has a release of ${spec.resource}: install one with "tserf ${kind.command}"`,
     );
   return undefined;
 }
@@ -84,8 +89,10 @@ export function admissionFailure(roster: Roster, spec: Spec): RolloutError | und
 export function failureOf(
   { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
   roster: Roster,
-  { version, isRestart }: Spec,
+  spec: Spec,
+  { kind }: RolloutHost,
 ): RolloutError {
+  const { version, isRestart } = spec;
   // If the decision names no node, the change was not attempted on any node, so report one of the
   // excluded nodes instead.
   const [node] =
@@ -94,6 +101,18 @@ export function failureOf(
       : roster.named([name]);
   const cause = node && `${node.name}: ${node.progress?.reason}`;
   if (code === 'node-failed') return new RolloutError('failed', code, cause ?? 'a node has failed');
+  if (code === 'rejected') {
+    const refusing = roster.targets.filter(({ isRefusing }) => isRefusing);
+    const count = refusing.length + roster.inState('failed', 'unhealthy', 'reverting').length;
+    const hasFlag = !isRestart && ownerOf(kind, spec.resource) === undefined;
+    const remedy = hasFlag
+      ? `repeat the command with -max-failures=${count}`
+      : `run "tserf maintenance ${name}" first`;
+    const without =
+      refusing.length > 1 && hasFlag ? `the ${refusing.length} nodes that reject it` : name;
+    const reason = `${name} says: ${node?.progress?.reason}. To go on without ${without}, ${remedy}`;
+    return new RolloutError('failed', code, reason);
+  }
   if (code === 'no-healthy-node') {
     const when = isRestart ? 'after the restart' : `on ${version}`;
     const reason = `no node is healthy ${when}${cause === undefined ? '' : ` (${cause})`}`;
@@ -111,5 +130,16 @@ export function failureOf(
       ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
       : '';
   const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
-  return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}`);
+  return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}${wayBack(others)}`);
+}
+
+/** Names the command for a node that won't come back by itself. */
+function wayBack(others: readonly OtherNode[]): string {
+  const resting = others.find(({ recordType }) => recordType === 'maintenance');
+  if (resting !== undefined)
+    return `. To bring ${resting.name} back, run "tserf maintenance end ${resting.name}"`;
+  const gone = others.find(
+    ({ availability, recordType }) => availability === 'gone' && !recordType,
+  );
+  return gone ? `. If ${gone.name} is gone for good, run "tserf retire ${gone.name}"` : '';
 }

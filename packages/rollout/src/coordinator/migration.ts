@@ -1,29 +1,76 @@
 // See docs/internals/protocol/rollouts.md, "Migrations".
 
-import { reasonOf, z } from '@tserf/agent/plugin';
+import { reasonOf, shortList, TserfError, z } from '@tserf/agent/plugin';
 import type { Migrations } from '../desired-state/migrations.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, StepOutcome } from '../protocol/messages.js';
-import { type MigrationProgress, migrationSchema, versionKey } from '../protocol/migration.js';
+import {
+  type MigrationProgress,
+  type MigratorState,
+  startedMigrationSchema,
+  versionKey,
+} from '../protocol/migration.js';
 import type { NodeProgress } from '../protocol/progress.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Census } from './census.js';
 import type { Participant, ParticipantContext } from './participant.js';
-import { chooseMigrator } from './plan.js';
+import type { PlanNode, UpdateDecision } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 import { type EndedStep, pluginSilenceMs } from './step-machine.js';
 
 export const migrationRecordSchema = z.union([
   z.object({ state: z.literal('due') }),
-  migrationSchema.extend({ reason: z.string().optional() }),
+  z.object({ state: z.literal('skipped') }),
+  startedMigrationSchema.extend({ reason: z.string().optional() }),
 ]);
 
 type MigrationRecord = Readonly<z.output<typeof migrationRecordSchema>>;
 
-/** Whether a rollout needs to run a migration, according to its census. */
-export function isMigrationDue(spec: Spec, { canMigrate, migrated }: Census): boolean {
-  return canMigrate && actionOf(spec) === 'update' && !migrated.includes(versionKey(spec));
+/**
+ * Decides from its census whether a rollout needs to migrate. Undefined if there is no migration.
+ *
+ * @throws {TserfError} If the operator has chosen a node that cannot run the migration.
+ */
+export function planMigration(
+  spec: Spec,
+  { nodes, migrators, migrated }: Census,
+): { readonly state: 'due' | 'skipped' } | undefined {
+  const { migrateOn, resource } = spec;
+  if (actionOf(spec) !== 'update') return undefined;
+  if (migrateOn === undefined) {
+    if (migrators.size === 0) return undefined;
+    return { state: migrated.includes(versionKey(spec)) ? 'skipped' : 'due' };
+  }
+  const able = nodes.flatMap(({ name, role }) =>
+    role === 'target' && migrators.has(name) ? name : [],
+  );
+  if (able.includes(migrateOn)) return { state: 'due' };
+  const remedy =
+    able.length > 0 ? `set -migrate-on to one of ${shortList(able, 3)}` : 'omit -migrate-on';
+  throw new TserfError(
+    'NOT_FOUND',
+    `${migrateOn} is not an available target with a migration for ${resource}: ${remedy}`,
+  );
+}
+
+/** Returns the targets that may run a migration, best first. */
+export function rankMigrators<Node extends PlanNode>(
+  { migrateOn }: Spec,
+  nodes: readonly Node[],
+  stateOf: (node: Node) => MigratorState | undefined,
+): Node[] {
+  const isReady = ({ name, state }: Node) =>
+    migrateOn === undefined
+      ? state === 'waiting'
+      : name === migrateOn && (state === 'waiting' || state === 'unchanged');
+  const eligible = nodes.filter((node) => isReady(node) && stateOf(node) !== undefined);
+  // Prefer a node whose earlier migration was interrupted. That migration's process may have
+  // outlived the agent, and only the same node can wait for it to exit.
+  const interrupted = eligible.filter((node) => stateOf(node) === 'interrupted');
+  const health = (node: Node) =>
+    ['drained', 'serving'].indexOf(node.availability(node.service) ?? '');
+  return (interrupted.length > 0 ? interrupted : eligible).sort((a, b) => health(b) - health(a));
 }
 
 export interface MigrationContext extends ParticipantContext {
@@ -56,8 +103,13 @@ export class Migration {
     return this.#record;
   }
 
-  get isDue(): boolean {
-    return this.#record?.state === 'due';
+  /** Whether the migration must run first. One that the operator asked for needs no `apply`. */
+  precedes(decision: UpdateDecision['type']): boolean {
+    const isRequested = this.#context.spec.migrateOn !== undefined;
+    return (
+      this.#record?.state === 'due' &&
+      (decision === 'apply' || (decision === 'commit' && isRequested))
+    );
   }
 
   /** Whether the migration is running, or its success is still being announced. */
@@ -65,11 +117,11 @@ export class Migration {
     return this.#isBusy;
   }
 
-  /** Undefined until the migration has started. */
+  /** Undefined until the migration has started or is skipped. */
   get progress(): MigrationProgress | undefined {
     const record = this.#record;
     if (record === undefined || record.state === 'due') return undefined;
-    return { node: record.node, state: record.state };
+    return record.state === 'skipped' ? record : { node: record.node, state: record.state };
   }
 
   /** Set if the migration's outcome prevents the rollout from continuing. */
@@ -86,7 +138,7 @@ export class Migration {
   amend(progress: NodeProgress): NodeProgress {
     const { name } = progress;
     const record = this.#record;
-    if (record === undefined || record.state === 'due' || record.node !== name) return progress;
+    if (record === undefined || !('node' in record) || record.node !== name) return progress;
     if (record.state === 'succeeded') return progress;
     if (record.state === 'running')
       return { name, state: 'migrating', phase: this.#phase ?? 'migrating' };
@@ -94,7 +146,7 @@ export class Migration {
   }
 
   /**
-   * Called instead of the first `apply` while `isDue` is true. Each call either surveys the
+   * Called instead of a decision that it `precedes`. Each call either surveys the
    * participants or starts the migration, but never both, so that the planner reevaluates the
    * rollout right before the migration starts.
    *
@@ -141,7 +193,8 @@ export class Migration {
     const inspections = nodes.map(async (node) => {
       const { reply, failure } = await host.ask(node.name, 'inspect', input);
       const target = reply?.status === 'target' ? reply : undefined;
-      if (target?.migrated?.includes(input.versionKey)) this.#record = undefined;
+      if (spec.migrateOn === undefined && target?.migrated?.includes(input.versionKey))
+        this.#record = { state: 'skipped' };
       if (target?.migration === 'running') this.#surveyBeganMs = host.nowMs();
       else if (failure !== 'silent' || !isWithinTimeout) this.#inspected.set(node, reply);
     });
@@ -150,22 +203,24 @@ export class Migration {
   }
 
   async #start(sources: readonly string[]): Promise<void> {
-    const { roster, save } = this.#context;
+    const { spec, roster, save } = this.#context;
     const stateOf = (node: Participant) => {
       const reply = this.#inspected.get(node);
       return reply?.status === 'target' ? reply.migration : undefined;
     };
-    const eligible = roster.inState('waiting').filter((node) => stateOf(node) !== undefined);
-    if (eligible.length === 0)
-      throw new RolloutError(
-        'failed',
-        'migration-failed',
-        'none of the targets that can run the migration is ready',
-      );
-    // Prefer a node whose earlier migration was interrupted. That migration's process may have
-    // outlived the agent, and only the same node can wait for it to exit.
-    const interrupted = eligible.filter((node) => stateOf(node) === 'interrupted');
-    const node = chooseMigrator(interrupted.length > 0 ? interrupted : eligible);
+    const ranked = rankMigrators(
+      spec,
+      roster.targets.filter(({ isGone }) => !isGone),
+      stateOf,
+    );
+    if (ranked.length === 0) {
+      const reason =
+        spec.migrateOn === undefined
+          ? 'none of the targets that can run the migration is ready: repeat the command once one is'
+          : `${spec.migrateOn} is not ready to run the migration: choose another node with -migrate-on`;
+      throw new RolloutError('failed', 'migration-failed', reason);
+    }
+    const node = ranked.find(({ lease }) => lease.isFresh);
     if (node === undefined) return;
     this.#record = { state: 'running', node: node.name };
     try {

@@ -11,6 +11,7 @@ import {
 } from '@tserf/agent/plugin';
 import type { Answer, RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
+import { isLasting } from '../protocol/authorize.js';
 import { clipReason } from '../protocol/limits.js';
 import type {
   GrantType,
@@ -68,6 +69,7 @@ export const participantSchema = z.object({
   service: z.string().optional(),
   reason: z.string().optional(),
   isCanary: z.boolean().default(false),
+  isRefusing: z.boolean().default(false),
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
   needsLease: z.boolean(),
@@ -116,6 +118,7 @@ export class Participant implements PlanNode {
   readonly lease: NodeLease;
   state: NodeState | undefined;
   isCanary: boolean;
+  isRefusing: boolean;
   wasDown: boolean;
   wasGone: boolean;
   /**
@@ -153,6 +156,7 @@ export class Participant implements PlanNode {
     this.state = record.state;
     this.service = record.service;
     this.isCanary = record.isCanary;
+    this.isRefusing = record.isRefusing;
     this.wasGone = record.wasGone;
     this.needsLease = record.needsLease;
     this.lease = new NodeLease(host, record.name, scope, holder);
@@ -168,6 +172,7 @@ export class Participant implements PlanNode {
   get record(): ParticipantRecord {
     const { name, state, service, isCanary, wasDown, wasGone, needsLease } = this;
     const own = {
+      isRefusing: this.isRefusing,
       reason: this.#reason,
       hasReported: this.#hasReported,
       token: this.lease.token,
@@ -537,6 +542,7 @@ export class Participant implements PlanNode {
     )
       this.#exclude('skipped', message);
     else this.#exclude('rejected', message);
+    this.isRefusing = this.state === 'rejected' && isLasting(rejection);
   }
 
   #abandonRevert(why: string): void {

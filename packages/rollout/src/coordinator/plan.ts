@@ -21,6 +21,8 @@ export interface PlanNode {
   readonly service: string | undefined;
   /** Whether the node started changing before enough nodes had shown that the new version works. */
   readonly isCanary: boolean;
+  /** Whether the node has rejected the spec for a reason that won't go away by itself. */
+  readonly isRefusing: boolean;
   /** Whether the service was down before the node's change, and has not been up since. */
   readonly wasDown: boolean;
   /**
@@ -70,7 +72,7 @@ export type Action =
   | { readonly type: NodeStep | 'refresh' | 'blame'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };
 
-export type FailureCode = 'node-failed' | 'last-serving-node' | 'no-healthy-node';
+export type FailureCode = 'node-failed' | 'rejected' | 'last-serving-node' | 'no-healthy-node';
 
 export type UpdateDecision =
   | Action
@@ -106,6 +108,9 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const failed = inState(nodes, 'failed', 'unhealthy', 'reverting');
   const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
   if (fatal !== undefined) return { type: 'fail', code: 'node-failed', node: fatal.name };
+  const refusing = nodes.filter((node) => node.isRefusing);
+  if (failed.length + refusing.length > limits.maxFailures)
+    return { type: 'fail', code: 'rejected', node: refusing[0]?.name };
   const revert = nextRollback('revert', limits, nodes);
   if (revert.type !== 'wait') return revert;
   const last = irreplaceableNode(limits, nodes);
@@ -153,19 +158,6 @@ export function decideStop(limits: Limits, nodes: readonly PlanNode[]): UndoDeci
  */
 export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDecision {
   return decideRollback(['revert', 'undo'], limits, nodes);
-}
-
-/** Chooses the node to run a migration, preferring the healthiest. */
-export function chooseMigrator<Node extends PlanNode>(
-  candidates: readonly Node[],
-): Node | undefined {
-  const first = (availability: ObservedAvailability) =>
-    candidates.find((node) => isIn(node, availability));
-  return (
-    first('serving') ??
-    first('drained') ??
-    candidates.find((node) => !isIn(node, 'unknown', 'gone'))
-  );
 }
 
 /** Returns a node that keeps serving while `node` changes, preferring one with a recent report. */

@@ -1,13 +1,14 @@
-import type { HistoryEntry } from '../protocol/history.js';
+import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import {
+  failedStates,
   type NodeProgress,
   type NodeState,
   type Outcome,
   outputsLimit,
   type Progress,
 } from '../protocol/progress.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import { actionOf, failureLimit, type Spec } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
 /**
@@ -16,10 +17,41 @@ import type { SavedRollout } from './saved-rollout.js';
  */
 const migrationNotes = {
   running: '',
+  skipped: '',
   failed: '',
   succeeded: '; the migration was not undone',
   unknown: '; the outcome of the migration is unknown',
 };
+
+/** The states of the live targets that never got to try a change. */
+const excludedStates = ['rejected', 'unreachable'] as const;
+
+/** The nodes that a history entry lists, other than for a failure. */
+const listedStates: Partial<Record<Outcome['result'], readonly NodeState[]>> = {
+  succeeded: ['done', 'unchanged'],
+  incomplete: [...excludedStates, ...failedStates],
+};
+
+/**
+ * Judges a rollout that has run to its end. The exit code, the event, the history and the dashboard
+ * all follow from this.
+ *
+ * @param isUrgent Whether every node needs the change, as with the list of operators.
+ */
+export function verdictOf(
+  { spec, nodes }: Pick<Progress, 'spec' | 'nodes'>,
+  { isUrgent }: { readonly isUrgent: boolean },
+): Outcome {
+  const inState = (states: readonly NodeState[]) =>
+    nodes.filter(({ state }) => states.includes(state));
+  // These keep going when nodes fail, but they are only complete if none of them did.
+  const allowed = spec.isRollback || isUrgent ? 0 : failureLimit(spec.plan);
+  const failed = inState(failedStates);
+  const [first] = failed.length > allowed ? failed : inState(excludedStates);
+  if (first === undefined) return { result: 'succeeded' };
+  const reason = clipReason(`${first.name}: ${first.reason}`);
+  return { result: 'incomplete', code: 'nodes-left-out', reason };
+}
 
 /** Builds the coordinator's progress report. It lists all targets, without paging. */
 export function progressOf(
@@ -60,10 +92,7 @@ export function entryOf(
   endedMs: number,
 ): HistoryEntry {
   const { id, resource, version, action, by, coordinator, beganMs, migration } = progress;
-  const listed: readonly NodeState[] =
-    result === 'succeeded'
-      ? ['done', 'unchanged']
-      : ['failed', 'unhealthy', 'still-down', 'undo-failed'];
+  const listed = listedStates[result] ?? [...failedStates, 'undo-failed'];
   const nodes = progress.nodes.filter(({ state }) => listed.includes(state));
   return {
     id,
@@ -75,7 +104,11 @@ export function entryOf(
     beganMs,
     endedMs,
     result,
-    reason: reason && clipReason(reason + (migration ? migrationNotes[migration.state] : '')),
+    reason:
+      reason &&
+      clipReason(
+        reason + (migration && !isInEffect(result) ? migrationNotes[migration.state] : ''),
+      ),
     nodes: sampleOf(nodes.map(({ name }) => name)),
   };
 }

@@ -6,7 +6,7 @@ import { scopeOf } from '../leases/keys.js';
 import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { noHolderText } from '../protocol/content.js';
-import type { HistoryEntry } from '../protocol/history.js';
+import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
@@ -25,7 +25,7 @@ import {
   provenNodes,
   witnessFor,
 } from './plan.js';
-import { entryOf, progressOf } from './report.js';
+import { entryOf, progressOf, verdictOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import type { SavedRollout, SavedRollouts } from './saved-rollout.js';
@@ -166,7 +166,7 @@ export class Rollout {
       await this.#enter('undoing');
     }
     if (state.outcome === undefined)
-      return this.spec.isRestart ? this.#endUncommitted({ result: 'succeeded' }) : this.#commit();
+      return this.spec.isRestart ? this.#endUncommitted(this.#verdict) : this.#commit();
     if (state.outcome.result !== 'interrupted') await this.#undo();
     this.#migration.close();
     return this.#endUncommitted(state.outcome);
@@ -183,7 +183,7 @@ export class Rollout {
     this.#migration.close();
     const isCommitted = this.#store.of(this.spec.resource).some(({ id }) => id === this.spec.id);
     const outcome: Outcome = isCommitted
-      ? { ...failure, result: 'succeeded', code: 'unconfirmed' }
+      ? { ...failure, result: 'incomplete', code: 'unconfirmed' }
       : failure;
     await this.#finish(outcome);
     return this.#entryOf(outcome);
@@ -191,8 +191,7 @@ export class Rollout {
 
   get progress(): Progress {
     const end = this.#end;
-    const spec =
-      end?.result === 'succeeded' ? { ...this.spec, envelope: this.#committed } : this.spec;
+    const spec = isInEffect(end?.result) ? { ...this.spec, envelope: this.#committed } : this.spec;
     const nodes = this.#roster.targets.flatMap(({ progress }) =>
       progress ? this.#migration.amend(progress) : [],
     );
@@ -235,7 +234,7 @@ export class Rollout {
     const roster = this.#roster;
     await roster.admit();
     this.#throwIfStopped();
-    const failure = admissionFailure(roster, this.spec);
+    const failure = admissionFailure(roster, this.spec, this.#host);
     if (failure !== undefined) throw failure;
     this.#state.isFirstRelease = roster.all.every((node) =>
       this.#state.services.every((service) =>
@@ -275,9 +274,9 @@ export class Rollout {
     const roster = this.#roster;
     const decision = decideUpdate(this.#limits, roster.all);
     const nowMs = this.#host.nowMs();
-    if (decision.type === 'fail') throw failureOf(decision, roster, this.spec);
+    if (decision.type === 'fail') throw failureOf(decision, roster, this.spec, this.#host);
     if (decision.type === 'pause') await this.#holdForPromotion();
-    else if (decision.type === 'apply' && this.#migration.isDue)
+    else if (this.#migration.precedes(decision.type))
       await this.#migration.advance(this.#state.sources);
     else if (decision.type === 'commit') {
       const holders = roster.inState('done', 'unchanged');
@@ -311,25 +310,33 @@ export class Rollout {
    */
   async #commit(): Promise<HistoryEntry> {
     const envelope = this.#committed;
-    const entry = this.#entryOf({ result: 'succeeded' });
+    const verdict = this.#verdict;
+    const entry = this.#entryOf(verdict);
     const [own] = await this.#store.learn([envelope]);
     const isConfirmed = await this.#roster.broadcast(
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
+    if (isConfirmed) {
+      await this.#finish(verdict);
+      return entry;
+    }
     // The commit can still be rejected, for example if the operator's key was revoked during the
     // rollout.
-    if (own?.status === 'rejected' && !isConfirmed) {
+    if (own?.status === 'rejected') {
       const reason = `the commit was rejected: ${own.message}`;
       return this.#endUncommitted(new RolloutError('interrupted', 'rejected', reason).outcome);
     }
     const reason =
       'most targets have not confirmed the commit; they will receive it once they are reachable';
-    await this.#finish({
-      result: 'succeeded',
-      ...(!isConfirmed && { code: 'unconfirmed', reason }),
+    const outcome: Outcome = { result: 'incomplete', code: 'unconfirmed', reason };
+    // Some targets may have stored the first entry.
+    const corrected = { envelope, entry: this.#entryOf(outcome) };
+    await this.#roster.broadcast((name) => this.#host.ask(name, 'commit', corrected), {
+      needsQuorum: false,
     });
-    return entry;
+    await this.#finish(outcome);
+    return corrected.entry;
   }
 
   async #endUncommitted(outcome: Outcome): Promise<HistoryEntry> {
@@ -401,6 +408,12 @@ export class Rollout {
     else if (nowMs - this.#quorumMs > leaseTtlMs)
       throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped responding');
     return hasQuorum;
+  }
+
+  get #verdict(): Outcome {
+    return verdictOf(this.progress, {
+      isUrgent: this.#host.action(this.spec.resource) === 'admin',
+    });
   }
 
   get #committed(): Envelope {

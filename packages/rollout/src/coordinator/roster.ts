@@ -117,7 +117,7 @@ export class Roster {
       if (2 * leased.length <= live.length)
         throw new TserfError(
           'UNREACHABLE',
-          `only ${leased.length} of ${live.length} live targets responded`,
+          `only ${leased.length} of ${live.length} live targets responded: find the others with "tserf status", or leave them out with -to`,
         );
     } catch (error) {
       await this.release();

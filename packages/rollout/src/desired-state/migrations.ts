@@ -9,7 +9,9 @@ import { StepError } from '../resource/resource.js';
 const recordSchema = z.object({
   migrated: migratedSchema,
   /** The last migration that this node started. */
-  last: z.object({ rollout: z.string(), hasExited: z.boolean() }).optional(),
+  last: z
+    .object({ rollout: z.string(), hasExited: z.boolean(), hasSucceeded: z.boolean().optional() })
+    .optional(),
 });
 
 type MigrationRecord = Readonly<z.output<typeof recordSchema>>;
@@ -76,8 +78,8 @@ export class Migrations {
   }
 
   /** Records that the migration exited on its own, successfully or not. */
-  async exited({ id, resource }: Spec): Promise<void> {
-    await this.#update(resource, { last: { rollout: id, hasExited: true } });
+  async exited({ id, resource }: Spec, { hasSucceeded }: { hasSucceeded: boolean }): Promise<void> {
+    await this.#update(resource, { last: { rollout: id, hasExited: true, hasSucceeded } });
   }
 
   /**

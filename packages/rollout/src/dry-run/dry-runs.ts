@@ -3,7 +3,7 @@
 import { TserfError } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
 import type { Census, CensusTaker } from '../coordinator/census.js';
-import { isMigrationDue } from '../coordinator/migration.js';
+import { planMigration, rankMigrators } from '../coordinator/migration.js';
 import { limitsOf } from '../coordinator/plan.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
@@ -12,8 +12,8 @@ import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../prot
 import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { type Envelope, failureLimit, readDryRun, type Spec } from '../protocol/spec.js';
-import { predictBatches } from './prediction.js';
+import { type Envelope, readDryRun, type Spec } from '../protocol/spec.js';
+import { IdealNode, type PredictedNode, predictBatches } from './prediction.js';
 
 /** Maximum number of targets that fetch and validate concurrently, as in a rollout. */
 const parallelLimit = 50;
@@ -34,8 +34,9 @@ const retryMs = 100;
  * this order.
  */
 const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
-  failed: 'waiting',
+  failed: 'failed',
   rejected: 'rejected',
+  excluded: 'rejected',
   unreachable: 'unreachable',
   validated: 'waiting',
   accepted: 'waiting',
@@ -69,9 +70,13 @@ export class DryRuns {
     this.#running.add(spec);
     try {
       const census = await this.#census.take(spec);
+      const migration = planMigration(spec, census);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
-      const dryRun = { ...groupsOf(previews), ...batchesOf(this.#host, spec, census, previews) };
-      return { ...dryRun, migration: migrationOf(spec, census, dryRun) };
+      const nodes = nodesOf(this.#host, census, previews);
+      const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, nodes) };
+      if (migration?.state !== 'due') return { ...dryRun, migration: migration && 'done' };
+      const migrationNode = migratorOf(spec, census, nodes, dryRun);
+      return { ...dryRun, migration: migrationNode ? 'due' : 'blocked', migrationNode };
     } finally {
       this.#running.delete(spec);
     }
@@ -132,32 +137,37 @@ function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
   return { targetCount: previews.size, groups, omittedCount: previews.size - listedCount };
 }
 
-function migrationOf(spec: Spec, census: Census, { groups, batches }: DryRun): DryRun['migration'] {
-  if (!census.canMigrate) return undefined;
-  if (!isMigrationDue(spec, census)) return 'done';
-  const failures = groups.reduce(
-    (sum, { result, nodes }) => sum + (result === 'failed' ? nodes.count : 0),
-    0,
-  );
-  return batches.length === 0 || failures > failureLimit(spec.plan) ? 'blocked' : 'due';
+/** Returns the node that would migrate, unless the rollout would stop before that. */
+function migratorOf(
+  spec: Spec,
+  { migrators }: Census,
+  nodes: readonly PredictedNode[],
+  { batches, laterCount, hasTooManyFailures }: DryRun,
+): string | undefined {
+  if (hasTooManyFailures || (batches.length === 0 && laterCount > 0)) return undefined;
+  const prepared = nodes.map((node) => new IdealNode(node));
+  return rankMigrators(spec, prepared, ({ name }) => migrators.get(name))[0]?.name;
 }
 
-function batchesOf(
+function nodesOf(
   host: RolloutHost,
-  { plan }: Spec,
   census: Census,
   previews: ReadonlyMap<string, NodePreview>,
-) {
-  const nodes = census.nodes.map(({ name, service, reports }) => {
+): PredictedNode[] {
+  return census.nodes.map(({ name, service, reports }) => {
     const result = previews.get(name)?.result;
     return {
       name,
       service,
       recordType: host.leases.recordOf(name)?.type,
       state: result && statesByResult[result],
+      isRefusing: result === 'rejected',
       reports: reports && new Map(reports.map((each) => [each.name, each.availability])),
     };
   });
+}
+
+function batchesOf({ plan }: Spec, census: Census, nodes: readonly PredictedNode[]) {
   const targets = census.nodes.filter(({ role }) => role === 'target');
   const limits = limitsOf(plan, targets.length, { isPromoted: true });
   const { batches, ...rest } = predictBatches(limits, nodes, dryRunLimits.batches);

@@ -3,7 +3,8 @@ import { decideUpdate, type Limits, type PlanNode } from '../coordinator/plan.js
 import type { NodeState } from '../protocol/progress.js';
 
 /** A participant's state at the time of a dry run. */
-export interface PredictedNode extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType'> {
+export interface PredictedNode
+  extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType' | 'isRefusing'> {
   /** Keyed by service. Undefined for a node that is down or unresponsive. */
   readonly reports: ReadonlyMap<string, ObservedAvailability> | undefined;
 }
@@ -13,6 +14,7 @@ export interface Prediction {
   /** The number of targets that would change after the last listed batch. */
   readonly laterCount: number;
   readonly lastServingNode: string | undefined;
+  readonly hasTooManyFailures: boolean;
 }
 
 /**
@@ -35,18 +37,21 @@ export function predictBatches(
     updated += names.size;
     decision = decideUpdate(limits, nodes);
   }
-  const isStopped = decision.type === 'fail' && decision.code === 'last-serving-node';
+  const failure = decision.type === 'fail' ? decision : undefined;
   return {
     batches,
     laterCount: nodes.filter(({ state }) => state === 'waiting').length,
-    lastServingNode: isStopped && decision.type === 'fail' ? decision.node : undefined,
+    lastServingNode: failure?.code === 'last-serving-node' ? failure.node : undefined,
+    hasTooManyFailures: failure?.code === 'node-failed' || failure?.code === 'rejected',
   };
 }
 
-class IdealNode implements PlanNode {
+/** A node on which every step succeeds. */
+export class IdealNode implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
   readonly wasGone: boolean;
+  readonly isRefusing: boolean;
   readonly recordType: PlanNode['recordType'];
   readonly isCanary = false;
   readonly wasDown = false;
@@ -54,12 +59,13 @@ class IdealNode implements PlanNode {
   state: NodeState | undefined;
   readonly #reports: PredictedNode['reports'];
 
-  constructor({ name, state, service, recordType, reports }: PredictedNode) {
+  constructor({ name, state, service, recordType, isRefusing, reports }: PredictedNode) {
     this.name = name;
     this.state = state;
     this.service = service;
     this.wasGone = reports === undefined;
     this.recordType = recordType;
+    this.isRefusing = isRefusing;
     this.#reports = reports;
   }
 

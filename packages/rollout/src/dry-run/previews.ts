@@ -4,9 +4,10 @@ import { createMutex } from '@tserf/agent/plugin';
 import type { NodeParts } from '../executor/executors.js';
 import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
+import { isLasting, rejected } from '../protocol/authorize.js';
 import { bareResult, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
-import type { MessageInput, MessageReply } from '../protocol/messages.js';
+import type { MessageInput, MessageReply, Rejection } from '../protocol/messages.js';
 import { isProven } from '../protocol/rollout-key.js';
 import { readDryRun, type Spec } from '../protocol/spec.js';
 import type { Preview } from '../resource/resource.js';
@@ -72,17 +73,18 @@ export class Previews {
     const { host, verifier, executors } = this.#parts;
     const resource = host.resource(spec.resource);
     if (resource === undefined)
-      return bareResult('rejected', clipReason(host.whyMissing(spec.resource)));
-    const refusal =
-      (await verifier.accept(spec))?.message ??
-      (await resource.refuses(spec)) ??
-      (await executors.find(spec.resource)?.condition.missingPrerequisite());
-    if (refusal !== undefined) return bareResult('rejected', clipReason(refusal));
+      return rejectedResult(rejected('not-a-target', host.whyMissing(spec.resource)));
+    const rejection = (await verifier.accept(spec)) ?? (await executors.rejection(resource, spec));
+    if (rejection !== undefined) return rejectedResult(rejection);
+    const executor = executors.find(spec.resource);
+    const stateProblem = executor?.stateProblem;
+    if (stateProblem !== undefined) return rejectedResult(rejected('refused', stateProblem));
+    const missing = await executor?.condition.missingPrerequisite();
+    if (missing !== undefined) return rejectedResult(rejected('not-ready', missing));
 
     const step = { signal: host.signal, sources, enter: () => {} };
     const preview = (await resource.preview?.(spec, step)) ?? { changes: [] };
     await verifier.record(spec, 'succeeded', 'dry run');
-    const executor = executors.find(spec.resource);
     const { changes, isValidated, problem } = preview;
     const isUnchanged =
       changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());
@@ -98,6 +100,10 @@ export class Previews {
 
 function refusal(reason: string): MessageReply<'preview'> {
   return { status: 'done', preview: bareResult('rejected', clipReason(reason)) };
+}
+
+function rejectedResult(rejection: Rejection): NodePreview {
+  return bareResult(isLasting(rejection) ? 'rejected' : 'excluded', rejection.message);
 }
 
 function problemOf(error: unknown): Pick<NodePreview, 'result' | 'reason' | 'output'> {

@@ -1,6 +1,7 @@
 import { readJson, TserfError } from '@tserf/agent/plugin';
 import { askAll, type NoReply, noReplyTexts } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
+import { isInEffect } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
@@ -58,7 +59,7 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
  */
 function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef): Progress {
   const { end } = progress;
-  if (end?.result !== 'succeeded') return progress;
+  if (end === undefined || !isInEffect(end.result)) return progress;
   const spec = readSpec(progress.spec.envelope);
   if (spec?.id === rollout && isProven(spec, { type: 'commit' }, spec.envelope.commit))
     return progress;

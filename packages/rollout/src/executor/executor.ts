@@ -371,7 +371,7 @@ export class Executor {
       case 'migrate':
         // Prepare again, because the agent may have restarted since the `prepare` step.
         await this.#perform('prepare', spec, change);
-        return migrate(spec, change, this.#parts.store.migrations);
+        return migrate(spec, change, this.#parts.store.migrations, this.#host.self.name);
       case 'apply':
         await throwIfRefused(change.resource, version);
         if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {

@@ -4,9 +4,12 @@ import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import type { ManagedService, RolloutHost } from '../host/host.js';
+import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
+import { rejected } from '../protocol/authorize.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
+import type { Rejection } from '../protocol/messages.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
@@ -238,6 +241,22 @@ export class Executors {
     const obstacle = failureText ?? (await this.refusal(executor)) ?? executor.waitingFor;
     const reasons = [integrity.findingFor(actual)?.damage, obstacle];
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
+  }
+
+  /**
+   * Asks a resource whether it accepts a rollout's spec. A refusal is temporary while the node is
+   * about to get one of the resource's auxiliaries, such as its secrets.
+   */
+  async rejection(resource: ManagedResource, spec: Spec): Promise<Rejection | undefined> {
+    const refusal = await resource.refuses(spec).catch(reasonOf);
+    if (refusal === undefined) return undefined;
+    for (const each of this.all) {
+      if (ownerOf(this.#host.kind, each.name) !== spec.resource) continue;
+      const isDue = each.desired?.content !== undefined && !each.has(each.desired);
+      if (isDue && (each.stateProblem ?? each.failure ?? (await this.refusal(each))) === undefined)
+        return rejected('not-ready', refusal);
+    }
+    return rejected('refused', refusal);
   }
 
   /** Returns the reason that this node rejects the desired spec, such as a revoked key. */

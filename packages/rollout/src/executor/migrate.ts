@@ -7,28 +7,34 @@ import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from './resource-changer.js';
 
-/** Runs a prepared version's migration, unless this node knows that it has already succeeded. */
+/**
+ * Runs a prepared version's migration, unless this node knows that it has already succeeded and the
+ * operator has not asked for it.
+ */
 export async function migrate(
   spec: Spec,
   change: ChangeContext,
   migrations: Migrations,
+  node: string,
 ): Promise<void> {
   const { resource } = change;
   if (actionOf(spec) !== 'update')
     throw new StepError(`a ${actionOf(spec)} does not run migrations`);
   if (resource.migrate === undefined)
     throw new StepError('the resource no longer has a migration configured');
-  if (migrations.has(spec)) return;
+  if ((spec.migrateOn ?? node) !== node)
+    throw new StepError(`the operator has chosen ${spec.migrateOn} for the migration`);
+  if (spec.migrateOn === undefined && migrations.has(spec)) return;
   await migrations.begin(spec);
   change.enter('migrating');
   try {
     await resource.migrate(spec, change);
   } catch (error) {
     const isInterrupted = change.signal.aborted || stepError(error) instanceof InterruptedStepError;
-    if (!isInterrupted) await migrations.exited(spec);
+    if (!isInterrupted) await migrations.exited(spec, { hasSucceeded: false });
     throw error;
   }
-  await Promise.all([migrations.add(spec), migrations.exited(spec)]);
+  await Promise.all([migrations.add(spec), migrations.exited(spec, { hasSucceeded: true })]);
 }
 
 /**
@@ -36,8 +42,9 @@ export async function migrate(
  * node had not started the migration.
  */
 export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcome | undefined {
-  if (migrations.of(spec.resource).last?.rollout !== spec.id) return undefined;
-  if (migrations.has(spec)) return { status: 'done' };
+  const { last } = migrations.of(spec.resource);
+  if (last?.rollout !== spec.id) return undefined;
+  if (last.hasSucceeded) return { status: 'done' };
   return {
     status: 'failed',
     reason: 'the agent stopped during the migration',

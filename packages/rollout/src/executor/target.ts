@@ -1,4 +1,4 @@
-import { createMutex, reasonOf, serviceKey } from '@tserf/agent/plugin';
+import { createMutex, serviceKey } from '@tserf/agent/plugin';
 import { migratedIn } from '../desired-state/migrations.js';
 import { orTimeout } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
@@ -6,6 +6,7 @@ import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
+import { isInEffect } from '../protocol/history.js';
 import { clipReason } from '../protocol/limits.js';
 import type {
   Acknowledgment,
@@ -73,8 +74,8 @@ export class Target {
     if (executor.stateProblem !== undefined) return rejected('refused', executor.stateProblem);
     const version = spec.isRestart ? executor.installed : spec;
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
-    const refusal = await resource.refuses(version).catch(reasonOf);
-    if (refusal !== undefined) return rejected('refused', refusal);
+    const refusal = await this.#parts.executors.rejection(resource, version);
+    if (refusal !== undefined) return refusal;
     if (spec.isRestart) return { status: 'admitted', holds: 'other' };
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
@@ -82,7 +83,7 @@ export class Target {
     const asked = executor.condition.missingPrerequisite().then((missing) => ({ missing }));
     const prerequisite = await orTimeout(this.#parts.host, verifyWaitMs, asked);
     if (prerequisite === undefined) return { status: 'verifying' };
-    if (prerequisite.missing !== undefined) return rejected('refused', prerequisite.missing);
+    if (prerequisite.missing !== undefined) return rejected('not-ready', prerequisite.missing);
 
     if (message.verifies && executor.has(spec) && executor.integrity.isVerifiable) {
       const verified = executor.integrity.verify(spec.id).then(() => true);
@@ -138,7 +139,7 @@ export class Target {
     const { store, history } = this.#parts;
     const [reply = unknownRollout] = await store.learn([envelope]);
     const isStored = store.all.some(({ id }) => id === entry?.id && id === specIdOf(envelope.spec));
-    if (isStored && entry?.result === 'succeeded') await history.add(entry);
+    if (isStored && entry !== undefined && isInEffect(entry.result)) await history.add(entry);
     return reply;
   }
 
@@ -211,7 +212,10 @@ export class Target {
     const service = this.#interruptedService(spec);
     if (service === undefined || host.leases.holderOfToken(fencingToken, serviceKey(service)))
       return undefined;
-    return rejected('refused', `${name} now belongs to the service ${service}: repeat the command`);
+    return rejected(
+      'not-ready',
+      `${name} now belongs to the service ${service}: repeat the command`,
+    );
   }
 
   async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {

@@ -47,9 +47,12 @@ export class HistoryStore {
     return Object.fromEntries(digests);
   }
 
+  /** Adds an entry. A known one is replaced only if its success has turned out to be incomplete. */
   async add(entry: HistoryEntry): Promise<void> {
-    if (this.#entries.some(({ id }) => id === entry.id)) return;
-    await this.#file.save([...this.#entries, entry].slice(-entriesLimit));
+    const known = this.#entries.find(({ id }) => id === entry.id);
+    if (known && !(known.result === 'succeeded' && entry.result === 'incomplete')) return;
+    const others = this.#entries.filter((each) => each !== known);
+    await this.#file.save([...others, entry].slice(-entriesLimit));
   }
 
   /** The history, oldest first. */

@@ -45,3 +45,8 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
 export function rejected(code: Rejection['code'], message: string): Rejection {
   return { status: 'rejected', code, message: clipReason(message) };
 }
+
+/** Whether a target that has rejected a spec would stay without it until someone intervenes. */
+export function isLasting({ code }: Rejection): boolean {
+  return ['malformed', 'bad-proof', 'unauthorized', 'clock-skew', 'refused'].includes(code);
+}

@@ -41,8 +41,8 @@ export const previewSchema = z.object({
   /**
    * - `unchanged`: the node is already up to date.
    * - `accepted`: the node would change, and has no validation step.
-   * - `failed`: the node would fail the rollout.
-   * - `rejected`, `unreachable`, `skipped`: the node would be excluded.
+   * - `failed`, `rejected`: the node would count toward the plan's `maxFailures`.
+   * - `excluded`, `unreachable`, `skipped`: the rollout would go on without the node.
    */
   result: z.enum([
     'unchanged',
@@ -50,6 +50,7 @@ export const previewSchema = z.object({
     'validated',
     'failed',
     'rejected',
+    'excluded',
     'unreachable',
     'skipped',
   ]),
@@ -74,11 +75,15 @@ export const dryRunSchema = z.object({
    * The last node serving its service, if the rollout would stop to avoid taking that node down.
    */
   lastServingNode: nameSchema.optional(),
+  /** Whether more nodes would fail or reject the spec than the plan allows. */
+  hasTooManyFailures: z.boolean().optional(),
   /**
    * Undefined if no target has a migration. `done` means that this version does not need to be
    * migrated. `blocked` means that the rollout would stop before reaching the migration.
    */
   migration: z.enum(['due', 'done', 'blocked']).optional(),
+  /** The node that would run a migration that is `due`. */
+  migrationNode: nameSchema.optional(),
   /** The rollout that this one would have to wait for. */
   behind: reasonSchema.optional(),
 });

@@ -32,9 +32,10 @@ export const historyEntrySchema = z.object({
   coordinator: nameSchema,
   beganMs: z.number(),
   endedMs: z.number(),
-  result: z.enum(['succeeded', 'failed', 'canceled', 'interrupted']),
+  /** `incomplete` means that the change is in effect, but not on all live targets. */
+  result: z.enum(['succeeded', 'incomplete', 'failed', 'canceled', 'interrupted']),
   reason: reasonSchema.optional(),
-  /** The nodes that now have the version or, after a failure, the nodes on which it failed. */
+  /** The nodes that now have the version or, without a success, those on which it didn't work. */
   nodes: nodeSampleSchema,
 });
 
@@ -53,6 +54,11 @@ export type HistoryLog = z.output<typeof historyLogSchema>;
 export const historyDigestsSchema = z.partialRecord(historyLogSchema, z.string().max(64));
 
 export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
+
+/** Whether a rollout with this result has committed its spec, or finished its restart. */
+export function isInEffect(result: HistoryEntry['result'] | undefined): boolean {
+  return result === 'succeeded' || result === 'incomplete';
+}
 
 export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';

@@ -33,7 +33,7 @@ import {
   resourceSchema,
   versionNameSchema,
 } from './limits.js';
-import { migratedSchema, versionKeySchema } from './migration.js';
+import { migratedSchema, migratorStateSchema, versionKeySchema } from './migration.js';
 import { progressSchema } from './progress.js';
 import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec.js';
 import { resourceStateSchema } from './status.js';
@@ -99,6 +99,8 @@ const rejectionSchema = z.object({
     'superseded',
     /** The resource does not accept this content. */
     'refused',
+    /** The node cannot take part now, but will catch up after the rollout. */
+    'not-ready',
     'not-paused',
   ]),
   message: reasonSchema,
@@ -174,11 +176,8 @@ export const engineMessages = {
         digest: digestSchema,
         /** `expected` means that the member has no version yet, but a committed spec selects it. */
         release: z.enum(['installed', 'expected', 'none']).optional(),
-        /**
-         * Undefined if the resource has no migration on this member. `interrupted` means that the
-         * last migration started on this member never finished.
-         */
-        migration: z.enum(['idle', 'running', 'interrupted']).optional(),
+        /** Undefined if the resource has no migration on this member. */
+        migration: migratorStateSchema.optional(),
         /**
          * The versions that the member has installed or knows to be migrated, except those listed
          * in its specs.

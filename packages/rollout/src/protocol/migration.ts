@@ -19,11 +19,21 @@ export function versionKey({ version, content }: { version: string; content?: un
   return hashOfJson([version, content]).slice(0, 16);
 }
 
-/** A rollout's migration, once it has started. */
-export const migrationSchema = z.object({
+/** The state of the last migration that a node has started. `interrupted` ones never finished. */
+export const migratorStateSchema = z.enum(['idle', 'running', 'interrupted']);
+
+export type MigratorState = z.output<typeof migratorStateSchema>;
+
+export const startedMigrationSchema = z.object({
   node: nameSchema,
   /** `unknown` means that the migration was interrupted, or that its node stopped responding. */
   state: z.enum(['running', 'succeeded', 'failed', 'unknown']),
 });
+
+/** A rollout's migration, once it has started, or is skipped because the version has migrated. */
+export const migrationSchema = z.union([
+  startedMigrationSchema,
+  z.object({ state: z.literal('skipped') }),
+]);
 
 export type MigrationProgress = Readonly<z.output<typeof migrationSchema>>;

@@ -92,14 +92,16 @@ export const outcomeSchema = z.object({
       'superseded',
       'coordinator-restarted',
       'internal-error',
-      /** Used with `succeeded` if the spec is committed, but most targets have not confirmed it. */
+      /** The change is in effect, but more live targets lack it than the plan allows. */
+      'nodes-left-out',
+      /** The spec is committed, but most targets have not confirmed it. */
       'unconfirmed',
     ])
     .optional(),
   reason: reasonSchema.optional(),
 });
 
-/** A rollout's result. A plain success has neither a code nor a reason. */
+/** A rollout's result. A success has neither a code nor a reason. */
 export type Outcome = Readonly<z.output<typeof outcomeSchema>>;
 
 /** A rollout's progress, as reported by its coordinator. Times are milliseconds since the epoch. */

@@ -53,6 +53,7 @@ const changeSchema = z.discriminatedUnion('type', [
      */
     isKept: z.boolean().optional(),
     restartsOwner: specSchema.shape.restartsOwner,
+    migrateOn: specSchema.shape.migrateOn,
   }),
   z.object({
     type: z.literal('rollback'),

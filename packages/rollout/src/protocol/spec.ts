@@ -97,6 +97,8 @@ export const specSchema = assignmentSchema.extend({
    * it survives even if all the nodes that saw those versions are replaced.
    */
   migrated: migratedSchema.optional(),
+  /** The target that runs the migration, even if the version is known to have migrated. */
+  migrateOn: nameSchema.optional(),
   isRollback: z.boolean().optional(),
   /** Set if the signer of a rollback named no targets, and obtained `to` from the cluster. */
   inheritsTargets: z.boolean().optional(),

@@ -73,6 +73,7 @@ describe('with one of two servers unavailable', () => {
         ...lastServing,
         reason: expect.stringContaining(`web-2 ${text}`),
       });
+      expect(end?.reason?.includes('"tserf retire web-2"')).toBe(state === 'dead');
       expect(versions()).toEqual(['1', '1']);
     },
   );

@@ -30,7 +30,7 @@ test('a dry run shows what each target would do, and changes nothing', async () 
   const before = specs();
   const leases = world.network.traffic.get('acquire')?.count;
 
-  const dryRun = await world.finish(client.dryRun('shop', '2'));
+  const dryRun = await world.finish(client.dryRun('shop', '2', { plan: { maxFailures: 1 } }));
 
   expect(dryRun.groups).toMatchObject([
     { result: 'rejected', reason: 'not on Fridays', nodes: { names: ['web-2'] } },

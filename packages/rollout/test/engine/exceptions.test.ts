@@ -27,7 +27,7 @@ function breakStep(): void {
 }
 
 test.each([
-  ['after the commit', breakCommit, { result: 'succeeded', code: 'unconfirmed' }, '2'],
+  ['after the commit', breakCommit, { result: 'incomplete', code: 'unconfirmed' }, '2'],
   ['in a step', breakStep, { result: 'interrupted', code: 'internal-error' }, '1'],
 ])('an exception %s ends the rollout, and frees its nodes', async (_, inject, end, version) => {
   const { world, client, latest, deploy, versions } = await runningCluster(2);

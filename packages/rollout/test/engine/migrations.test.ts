@@ -1,5 +1,6 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
+import { resultText } from '../../src/commands/progress-text.js';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { InterruptedStepError, StepError } from '../../src/resource/resource.js';
 import { Client } from './world/client.js';
@@ -83,7 +84,7 @@ describe('a migration', () => {
     const { end, migration } = await deploy('bad', { to: { zone: 'a' } });
 
     expect(end?.code).toBe('node-failed');
-    expect(migration).toBeUndefined();
+    expect(migration).toEqual({ state: 'skipped' });
     expect(later()).toEqual(['bad on web-1']);
   });
 
@@ -246,5 +247,40 @@ describe('a running migration', () => {
 
     expect(end?.result).toBe('succeeded');
     expect(later()).toEqual(runs);
+  });
+});
+
+describe('the node that the operator chooses', () => {
+  test.for(['2', '1'])('migrates version %s, even if all nodes have it', async (version) => {
+    const { world, client, deploy, later } = await migratingCluster(3);
+    const options = { migrateOn: 'web-3' };
+
+    const dryRun = await world.finish(client.dryRun('shop', version, options));
+    const { end, migration } = await deploy(version, options);
+
+    expect(dryRun).toMatchObject({ migration: 'due', migrationNode: 'web-3' });
+    expect([end?.result, migration]).toEqual(['succeeded', { node: 'web-3', state: 'succeeded' }]);
+    expect(resultText(await deploy(version))).toMatch(/migration was skipped.*-migrate-on=NODE/);
+    expect(later()).toEqual([`${version} on web-3`]);
+  });
+
+  test('is never replaced by another one', async () => {
+    const { web, deploy, later } = await migratingCluster(3);
+    await expect(deploy('2', { migrateOn: 'ops' })).rejects.toThrow('-migrate-on to one of web-1');
+    web[2].refusal = 'no';
+
+    const { end } = await deploy('2', { migrateOn: 'web-3', plan: { maxFailures: 1 } });
+
+    expect([end?.code, later()]).toEqual(['migration-failed', []]);
+  });
+
+  test('does not mistake an interrupted run for the earlier success', async () => {
+    const { world, web, begin, later } = await migratingCluster(2);
+    const rollout = begin('shop', '1', { migrateOn: 'web-1' });
+    await world.until(() => later().length > 0);
+
+    web[0].crash(second);
+
+    expect((await world.finish(rollout)).end?.code).toBe('migration-interrupted');
   });
 });

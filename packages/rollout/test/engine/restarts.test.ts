@@ -73,12 +73,12 @@ describe('a restart', () => {
     expect((await restart()).end?.code).toBe('last-serving-node');
   });
 
-  test('excludes a node that refuses its installed version', async () => {
+  test('does not start if a node refuses its installed version', async () => {
     const { web, restart } = await runningCluster(3);
     web[1].refusal = 'it lacks a secret';
 
-    expect(statesOf(await restart())['web-2']).toBe('rejected');
-    expect(startsOf(web)).toEqual(['1,1', '1', '1,1']);
+    expect((await restart()).end?.reason).toContain('"tserf maintenance web-2"');
+    expect(startsOf(web)).toEqual(['1', '1', '1']);
   });
 
   test('appears in the status, and waits for a running restart instead of attaching to it', async () => {

@@ -263,25 +263,25 @@ test('a node with a full disk can coordinate', async () => {
 });
 
 test.for([
-  [1, 'succeeded', '2'],
+  [1, 'incomplete', '2'],
   [2, 'failed', '1'],
 ] as const)(
-  'a spec that is dated in the future for %i of 3 nodes has %s',
+  'a spec that is dated in the future for %i of 3 nodes ends as %s',
   async ([count, result, version]) => {
     const { web, deploy, versions } = await runningCluster(3);
     for (const machine of web.slice(0, count)) machine.clockErrorMs = -60 * minute;
 
-    const { end } = await deploy('2');
+    const { end } = await deploy('2', { plan: { maxFailures: 2 } });
 
     expect([end?.result, versions()[2]]).toEqual([result, version]);
   },
 );
 
-test('a node that refuses the content is excluded and reported', async () => {
+test('a node that refuses the content is left out if -max-failures allows it', async () => {
   const { web, deploy, versions } = await runningCluster(3);
   web[1].refusal = 'wrong architecture';
 
-  const { nodes } = await deploy('2');
+  const { nodes } = await deploy('2', { plan: { maxFailures: 1 } });
 
   expect(nodes[1]).toEqual({ name: 'web-2', state: 'rejected', reason: 'wrong architecture' });
   expect(versions()).toEqual(['2', '1', '2']);

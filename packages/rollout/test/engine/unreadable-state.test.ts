@@ -89,7 +89,8 @@ test.for(['journals/shop.json', 'migrations/shop.json'])(
 
     await restartWith([web[0]], path, truncated);
     expect((await statusOn(ops))?.[0]).toMatchObject({ isCurrent: false, problem });
-    expect((await deploy('2')).nodes[0]).toMatchObject({ name: 'web-1', reason: problem });
+    const { nodes } = await deploy('2', { plan: { maxFailures: 1 } });
+    expect(nodes[0]).toMatchObject({ name: 'web-1', reason: problem });
     expect(web[0].service()).toMatchObject({ started: ['1'], isServing: true });
     expect(web[0].disk.state.deploy.get(path)).toBe(truncated);
 

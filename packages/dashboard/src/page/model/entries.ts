@@ -57,6 +57,7 @@ function releaseStory(entry: Entry): Story {
   const what = entry.title === undefined ? `${actions[action]} ${subject}` : `"${entry.title}"`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
+  if (type === 'incomplete') return ['problem', `${what} is incomplete`];
   if (type === 'canceled') return ['hollow', `${what} was canceled`];
   if (action === 'reconcile')
     return [type === 'failed' ? 'problem' : 'done', `${what} ${type} on `, nodes];

@@ -77,6 +77,7 @@ export function progressText(rollout: Rollout): string {
 
 export const resultWords = {
   succeeded: 'succeeded',
+  incomplete: 'is incomplete',
   failed: 'failed',
   canceled: 'was canceled',
   interrupted: 'was interrupted',

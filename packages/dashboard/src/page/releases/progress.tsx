@@ -104,7 +104,7 @@ function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
   return (
     <p>
       The migration has run on <NodeLink name={migration.node} />
-      {end && end.result !== 'succeeded' && ', and was not undone'}.
+      {end && !['succeeded', 'incomplete'].includes(end.result) && ', and was not undone'}.
     </p>
   );
 }

@@ -3,6 +3,7 @@ import { errorCode, errorText } from '@tserf/core/internal';
 import {
   type Change,
   type EngineRequests,
+  isInEffect,
   Operator,
   RollbackRefusedError,
   requestsOf,
@@ -45,7 +46,7 @@ export const rolloutRoutes = {
     run: (call, request) =>
       change(call, request, ({ name: resource, spec, rollout }) => {
         const isUndone =
-          rollout?.action === 'rollback' && (rollout.end?.result ?? 'succeeded') === 'succeeded';
+          rollout?.action === 'rollback' && isInEffect(rollout.end?.result ?? 'succeeded');
         if (isUndone) return undefined;
         if (spec?.id !== request.spec) throw outdated(resource);
         return async (operator) => {
@@ -81,7 +82,7 @@ export const rolloutRoutes = {
     run: (call, request) =>
       change(call, request, (resource) => {
         const { id, coordinator, pausedUntil, end } = seenRollout(resource, request);
-        if (end?.result === 'succeeded') return undefined;
+        if (isInEffect(end?.result)) return undefined;
         if (end !== undefined) throw outdated(resource.name);
         // Send the command even if the rollout isn't paused. Only the coordinator can tell whether
         // it was already promoted or hasn't paused yet.
@@ -101,7 +102,7 @@ export const rolloutRoutes = {
     run: (call, request) =>
       change(call, request, (resource) => {
         const { id, coordinator, counts, end } = seenRollout(resource, request);
-        if (end?.result === 'succeeded') throw outdated(resource.name);
+        if (isInEffect(end?.result)) throw outdated(resource.name);
         if (end !== undefined || counts.undoing || counts.undone) return undefined;
         return async (operator) => {
           await operator.control('cancel', resource.name, { rollout: id, coordinator });
@@ -128,8 +129,10 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
         `${coordinator} no longer has a record of this rollout; use the command line`,
       );
     const { content, to, plan } = progress.spec;
+    const migrateOn =
+      progress.migration?.state === 'succeeded' ? undefined : progress.spec.migrateOn;
     const changes = {
-      update: { type: 'update', resource, version, content, to },
+      update: { type: 'update', resource, version, content, to, migrateOn },
       rollback: { type: 'rollback', resource, version, to },
       restart: { type: 'restart', resource, to },
     } satisfies Record<Rollout['action'], Change>;

@@ -2,6 +2,7 @@ import { memberSelector, readInventory } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command/signing';
 import type { Progress } from '@tserf/rollout/protocol';
+import { isInEffect } from '@tserf/rollout/protocol';
 import { parseCommand } from '@tserf/signing';
 import { adminAction } from '../protocol.js';
 
@@ -13,14 +14,11 @@ import { adminAction } from '../protocol.js';
 export async function withMissedNodes(progress: Progress, client: RpcClient): Promise<Progress> {
   const { spec, end, resource } = progress;
   const signed = parseCommand(spec.envelope.spec.command);
-  if (signed?.action !== adminAction || end?.result !== 'succeeded') return progress;
+  if (signed?.action !== adminAction || end === undefined || !isInEffect(end.result))
+    return progress;
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
-  // Report failed nodes as rejected. Otherwise -max-failures would tolerate a node that still has
-  // the old file.
-  for (const node of nodes.values())
-    if (node.state === 'failed') nodes.set(node.name, { ...node, state: 'rejected' });
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
   const reports = await askAllOperators(client, readInventory);
   const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
@@ -36,7 +34,11 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
     } else if (!progress.unknown.names.includes(name))
       nodes.set(name, { name, state: 'skipped', reason: downReason });
   }
-  return { ...progress, nodes: [...nodes.values()], nodeCount: nodes.size };
+  const extended = { ...progress, nodes: [...nodes.values()], nodeCount: nodes.size };
+  const missed = extended.nodes.find(({ state }) => state === 'rejected');
+  if (missed === undefined || end.result === 'incomplete') return extended;
+  const reason = `${missed.name}: ${missed.reason}`;
+  return { ...extended, end: { ...end, result: 'incomplete', code: 'nodes-left-out', reason } };
 }
 
 const downReason = 'it is down (check it with "tserf operators" once it is back)';

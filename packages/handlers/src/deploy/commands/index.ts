@@ -43,6 +43,7 @@ export const command = defineRolloutCommand(kind, {
       ? '-keep-top-dir needs an archive'
       : undefined;
   },
+  canMigrate: true,
   exampleResource: 'shop',
   commands: commandTable({
     remove: [

@@ -45,7 +45,7 @@ export class SecretsResource implements Resource {
     const dropped = held.filter((name) => !Object.hasOwn(content.set, name));
     if (dropped.length > 0)
       return `this node has secrets that the cluster has no record of: set ${listNames(dropped)} in the same command`;
-    // A node that needs a grant sits out the rollout, instead of failing it in `prepare`.
+    // A node that needs a grant says so at admission, before any node has prepared.
     if (secrets.listing?.specId !== spec.id)
       await withSignal([], fetchTimeoutMs, (signal) => this.#fetch(spec, { from: [], signal }));
     return secrets.refusal(spec);

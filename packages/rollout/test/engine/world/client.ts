@@ -17,6 +17,7 @@ import { ada } from './trust.js';
 export interface UpdateOptions extends Partial<SubmitOptions> {
   readonly to?: Spec['to'];
   readonly plan?: Partial<Plan>;
+  readonly migrateOn?: string;
 }
 
 const defaultPlan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
@@ -54,10 +55,10 @@ export class Client {
 
   /** Uploads a version and starts rolling it out to all web servers, one node at a time. */
   update(resource: string, version: string, options: UpdateOptions = {}) {
-    const { to = { role: 'web' }, plan, waits = true, onWait } = options;
+    const { to = { role: 'web' }, plan, migrateOn, waits = true, onWait } = options;
     const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
     return this.operator.submit(
-      { type: 'update', resource, version, content: {}, to },
+      { type: 'update', resource, version, content: {}, to, migrateOn },
       { ...defaultPlan, ...plan },
       { waits, onDraft: upload, ...(onWait && { onWait }) },
     );
@@ -75,10 +76,14 @@ export class Client {
   }
 
   /** Like `update`, with `-dry-run`. */
-  dryRun(resource: string, version: string, { to = { role: 'web' }, plan }: UpdateOptions = {}) {
+  dryRun(
+    resource: string,
+    version: string,
+    { to = { role: 'web' }, plan, migrateOn }: UpdateOptions = {},
+  ) {
     this.#machine.agent?.contentOf(this.#plugin).add({ version });
     return this.operator.dryRun(
-      { type: 'update', resource, version, content: {}, to },
+      { type: 'update', resource, version, content: {}, to, migrateOn },
       { ...defaultPlan, ...plan },
     );
   }

@@ -1,4 +1,5 @@
 import { resourceKey } from '../../../src/leases/keys.js';
+import { isInEffect } from '../../../src/protocol/history.js';
 import type { Progress } from '../../../src/protocol/progress.js';
 import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
@@ -33,7 +34,7 @@ export class Convergence {
 
   reported({ end, spec }: Progress): void {
     if (spec.isRestart) return;
-    if (end?.result === 'succeeded' && end.code === undefined) this.#promised.push(spec);
+    if (isInEffect(end?.result) && end?.code !== 'unconfirmed') this.#promised.push(spec);
   }
 
   /**

@@ -83,7 +83,7 @@ export class Database {
           machine.services.has(spec.resource) &&
           machine.agent !== undefined,
       );
-      if (isRemembered && isSameVersion(run.spec, spec))
+      if (isRemembered && spec.migrateOn === undefined && isSameVersion(run.spec, spec))
         world.violate('a version migrates again', detail);
     }
   }

@@ -1,6 +1,6 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import type { EngineStep } from '../../../src/host/managed-resource.js';
-import type { HistoryEntry } from '../../../src/protocol/history.js';
+import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
 import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
@@ -144,9 +144,9 @@ export class Monitor {
     this.announcements.push(entry);
     const what = action === 'update' && entry.title !== undefined ? 'secrets' : action;
     this.#world.count(`${what} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
-    if (result !== 'succeeded') this.#abortedMs.set(id, this.#world.clock.nowMs);
+    if (!isInEffect(result)) this.#abortedMs.set(id, this.#world.clock.nowMs);
     else if (this.isHarmful(version)) this.#world.violate('a bad version is committed', version);
-    if (result === 'succeeded') this.#checkSwitchedNodes(machine, entry);
+    if (isInEffect(result)) this.#checkSwitchedNodes(machine, entry);
   }
 
   /** A node that was already failing when the last one finished must not be reported as done. */

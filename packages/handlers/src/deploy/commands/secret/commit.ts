@@ -11,6 +11,7 @@ import {
 } from '@tserf/command';
 import { planOf, restartFlags, rolloutResult, watchRollout } from '@tserf/rollout/commands';
 import type { Progress } from '@tserf/rollout/protocol';
+import { isInEffect } from '@tserf/rollout/protocol';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
 import { encryptSecret } from '../../../shared/secrets/encryption.js';
 import { digestOf } from '../../secrets/manifest.js';
@@ -108,7 +109,7 @@ function resultOf(
 ): Result {
   const result = rolloutResult(progress);
   const names = [...set, ...unset];
-  const committed = progress.end?.result === 'succeeded';
+  const committed = isInEffect(progress.end?.result);
   const lines = [result.text];
   if (committed) {
     lines.push(`${set.length > 0 ? 'Set' : 'Unset'} ${listNames(names)}`);

@@ -9,6 +9,7 @@ import {
   signerFlags,
 } from '@tserf/command';
 import { resultText, watchRollout } from '@tserf/rollout/commands';
+import { isInEffect } from '@tserf/rollout/protocol';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
 import { grantResourceOf } from '../../secrets/names.js';
 import { grantLimit } from '../../secrets/protocol.js';
@@ -49,7 +50,7 @@ export const grantCommand = defineAgentCommand({
       const rollout = await submitter.submit(staged, { plan: allAtOnce, waits: true });
       const progress = await watchRollout(submitter, rollout, { isQuiet: true });
       if (progress === undefined) return 1;
-      if (progress.end?.result !== 'succeeded') throw new CommandError(resultText(progress));
+      if (!isInEffect(progress.end?.result)) throw new CommandError(resultText(progress));
       overview = await awaitSecrets(client, app, nodes);
     }
     return resultOf(overview, nodes);
