@@ -67,6 +67,8 @@ export async function simulatedTarget(
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,
     signal,
+    reserveSpace: nothing,
+    withReservedSpace: (work) => work(),
     restartMarkers: () => ({ pathOf: () => '', count: async () => 0, clear: nothing }),
     stateFile: (path, format) => stateFiles.open(path, format),
     stateDirectory: (path, format) => stateFiles.openDirectory(path, format),

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Site } from './site.ts';
+import { eventually } from '../harness/eventually.ts';
+import { generous, Site } from './site.ts';
 
 let site: Site;
 beforeEach(() => {
@@ -21,6 +22,30 @@ test('a command that restarts the agent runs once', async () => {
   const status = await site.run('web-1', 'push', 'status', path);
   expect(status.result[0].nodes).toMatchObject([{ name: 'web-2', current: true }]);
   expect(readFileSync(join(site.dir, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
+});
+
+test('a command that a stop has killed runs again, and cancel kills it for good', {
+  tags: ['nightly'],
+}, async () => {
+  const path = '/app.conf';
+  const reload = 'trap "exit 0" TERM; cat {} >> {}.log; if grep -q hangs {}; then sleep 600; fi';
+  const log = () => readFileSync(join(site.dir, 'web-1', 'app.conf.log'), 'utf8');
+  await site.start(['web-1'], { files: [{ path, reload }] });
+  await site.push('web-1', path, 'old ');
+  const pushing = expect(site.push('web-1', path, 'hangs ')).rejects.toThrow();
+  await eventually(() => expect(log()).toBe('old hangs '), generous);
+
+  site.agent('web-1').process.signal('SIGINT');
+  await site.agent('web-1').process.exited;
+  await site.start(['web-1']);
+  await eventually(() => expect(log()).toBe('old hangs hangs '), generous);
+
+  await eventually(
+    async () => expect(await site.run('web-1', 'push', 'cancel', path)).toMatchObject({ code: 0 }),
+    generous,
+  );
+  expect(log()).toBe('old hangs hangs old ');
+  await pushing;
 });
 
 test('an agent that missed a deploy shows the correct status as soon as it starts', async () => {

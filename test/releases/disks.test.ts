@@ -1,5 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
@@ -107,6 +115,41 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await survives(join(etc, 'web'), readTree(second));
     await target.change('push', 'rollback', '/etc/web/', JSON.parse(pushed.stdout).version);
     expect(readTree(join(etc, 'web'))).toEqual(readTree(first));
+  });
+
+  test('a commit and a rollback work on full disks, and survive a power loss', {
+    tags: ['nightly'],
+  }, async () => {
+    const health = {
+      command: 'if [ -e waits ] && [ ! -e ../../go ]; then touch ../../checked; exit 1; fi',
+    };
+    const app = { health, health_timeout: '2m', healthy_for: '0s', shared: ['uploads'] };
+    const { target, dataDisk, rootDisk, cutPower } = await startOnDisks(fileSystem, app);
+    const expectDurable = async (version: string) => {
+      await cutPower();
+      await target.start();
+      expect(await target.verified('deploy')).toMatch(new RegExp(`web-1 +${version}$`, 'm'));
+      expect(readFileSync(join(target.current, 'index.html'), 'utf8')).toBe(`${version}\n`);
+    };
+    await target.change('deploy', 'shop', '1', writeRelease(target, '1'));
+    const deploying = target.change(
+      'deploy',
+      'shop',
+      '2',
+      writeTree(writeRelease(target, '2'), { waits: '' }),
+    );
+    await eventually(() => expect(existsSync(join(target.appDir, 'checked'))).toBe(true), {
+      withinMs: 60_000,
+    });
+
+    dataDisk.fillCompletely();
+    writeFileSync(join(target.appDir, 'go'), '');
+    await deploying;
+    await expectDurable('2');
+
+    for (const disk of [dataDisk, rootDisk]) disk.fillCompletely();
+    await target.change('deploy', 'rollback', 'shop', '1');
+    await expectDurable('1');
   });
 
   test('a full disk fails a deploy or push with an error that gives the location, and changes nothing', {

@@ -55,17 +55,22 @@ export class LoopDisk {
   fill(remainingBytes: number): () => void {
     const ballast = join(this.#dir, 'ballast');
     const { bavail, bsize } = statfsSync(this.#dir);
-    execFileSync('fallocate', [`--length=${bavail * bsize - remainingBytes}`, ballast]);
+    const bytes = bavail * bsize - remainingBytes;
+    if (bytes > 0) execFileSync('fallocate', [`--length=${bytes}`, ballast]);
     return () => rmSync(ballast);
   }
 
   /** Like `fill`, but leaves no space even for a small file. */
   fillCompletely(): () => void {
-    const free = this.fill(100_000);
-    execFileSync('sh', ['-c', 'while echo > crumb-$((n += 1)); do sync -f .; done'], {
-      cwd: this.#dir,
-      stdio: 'ignore',
-    });
+    const free = this.fill(1_000_000);
+    execFileSync(
+      'sh',
+      ['-c', 'cat /dev/zero >> ballast; while echo > crumb-$$-$((n += 1)); do sync -f .; done'],
+      {
+        cwd: this.#dir,
+        stdio: 'ignore',
+      },
+    );
     return free;
   }
 

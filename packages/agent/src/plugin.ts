@@ -23,7 +23,7 @@
 // Defining a plugin.
 
 export { z } from 'zod';
-export { duration } from './config/duration-schema.js';
+export { duration, durationOrZero } from './config/duration-schema.js';
 export { localPath } from './config/path-schema.js';
 export type { ScheduleEvent } from './node/events/event-pattern.js';
 export {
@@ -177,6 +177,7 @@ export {
 export { createDir } from './system/create-dir.js';
 export { diskUsage, removeDir, withDiskTimeout } from './system/disk.js';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
+export { reserveSpace, withReservedSpace } from './system/disk-reserve.js';
 export { createPublicDir, syncTree } from './system/durable.js';
 export { memoryUsage } from './system/memory.js';
 export {

@@ -43,3 +43,13 @@ export function duration(defaultValue?: string): z.ZodType<number, string | unde
   });
   return defaultValue === undefined ? positive : positive.prefault(defaultValue);
 }
+
+/** Like {@link duration}, for a wait that users can turn off with `0s`. */
+export function durationOrZero(): z.ZodType<number, string>;
+export function durationOrZero(defaultValue: string): z.ZodPrefault<z.ZodType<number, string>>;
+export function durationOrZero(defaultValue?: string): z.ZodType<number, string | undefined> {
+  const schema = anyDuration.refine((milliseconds) => milliseconds >= 0, {
+    error: 'must not be negative (example: 30s)',
+  });
+  return defaultValue === undefined ? schema : schema.prefault(defaultValue);
+}

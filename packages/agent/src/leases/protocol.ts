@@ -24,6 +24,10 @@ export const leaseHolderSchema = z.object({
   coordinator: memberName,
   /** A human-readable description, such as `deploy shop 1.2 by ada`. */
   description: z.string().max(300),
+  /** Set if `tserf COMMAND cancel RESOURCE` stops the holder. */
+  cancel: z
+    .object({ command: z.string().regex(/^[\w-]{1,64}$/), resource: z.string().max(1_024) })
+    .optional(),
   /** Holders that perform the same operation have the same fingerprint. */
   fingerprint: z.string().max(64).optional(),
   /**

@@ -28,6 +28,7 @@ import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
 import { StateFiles, stateWarning } from '../state/state-files.js';
+import { pluginStorage } from '../state/storage.js';
 import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
@@ -152,10 +153,13 @@ export class PluginRunner {
       created = dir;
       return dir;
     };
-    const stateFiles = new StateFiles({
-      warn: (message) => this.services.warn(stateWarning, message),
-      logError: log.error,
-    });
+    const stateFiles = new StateFiles(
+      {
+        warn: (message) => this.services.warn(stateWarning, message),
+        logError: log.error,
+      },
+      pluginStorage(ownDir),
+    );
     this.services = new ServiceTracker(
       {
         log,

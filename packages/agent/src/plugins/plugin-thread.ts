@@ -14,6 +14,7 @@ import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { timelineEntry } from '../node/timeline.js';
 import { StateFiles, stateWarning } from '../state/state-files.js';
+import { pluginStorage } from '../state/storage.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { Supervisor } from '../system/supervisor.js';
@@ -212,10 +213,13 @@ function log(level: keyof HandlerContext['log'], text: string): void {
   limited(() => agent.log(level, String(text))).catch(() => undefined);
 }
 
-const stateFiles = new StateFiles({
-  warn: (message) => context.services.warn(stateWarning, message),
-  logError: (text) => log('error', text),
-});
+const stateFiles = new StateFiles(
+  {
+    warn: (message) => context.services.warn(stateWarning, message),
+    logError: (text) => log('error', text),
+  },
+  pluginStorage(() => context.dir),
+);
 
 function statePath(path: string): string {
   if (threads > 1) throw new Error('a plugin with state files cannot run in several threads');

@@ -244,7 +244,9 @@ export class StateFile<Value> {
       await storage.keep(this.path);
       this.#isKept = true;
     }
-    await storage.write(this.path, text, this.#format.mode ?? 0o600);
+    const { kind, mode = 0o600 } = this.#format;
+    const write = (kind === 'record' && storage.writeRecord) || storage.write;
+    await write(this.path, text, mode);
     if (this.#isDamagedCache) setTimeout(() => this.#endWarning(), rebuiltWarningMs).unref();
     this.#damage = undefined;
     this.#saveFailure = undefined;

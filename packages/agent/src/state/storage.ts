@@ -3,6 +3,7 @@ import { constants, copyFile, mkdir, readdir, readFile, rename, rm } from 'node:
 import { dirname } from 'node:path';
 import { errorCode, replaceFile, syncDir } from '@tserf/core/internal';
 import { withDiskFullContext } from '../system/disk-full.js';
+import { withReservedSpace } from '../system/disk-reserve.js';
 
 /** Where state files are stored: on disk, or in a simulation's memory. */
 export interface StateStorage {
@@ -13,6 +14,8 @@ export interface StateStorage {
   readSync(path: string): string | undefined;
   /** Replaces a file atomically and durably, or deletes it if `text` is undefined. */
   write(path: string, text: string | undefined, mode: number): Promise<void>;
+  /** Like `write`, but may use reserved space, which is too scarce for caches. Default: `write`. */
+  readonly writeRecord?: StateStorage['write'];
   /** Preserves a file that is about to be replaced, as `PATH.unreadable-TIME`. */
   keep(path: string): Promise<void>;
 }
@@ -34,7 +37,7 @@ export const diskStorage: StateStorage = {
   async write(path, text, mode) {
     const dir = dirname(path);
     if (text === undefined) return rm(path).then(() => syncDir(dir), unlessMissing);
-    const created = await mkdir(dir, { recursive: true, mode: 0o700 });
+    const created = await withDiskFullContext(dir, mkdir(dir, { recursive: true, mode: 0o700 }));
     if (created !== undefined) await syncDir(dirname(created));
     await withDiskFullContext(dir, replaceFile(path, text, mode));
   },
@@ -49,6 +52,14 @@ export const diskStorage: StateStorage = {
     else await rename(path, kept).catch(unlessMissing);
   },
 };
+
+/** Returns a plugin's storage, whose records may use the space reserved in its directory. */
+export function pluginStorage(dirOf: () => string): StateStorage {
+  return {
+    ...diskStorage,
+    writeRecord: (...file) => withReservedSpace(dirOf(), () => diskStorage.write(...file)),
+  };
+}
 
 function unlessMissing(error: unknown): undefined {
   if (errorCode(error) !== 'ENOENT' && errorCode(error) !== 'ENOTDIR') throw error;

@@ -13,11 +13,14 @@ export async function withDiskFullContext<Result>(
     return await work;
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    throw new Error(`${error.message} (in ${dir})`, { cause: error });
+    // Node.js writes "ENOSPC: no space left on device, write".
+    const text = error.message.replace(/\bE[A-Z]+: ([^,]+), \w+/, '$1');
+    throw new Error(`${text} (in ${dir})`, { cause: error });
   }
 }
 
-/** Whether an error means that the disk is full or a quota is exhausted. */
+/** Whether an error or its cause means that the disk is full or a quota is exhausted. */
 export function isDiskFull(error: unknown): error is Error {
-  return ['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '');
+  if (['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) return true;
+  return error instanceof Error && isDiskFull(error.cause);
 }

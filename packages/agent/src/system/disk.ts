@@ -11,13 +11,16 @@ import { errorCode, within } from '@tserf/core/internal';
 const slowMs = 500;
 
 /**
- * A disk is considered dead if `df` takes longer than this. The limit must stay below the three
- * seconds that other members wait for this node's reply.
+ * A disk is considered dead if `df` takes longer than this on an idle machine. The limit must stay
+ * below the three seconds that other members wait for this node's reply.
  */
 const deadMs = 1_500;
 
 /** Time limit for a read on a disk that is merely busy. */
 const busyMs = 30_000;
+
+/** How much the run times of two processes may differ on a busy machine. */
+const loadSpread = 3;
 
 /** Resolves when the last read has finished or has been classified as slow. */
 let lastTurn: Promise<unknown> = Promise.resolve();
@@ -34,8 +37,8 @@ const slowReads = new Map<string, Promise<true>>();
  * a child process. Dead disks therefore tie up only one thread, no matter how many paths are on
  * them.
  *
- * @throws {Error} `the disk containing PATH is not responding` after about two seconds, or whatever
- *   `read` throws.
+ * @throws {Error} `the disk containing PATH is not responding` after about two seconds (longer on a
+ *   busy machine), or whatever `read` throws.
  */
 export async function withDiskTimeout<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
   // Start with `statfs`, which always reaches the disk because the kernel never caches it.
@@ -109,11 +112,18 @@ export interface Usage {
   readonly total: number;
 }
 
+interface Reading {
+  readonly startedMs: number;
+  readonly usage: Promise<Usage>;
+  /** The result of the extra time that a late reading gets once. */
+  lateUsage?: Promise<Usage | undefined>;
+}
+
 /**
  * Running `df` processes by path. Each path has at most one process, which on a hung disk exits
  * only when the disk is back.
  */
-const readings = new Map<string, { readonly startedMs: number; readonly usage: Promise<Usage> }>();
+const readings = new Map<string, Reading>();
 
 /**
  * Maximum number of running `df` processes. A limit is needed because other members can choose the
@@ -124,8 +134,8 @@ const readingLimit = 100;
 /**
  * Measures the usage of the file system that contains `path`. A dead disk doesn't tie up a thread.
  *
- * @throws {Error} `the disk containing PATH is not responding` after at most `limitMs`, or the
- *   reason that the path cannot be read.
+ * @throws {Error} `the disk containing PATH is not responding` after `limitMs` (longer on a busy
+ *   machine), or the reason that the path cannot be read.
  */
 export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> {
   let reading = readings.get(path);
@@ -137,8 +147,22 @@ export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> 
   }
   const leftMs = reading.startedMs + limitMs - performance.now();
   const found = await within(leftMs, reading.usage, undefined);
-  if (found === undefined) throw new DeadDiskError(path);
-  return found;
+  if (found !== undefined) return found;
+  reading.lateUsage ??= allowForLoad(reading.usage);
+  const late = await reading.lateUsage;
+  if (late === undefined) throw new DeadDiskError(path);
+  return late;
+}
+
+/**
+ * Tells a busy machine from a dead disk by timing a `df` that reads no disk, and waits for the
+ * reading in proportion.
+ */
+async function allowForLoad(usage: Promise<Usage>): Promise<Usage | undefined> {
+  const beganMs = performance.now();
+  const baseline = new Promise((resolve) => detach(execFile('df', ['--version'], resolve)));
+  await within(busyMs / loadSpread, Promise.race([baseline, usage]), undefined);
+  return within(loadSpread * (performance.now() - beganMs), usage, undefined);
 }
 
 function runDf(path: string): Promise<Usage> {

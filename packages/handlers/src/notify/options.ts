@@ -1,4 +1,4 @@
-import { duration, z } from '@tserf/agent/plugin';
+import { duration, durationOrZero, z } from '@tserf/agent/plugin';
 import { mailOptions } from './channels/mail.js';
 import { webhooks } from './channels/webhooks.js';
 
@@ -21,10 +21,10 @@ export const optionsSchema = z
       .describe(
         'Whether to send alerts about services, nodes and warnings. With `false`, only events are sent.',
       ),
-    group_wait: duration('10s').describe(
+    group_wait: durationOrZero('10s').describe(
       'How long to wait for related changes before sending an alert, so that changes with a common cause are reported in a single message. Raise it if your checks run less often than every 10 seconds.',
     ),
-    failed_for: duration('1m').describe(
+    failed_for: durationOrZero('1m').describe(
       'How long a node must be down before it is reported. This delay does not apply if the failure takes a service down.',
     ),
     repeat_window: duration('5m').describe(

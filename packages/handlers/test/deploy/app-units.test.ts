@@ -79,13 +79,13 @@ test('aborting a waiting job does not stop one that was started before the agent
 
 test('on a full disk, the reserve makes room for a rollback script', async () => {
   const { units } = await open();
-  const reserve = join(units.controlDir, 'reserve');
-  expect(fs.statSync(reserve).size).toBe(1_024 ** 2);
+  const reserve = join(units.controlDir, '.reserve');
+  const { size } = fs.statSync(reserve);
   vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
 
   await units.select('1', 'exec ./shop');
 
-  expect(fs.existsSync(reserve)).toBe(false);
+  expect(fs.statSync(reserve).size).toBeLessThan(size);
   expect(fs.readFileSync(join(units.controlDir, 'run'), 'utf8')).toBe('exec ./shop');
 });
 

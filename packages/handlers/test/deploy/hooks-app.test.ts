@@ -27,6 +27,7 @@ import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
+import { restartMarkersIn } from '../../../rollout/src/resource/restart-markers.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
@@ -158,6 +159,9 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
       nowMs += ms;
     },
     signal: context.signal,
+    reserveSpace: async () => undefined,
+    withReservedSpace: (work: () => Promise<void>) => work(),
+    restartMarkers: (name: string) => restartMarkersIn(root, name),
   };
   const files = new StateFiles({ warn() {}, logError() {} });
   const journal = new ChangeJournal(
@@ -172,6 +176,10 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     awaitsRelease: false,
     setSwitching: async () => {},
   };
+  await expect(engine.apply(specFor('0', 'bad'), change)).rejects.toThrow(
+    "the node has no release now, but whatever 'after' started was not stopped",
+  );
+  rmSync(join(appDir, 'log'));
   await engine.apply(specFor('1', 'good'), change);
   await resource.prune(journal.specs);
 

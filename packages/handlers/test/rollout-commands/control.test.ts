@@ -126,3 +126,13 @@ test.each([
   expect(agent.sent()).toBeNull();
   expect(code).toBe(1);
 });
+
+test.each([
+  ['migrating', 'Waiting for the migration on web-1, which is never interrupted.'],
+  ['undoing', 'Waiting for web-1 to roll back.'],
+] as const)('cancel says that it waits for a node that is %s', async (state, text) => {
+  const answers = [progress([node('web-1', state)]), progress([], { end: canceled })];
+  const agent = agentWith({ status: leasedTo(rollout), progress: answers });
+
+  expect((await run(['deploy', 'cancel', 'shop'], agent)).stdout).toContain(text);
+});

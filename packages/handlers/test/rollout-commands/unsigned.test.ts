@@ -108,6 +108,15 @@ test('a rollback shows its target version, and passes on the version that the us
   expect(stderr).toBe('Rolling back to 1.1 on all nodes\n');
 });
 
+test('a command that waits for a rollout says how to cancel that one', async () => {
+  const cancel = { command: 'push', resource: '/etc/my shop' };
+  const agent = agentWith({
+    turn: [{ status: 'waiting', behind: { ...behind, cancel } }, readyTurn],
+  });
+
+  expect((await run(shop, agent)).stderr).toContain("run: tserf push cancel '/etc/my shop'\n");
+});
+
 test('a command says what it is waiting for, and starts when it is its turn', async () => {
   const agent = agentWith({ turn: [{ status: 'waiting', behind }, readyTurn] });
 

@@ -28,13 +28,13 @@ export const controlTexts = {
   },
   cancel: {
     description:
-      'Stops a running or paused rollout, and rolls the changed nodes back to their previous version. Exits with 0 if all of them were rolled back.',
+      'Stops a running or paused rollout, and rolls the changed nodes back to their previous version. Running hooks are killed, except a migration and the hooks of a rollback. Exits with 0 if all of them were rolled back.',
     example: 'Undo the running rollout.',
     failure: 'Error canceling',
   },
   unlock: {
     description:
-      'Revokes the leases of a rollout, even if its coordinator is unresponsive. Its nodes finish their current step, and then return to the desired state. Use cancel instead if possible. The leases of a dead coordinator expire automatically after 30 seconds.',
+      'Revokes the leases of a rollout, even if its coordinator is unresponsive. Running hooks are killed as by cancel, and the nodes then return to the desired state. Use cancel instead if possible. The leases of a dead coordinator expire automatically after 30 seconds.',
     example: 'Release the nodes held by a stuck rollout.',
     failure: 'Error unlocking',
   },

@@ -14,6 +14,7 @@ import type { Progress } from '../protocol/progress.js';
 import type { RolloutRef } from '../protocol/status.js';
 import { rolloutJson } from './json.js';
 import {
+  cancelText,
   countInState,
   openRolloutView,
   pauseText,
@@ -103,17 +104,17 @@ export async function watchRollout(
   }
 
   try {
-    let wasPaused = isCanceling;
+    let hasHinted = false;
     for (
       let waitMs = pollMs.first;
       !stopping.signal.aborted;
       waitMs = Math.min(pollMs.longest, 2 * waitMs)
     ) {
       const progress = await poll();
-      const hint = progress && !isCanceling ? pauseText(progress, kind) : undefined;
+      const hint = progress && (isCanceling ? cancelText(progress) : pauseText(progress, kind));
       if (progress !== undefined) show?.(progress, hint);
-      if (show === undefined && hint !== undefined && !wasPaused) printLine(io.stderr, hint);
-      wasPaused ||= hint !== undefined;
+      if (show === undefined && hint !== undefined && !hasHinted) printLine(io.stderr, hint);
+      hasHinted ||= hint !== undefined;
       if (progress?.end !== undefined) return (await review?.(progress, agent)) ?? progress;
       await pause(waitMs + pollMs.perNode * (progress?.nodeCount ?? 0), stopping.signal);
     }
@@ -142,7 +143,7 @@ function isUndone(progress: Progress): boolean {
   const result = progress.end?.result;
   const hasEnded = result === 'canceled' || result === 'failed';
   const isKept =
-    progress.action !== 'restart' &&
-    countInState(progress.nodes, 'done', 'unhealthy', 'undo-failed') > 0;
+    countInState(progress.nodes, 'undo-failed') > 0 ||
+    (progress.action !== 'restart' && countInState(progress.nodes, 'done', 'unhealthy') > 0);
   return hasEnded && !isKept && progress.migration?.state !== 'unknown';
 }

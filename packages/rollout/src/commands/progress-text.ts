@@ -2,7 +2,7 @@ import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
 import { isInEffect } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import { sampleText } from '../protocol/limits.js';
+import { sampleOf, sampleText } from '../protocol/limits.js';
 import {
   failedStates,
   type NodeProgress,
@@ -119,6 +119,18 @@ export function pauseText(
     `  To continue:  ${commandFor('promote')}`,
     `  To roll back: ${commandFor('cancel')}`,
   ].join('\n');
+}
+
+/** Says what a canceled rollout is still waiting for. */
+export function cancelText({ nodes, end }: Progress): string | undefined {
+  if (end !== undefined) return undefined;
+  const migrating = nodes.find(({ state }) => state === 'migrating');
+  if (migrating !== undefined)
+    return `Waiting for the migration on ${showValue(migrating.name)}, which is never interrupted.`;
+  const changing = nodes.filter(({ state }) => state === 'applying' || state === 'undoing');
+  if (changing.length === 0) return undefined;
+  const names = showValue(sampleText(sampleOf(changing.map(({ name }) => name))));
+  return `Waiting for ${names} to roll back.\nA rollback's hooks are never interrupted, and the last serving node waits.`;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { hostname, userInfo } from 'node:os';
-import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
+import { type LeaseHolder, shellWord, TserfError } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   CommandError,
@@ -135,10 +135,10 @@ export class Submitter {
    */
   async submit(change: Change, { plan, ...options }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
-    const onWait = ({ description, coordinator }: LeaseHolder) => {
-      if (description !== waitedFor)
-        this.#report(`Waiting for ${description}, coordinated by ${coordinator}`);
-      waitedFor = description;
+    const onWait = (holder: LeaseHolder) => {
+      const text = waitText(holder);
+      if (text !== waitedFor) this.#report(text);
+      waitedFor = text;
     };
     const onDraft = ({ version, to, keepers }: Draft) => {
       if (change.type !== 'rollback') return;
@@ -189,4 +189,10 @@ function whoami(): string {
 function targetsText(to: Patterns): string {
   const patterns = Object.entries(to).map((pair) => pair.join('='));
   return patterns.length === 0 ? 'all nodes' : `the nodes with ${patterns.join(' ')}`;
+}
+
+function waitText({ description, coordinator, cancel }: LeaseHolder): string {
+  const text = `Waiting for ${description}, coordinated by ${coordinator}`;
+  if (cancel === undefined) return text;
+  return `${text}. To stop it now, run: tserf ${cancel.command} cancel ${shellWord(cancel.resource)}`;
 }

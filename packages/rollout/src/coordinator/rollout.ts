@@ -7,6 +7,7 @@ import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { noHolderText } from '../protocol/content.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
+import { clipReason } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
@@ -94,7 +95,10 @@ export class Rollout {
       spec,
       key: this.#key,
       scope: scopeOf(host, spec.resource, state.services),
-      holder: holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
+      holder: {
+        ...holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
+        cancel: { command: host.kind.command, resource: spec.resource },
+      },
       watchMs: watchIntervalMs(nodes.length),
       canSpare: (node: Participant) => this.#canSpare(node),
       isUndoing: () => state.stage === 'undoing' || this.#stop?.outcome.result === 'canceled',
@@ -323,12 +327,16 @@ export class Rollout {
     }
     // The commit can still be rejected, for example if the operator's key was revoked during the
     // rollout.
-    if (own?.status === 'rejected') {
+    if (own?.status === 'rejected' && own.code !== 'not-saved') {
       const reason = `the commit was rejected: ${own.message}`;
       return this.#endUncommitted(new RolloutError('interrupted', 'rejected', reason).outcome);
     }
     const reason =
-      'most targets have not confirmed the commit; they will receive it once they are reachable';
+      own?.status === 'rejected'
+        ? clipReason(
+            `the commit is not on disk yet, so a restart of the agent may undo it: ${own.message}`,
+          )
+        : 'most targets have not confirmed the commit; they will store it once they are reachable and have disk space';
     const outcome: Outcome = { result: 'incomplete', code: 'unconfirmed', reason };
     // Some targets may have stored the first entry.
     const corrected = { envelope, entry: this.#entryOf(outcome) };

@@ -85,6 +85,8 @@ export class SpecStore {
   /** Like `#expired`, for the specs that target only other nodes. */
   readonly #expiredElsewhere = new Map<string, ExpiredSpec>();
   #digest: string | undefined;
+  /** The digest of the specs that are on disk. */
+  #savedDigest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
     const file = await host.stateFile('specs.json', format);
@@ -95,6 +97,7 @@ export class SpecStore {
     // so that an older spec cannot take its place.
     for (const spec of file.salvaged.flatMap((envelope) => readSpec(envelope) ?? []))
       await store.#add(spec);
+    store.#savedDigest = store.digest;
     return store;
   }
 
@@ -221,16 +224,25 @@ export class SpecStore {
 
   /**
    * Verifies untrusted specs, and stores each one that has a valid signature and commit. Resolves
-   * to one reply per envelope, once the specs have been written to disk.
+   * to one reply per envelope, which is `ok` only if the spec is on disk.
    */
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
     for (const envelope of envelopes) replies.push(await this.#learn(readSpec(envelope)));
-    if (this.digest === before) return replies;
-    await this.#file.save(this.all.map((spec) => spec.envelope));
-    this.onChange();
-    return replies;
+    const failure = await this.save();
+    if (this.digest !== before) this.onChange();
+    if (failure === undefined) return replies;
+    return replies.map((reply) => (reply.status === 'ok' ? rejected('not-saved', failure) : reply));
+  }
+
+  /** Writes the specs, unless they are on disk already. Resolves to the failure, if any. */
+  async save(): Promise<string | undefined> {
+    const { digest } = this;
+    if (digest === this.#savedDigest) return undefined;
+    const failure = await this.#file.save(this.all.map((spec) => spec.envelope));
+    if (failure === undefined) this.#savedDigest = digest;
+    return failure;
   }
 
   async #learn(spec: Spec | undefined): Promise<Acknowledgment> {

@@ -19,6 +19,9 @@ import { type MessageHandlers, messageHandlers } from './messages.js';
 import type { EngineParts } from './parts.js';
 import { requestHandlers } from './requests.js';
 
+/** Interval for writing specs that a full disk has kept in memory. */
+const saveRetryMs = 5_000;
+
 /**
  * The rollout engine on one node. It stores the desired state, applies changes to this node, and
  * coordinates the rollouts that start here. It treats content as opaque and leaves its handling to
@@ -68,10 +71,12 @@ export class Engine {
    * once the services are declared.
    */
   async start(): Promise<void> {
-    const { executors, coordinator, antiEntropy } = this.parts;
+    const { host, store, executors, coordinator, antiEntropy } = this.parts;
     await executors.start();
     coordinator.resume();
     antiEntropy.start();
+    const save = async () => void (await store.save());
+    void host.supervise('saving specs', save, { wait: saveRetryMs });
     this.#reconciler.start();
   }
 

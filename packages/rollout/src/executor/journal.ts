@@ -67,8 +67,8 @@ export const markerFormat: StateFormat<JournalMarker> = {
 /**
  * Records what is installed, and the change in progress.
  *
- * A rollback must work on a full disk, where it cannot be recorded. A file can still be deleted
- * there, so the saved journal is only trusted while its marker file exists.
+ * A rollback must work even if the reserved space is used up, so that it cannot be recorded. A file
+ * can still be deleted then, so the saved journal is only trusted while its marker file exists.
  */
 export class ChangeJournal {
   actual: Spec | undefined;
@@ -106,7 +106,7 @@ export class ChangeJournal {
     return specs.filter((spec) => spec?.content !== undefined) as Spec[];
   }
 
-  /** Rejects if the disk is full. */
+  /** Rejects if the journal cannot be written. */
   assertWritable(): Promise<void> {
     return this.#file.write(this.#saved);
   }

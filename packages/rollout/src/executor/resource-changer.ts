@@ -77,7 +77,7 @@ export class ResourceChanger {
   }
 
   prepare(spec: Spec, change: ChangeContext): Promise<void> {
-    return this.#runToEnd(change, () => change.resource.prepare(spec, change));
+    return this.#write(firstTry(spec), change, () => change.resource.prepare(spec, change));
   }
 
   /** If `change.signal` aborts while the plugin keeps running, rejects with a `HaltedError`. */
@@ -86,6 +86,7 @@ export class ResourceChanger {
       throw change.signal.aborted ? new HaltedError('untouched') : error;
     });
     // Fail early if the disk is full. Failing later would restart the service needlessly.
+    await this.#requireSpace(firstTry(spec));
     await this.#journal.assertWritable();
     await this.#change(firstTry(spec), change);
   }
@@ -162,7 +163,7 @@ export class ResourceChanger {
     if (phase === 'activate') {
       await markers.clear();
       await this.#countAttempt(pending, change);
-      await this.#runToEnd(change, () => resource.activate(version, step));
+      await this.#write(pending, change, () => resource.activate(version, step));
     }
     if (phase !== 'check') {
       await this.#countAttempt(
@@ -171,6 +172,7 @@ export class ResourceChanger {
       );
       await this.#start(version, { ...step, restartMarkerOf: markers.pathOf });
     }
+    await this.#requireSpace(pending);
     await this.#record({ ...pending, phase: 'check', times: 0 }, change);
     // Undoing the first version may leave nothing to check.
     const isChecked = version !== undefined || !(await resource.isEmpty?.());
@@ -201,6 +203,24 @@ export class ResourceChanger {
         `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
       );
     }
+  }
+
+  /** Whether a change may use the reserved disk space. */
+  #isWayBack({ spec, isRollingBack }: PendingChange): boolean {
+    // A restart also applies the installed spec, which may once have been a rollback.
+    const isRequested = spec?.isRollback === true && spec.id !== this.#journal.actual?.id;
+    return isRollingBack || isRequested || isSame(spec, this.#journal.before);
+  }
+
+  async #requireSpace(pending: PendingChange): Promise<void> {
+    const problem = this.#isWayBack(pending) ? undefined : await this.#host.reserveSpace();
+    if (problem !== undefined) throw new StepError(problem);
+  }
+
+  #write(pending: PendingChange, change: ChangeContext, work: () => Promise<void>): Promise<void> {
+    return this.#runToEnd(change, () =>
+      this.#isWayBack(pending) ? this.#host.withReservedSpace(work) : work(),
+    );
   }
 
   /** Calls a function of the resource, and rejects if it may have been cut short. */

@@ -130,6 +130,10 @@ export interface RolloutHost {
   /** Returns a random number from 0 to 1. */
   random(): number;
   newId(): string;
+  /** Sets disk space aside for the way back. Resolves to the problem if the disk is full. */
+  reserveSpace(): Promise<string | undefined>;
+  /** Repeats idempotent work with some of that space if it fails on a full disk. */
+  withReservedSpace(work: () => Promise<void>): Promise<void>;
   restartMarkers(resource: string): RestartMarkers;
   /** These take paths relative to the engine's own directory. */
   readonly stateFile: HandlerContext['stateFile'];

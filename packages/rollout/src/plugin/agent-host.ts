@@ -1,6 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { type HandlerContext, problemText, reasonOf, TserfError } from '@tserf/agent/plugin';
+import {
+  type HandlerContext,
+  problemText,
+  reasonOf,
+  reserveSpace,
+  TserfError,
+  withReservedSpace,
+} from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -68,6 +75,11 @@ export function agentHost(
     pause: pausesUntil(signal),
     random: () => Math.random(),
     newId: () => randomUUID(),
+    async reserveSpace() {
+      if (await reserveSpace(context.dir)) return undefined;
+      return `the disk containing ${context.dir} is full: free some space, and try again`;
+    },
+    withReservedSpace: (work) => withReservedSpace(context.dir, work),
     restartMarkers: (resource) => restartMarkersIn(resolve(context.dir), resource),
     stateFile: (path, format) => context.stateFile(join('rollouts', path), format),
     stateDirectory: (path, format) => context.stateDirectory(join('rollouts', path), format),

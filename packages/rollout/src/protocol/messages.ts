@@ -101,6 +101,8 @@ const rejectionSchema = z.object({
     'refused',
     /** The node cannot take part now, but will catch up after the rollout. */
     'not-ready',
+    /** The commit is valid, but the node would forget it in a restart. */
+    'not-saved',
     'not-paused',
   ]),
   message: reasonSchema,

@@ -2,10 +2,13 @@ import {
   type CommandOptions,
   checkSchema,
   duration,
+  durationOrZero,
+  isDiskFull,
   reasonOf,
   runCheck,
   runCommand,
   ShellCommandError,
+  systemErrorText,
   z,
 } from '@tserf/agent/plugin';
 import { InterruptedStepError, type ResourceHealth, StepError } from './resource.js';
@@ -18,7 +21,7 @@ const shownCharacters = 4_000;
  * file.
  */
 export const serviceShape = {
-  drain: duration()
+  drain: durationOrZero()
     .optional()
     .describe(
       'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish.',
@@ -35,7 +38,7 @@ export const serviceShape = {
   health_timeout: duration('30s').describe(
     'How long the service has to pass `health`, measured from when the command that starts or reloads it exits.',
   ),
-  healthy_for: duration('10s').describe(
+  healthy_for: durationOrZero('10s').describe(
     'How long the service must stay healthy after passing `health` before the next batch starts. Two consecutive failed checks fail the rollout.',
   ),
   log: z
@@ -111,6 +114,8 @@ export async function serviceLog(
  */
 export function stepError(error: unknown): StepError {
   if (error instanceof StepError) return error;
+  if (isDiskFull(error) && 'path' in error)
+    return new StepError(`cannot write ${error.path}: ${systemErrorText(error)}`);
   if (!(error instanceof ShellCommandError)) return new StepError(reasonOf(error));
   const Failure = error.wasKilled ? InterruptedStepError : StepError;
   return new Failure(error.summary, lastLines(error.output));

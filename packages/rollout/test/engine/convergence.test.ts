@@ -81,7 +81,7 @@ test('a rollback whose content no member has fails immediately and changes nothi
 test('a rollback that succeeds on no node fails, and does not become the desired state', async () => {
   const { web, ops, deploy, rollback, versions } = await runningCluster(2);
   await deploy('2');
-  for (const { disk } of web) disk.isFull = true;
+  for (const machine of web) machine.exhaustDisk();
 
   expect((await rollback()).end).toMatchObject({ result: 'failed', code: 'no-healthy-node' });
 

@@ -135,7 +135,7 @@ describe('a migration', () => {
     const progress = begin('shop', '2');
     await world.until(() => latest()?.version === '2' && latest()?.nodes[0]?.state === 'preparing');
 
-    world.machine(name).disk.isFull = true;
+    world.machine(name).exhaustDisk();
 
     expect((await world.finish(progress)).end?.code).toBe('migration-failed');
     expect(later()).toEqual([]);

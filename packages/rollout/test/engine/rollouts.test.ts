@@ -157,7 +157,7 @@ test.for(['inspect', 'survey', 'acquire', 'admit', 'step', 'poll', 'commit', 're
 );
 
 test('a node that is switching to another version ends up with the desired one', async () => {
-  const { world, web, client, deploy, versions } = await runningCluster(2);
+  const { world, client, deploy, versions } = await runningCluster(2);
   const rollout = await world.finish(client.update('shop', '2'));
   await world.until(() => versions()[0] === '2');
   await world.finish(client.operator.control('unlock', 'shop', rollout));
@@ -211,7 +211,7 @@ test('a change that was rolled back on a full disk does not resume after a resta
   await deploy('2');
   web[0].start();
   await world.until(() => web[0].service().started.includes('2'));
-  disk.isFull = true;
+  web[0].exhaustDisk();
   await clock.run(20 * second);
   expect(versions()[0]).toBe('1');
 
@@ -226,7 +226,7 @@ test('a version that was undone on a full disk does not count as installed after
   const { world, clock, web, begin, deploy, versions } = await runningCluster(3);
   const rollout = begin('shop', '2');
   await world.until(() => versions()[1] === '2');
-  for (const { disk } of web) disk.isFull = true;
+  for (const machine of web) machine.exhaustDisk();
   await world.finish(rollout);
   expect(versions()).toEqual(['1', '1', '1']);
   web[0].crash();
@@ -244,7 +244,7 @@ test('a node that restarts after an undo on a full disk reports the version that
   const { world, clock, web, client, begin, versions } = await runningCluster(3);
   const rollout = begin('shop', '2');
   await world.until(() => versions()[1] === '2');
-  for (const { disk } of web) disk.isFull = true;
+  for (const machine of web) machine.exhaustDisk();
   await world.finish(rollout);
 
   web[0].crash(second);

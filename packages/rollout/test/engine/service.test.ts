@@ -43,3 +43,14 @@ test('the reason omits the URL’s credentials and query string', async () => {
     'http://127.0.0.1:1/health: connection refused',
   );
 });
+
+test('waits may be zero, but time limits may not', () => {
+  const schema = z.strictObject(serviceShape);
+
+  expect(schema.parse({ drain: '0s', healthy_for: '0s' })).toMatchObject({
+    drain: 0,
+    healthy_for: 0,
+  });
+  for (const invalid of [{ drain: '-1s' }, { command_timeout: '0s' }])
+    expect(schema.safeParse(invalid).success).toBe(false);
+});

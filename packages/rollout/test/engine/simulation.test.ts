@@ -55,6 +55,7 @@ const minimums = {
   undo: 5,
   promote: 1,
   cancel: 1,
+  halt: 1,
   unlock: 1,
   'fault: crash': 5,
   'fault: restart': 5,

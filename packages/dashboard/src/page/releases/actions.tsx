@@ -83,7 +83,7 @@ function askToCancel(resource: Resource, rollout: Rollout): void {
     : 'Updated nodes then return to their previous version, which may restart services.';
   openDialog({
     title: `Cancel the ${nounOf(rollout)} of ${subjectOf(name, rollout)}?`,
-    text: `Nodes finish their current step. ${effect}`,
+    text: `Running steps are stopped, except a migration. ${effect}`,
     command: controlCommand('cancel', resource, rollout),
     action: action(isRestart ? 'Cancel the restart' : 'Cancel and roll back', 'cancel', {
       kind: kind.plugin,

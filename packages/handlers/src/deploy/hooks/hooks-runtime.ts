@@ -232,6 +232,7 @@ export class HooksRuntime implements Runtime {
       if (current?.is(release) && (await this.#owns(release))) await dirs.link(null);
       await this.delete(release);
     }
+    if (await dirs.isEmpty()) await dirs.removeReserve();
     if (deletesData) await dirs.removeShared();
     const keptData = (await dirs.exists(dirs.sharedDir)) ? dirs.sharedDir : undefined;
     return { keptData, mayStillRun: true };

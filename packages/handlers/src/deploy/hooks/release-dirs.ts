@@ -7,12 +7,14 @@ import {
   reasonOf,
   removeDir,
   replaceFile,
+  reserveSpace,
   runCommand,
   shortList,
   syncDir,
   TserfError,
   withDiskFullContext,
   withDiskTimeout,
+  withReservedSpace,
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
@@ -32,12 +34,14 @@ export class ReleaseDirs {
   readonly releasesDir: string;
   readonly sharedDir: string;
   readonly #dir: string;
+  readonly #notesDir: string;
   /** Why directories could not be deleted, by path. */
   readonly #leftovers = new Map<string, string>();
   #isSwept = false;
 
   constructor(dir: string) {
     this.#dir = dir;
+    this.#notesDir = join(dir, '.tserf');
     this.current = join(dir, 'current');
     this.releasesDir = join(dir, 'releases');
     this.sharedDir = join(dir, 'shared');
@@ -48,7 +52,7 @@ export class ReleaseDirs {
   }
 
   notesOf(version: string): string {
-    return join(this.#dir, '.tserf', version);
+    return join(this.#notesDir, version);
   }
 
   exists(path: string): Promise<boolean> {
@@ -113,6 +117,8 @@ export class ReleaseDirs {
     try {
       await write(draft);
       await withDiskFullContext(this.#dir, this.#noteManifest(version, manifest));
+      // On some file systems, even the link back to the previous release needs free space.
+      await reserveSpace(this.#notesDir);
       await rename(draft, this.pathOf(version));
     } catch (error) {
       // Delete the draft right away, because it may have filled the disk.
@@ -128,8 +134,8 @@ export class ReleaseDirs {
     if (target === null) await rm(this.current, { force: true });
     else {
       const next = this.#newPath(draftPrefix);
-      await symlink(target, next);
-      await rename(next, this.current);
+      await withReservedSpace(this.#notesDir, () => symlink(target, next));
+      await withReservedSpace(this.#notesDir, () => rename(next, this.current));
     }
     await syncDir(this.#dir);
   }
@@ -152,6 +158,10 @@ export class ReleaseDirs {
       await this.#delete(trash);
     }
     if (await this.exists(this.notesOf(version))) await this.#delete(this.notesOf(version));
+  }
+
+  removeReserve(): Promise<void> {
+    return rm(join(this.#notesDir, '.reserve'), { force: true });
   }
 
   removeShared(): Promise<void> {

@@ -1,28 +1,18 @@
-import { randomBytes } from 'node:crypto';
-import {
-  lstat,
-  open,
-  readdir,
-  readlink,
-  rename,
-  rm,
-  statfs,
-  symlink,
-  writeFile,
-} from 'node:fs/promises';
+import { lstat, open, readdir, readlink, rename, rm, statfs, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   ControlError,
   createMutex,
   errorCode,
   formatGoDuration,
-  isDiskFull,
   pause,
   replaceFile,
   requestControl,
+  reserveSpace,
   ShellCommandError,
   shellWord,
   syncDir,
+  withReservedSpace,
   withSignal,
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
@@ -67,12 +57,6 @@ const busyRetryMs = 500;
  */
 const busyPresumedMs = 3_000;
 
-/**
- * Disk space reserved for writing scripts. If it couldn't write a script, the agent could neither
- * clean up a full disk nor roll back.
- */
-const reserveBytes = 1_024 ** 2;
-
 /** With less free space than this, the next deploy might not even start. */
 const nearlyFullBytes = 64 * 1_024 ** 2;
 
@@ -98,7 +82,6 @@ export class AppUnits {
   readonly sharedDir: string;
   readonly #app: string;
   readonly #dir: string;
-  readonly #reserve: string;
   readonly #system: AppSystem;
 
   constructor(app: string, system = systemd) {
@@ -108,17 +91,13 @@ export class AppUnits {
     this.controlDir = join(this.#dir, 'control');
     this.releasesDir = join(this.#dir, 'releases');
     this.sharedDir = join(this.#dir, 'shared');
-    this.#reserve = join(this.controlDir, 'reserve');
   }
 
   /** Creates the user and the directories. Idempotent. */
   async create(): Promise<void> {
     await this.#request('add');
-    if ((await unlessMissing(lstat(this.#reserve)))?.size === reserveBytes) return;
-    // Use random data, because a compressing file system would not allocate space for zeros.
-    await writeFile(this.#reserve, randomBytes(reserveBytes)).catch((error) => {
-      if (!isDiskFull(error)) throw error;
-    });
+    // If it couldn't write a script, the agent could neither clean up a full disk nor roll back.
+    await reserveSpace(this.controlDir);
   }
 
   async isDiskNearlyFull(): Promise<boolean> {
@@ -152,9 +131,11 @@ export class AppUnits {
   async select(version: string, script: string): Promise<void> {
     const next = join(this.controlDir, 'current.new');
     await this.#writeScript('run', script);
-    await rm(next, { force: true });
-    await symlink(join('..', 'releases', version), next);
-    await rename(next, join(this.controlDir, 'current'));
+    await withReservedSpace(this.controlDir, async () => {
+      await rm(next, { force: true });
+      await symlink(join('..', 'releases', version), next);
+      await rename(next, join(this.controlDir, 'current'));
+    });
     await syncDir(this.controlDir);
   }
 
@@ -225,14 +206,8 @@ export class AppUnits {
 
   async #writeScript(name: Slot | 'run', script: string): Promise<void> {
     const write = () => replaceFile(join(this.controlDir, name), script, 0o640);
-    try {
-      await write();
-    } catch (error) {
-      // Don't let health checks use the reserve, or it would be gone by the time it is needed.
-      if (!isDiskFull(error) || name === 'check') throw error;
-      await rm(this.#reserve, { force: true });
-      await write();
-    }
+    // Don't let health checks use the reserve, or it would be gone by the time it is needed.
+    await (name === 'check' ? write() : withReservedSpace(this.controlDir, write));
   }
 
   /** Resolves to the job's failure, or to undefined on success. */

@@ -201,6 +201,12 @@ export class Agent {
       signal: this.#stopping.signal,
       random: () => clock.random(),
       newId: () => clock.newId(),
+      async reserveSpace() {
+        if (machine.disk.isFull) return 'no space left';
+        machine.disk.reservedWrites = 20;
+        return undefined;
+      },
+      withReservedSpace: (work) => work(),
       restartMarkers: (resource) => ({
         pathOf: () => resource,
         count: async () => Number(machine.disk.restartMarkers.has(resource)),
@@ -249,16 +255,23 @@ export class Agent {
         read: async (path) => files.get(path),
         readSync: (path) => files.get(path),
         write: (path, text) => this.#write(files, path, text),
+        writeRecord: (path, text) => this.#write(files, path, text, { isRecord: true }),
         keep: (path) => this.#write(files, `${path}.unreadable`, files.get(path)),
       },
     );
   }
 
-  async #write(files: Map<string, string>, name: string, text: string | undefined): Promise<void> {
+  async #write(
+    files: Map<string, string>,
+    name: string,
+    text: string | undefined,
+    { isRecord = false } = {},
+  ): Promise<void> {
     const { disk } = this.machine;
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));
     if (text === undefined) files.delete(name);
-    else if (disk.isFull) throw new Error('no space left');
+    else if (disk.isFull && !(isRecord && disk.reservedWrites-- > 0))
+      throw new Error('no space left');
     else files.set(name, text);
   }
 

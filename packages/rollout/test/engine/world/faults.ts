@@ -144,6 +144,7 @@ export class Faults {
         inject({ disk }, later) {
           disk.isFull = true;
           disk.wasFull = true;
+          if (clock.chance(0.5)) disk.reservedWrites = 0;
           later(() => {
             disk.isFull = false;
           });

@@ -22,6 +22,8 @@ export interface MachineOptions {
 /** The state that survives a crash. */
 class Disk {
   isFull = false;
+  /** How many more records fit into the reserved space. */
+  reservedWrites = 0;
   /** If set, the disk may be missing state that the agent has in memory. */
   wasFull = false;
   readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
@@ -148,6 +150,12 @@ export class Machine {
   canAsk(other: Machine): boolean {
     const isDeaf = this.isDeafTo.has(other) || other.isDeafTo.has(this);
     return this.reaches(other) && !this.missing.has(other) && !isDeaf;
+  }
+
+  /** Fills the disk, including the reserved space. */
+  exhaustDisk(): void {
+    this.disk.isFull = true;
+    this.disk.reservedWrites = 0;
   }
 
   /** Starts the agent for the first time, in a cluster whose members know each other. */

@@ -8,6 +8,7 @@ import {
   protocolVersion,
 } from '../../../src/protocol/messages.js';
 import type { Machine, PluginName } from './machine.js';
+import { checkReply } from './step-monitor.js';
 import type { World } from './world.js';
 
 /** The limits of an agent's queries. */
@@ -81,6 +82,7 @@ export class Network {
       if (reply?.status === 'granted') this.#world.monitor.leased(query);
       if (['admitted', 'verifying'].includes(reply?.status)) this.#world.monitor.admitted(query);
       if (reply?.status === 'started') this.#world.monitor.started(query);
+      if (to.agent === agent) checkReply(query, reply);
       const replyText = encode(reply, sizeLimits.replyBytes);
       const traffic = this.traffic.get(name) ?? { count: 0, replyBytes: 0 };
       traffic.count += 1;

@@ -1,0 +1,50 @@
+// @module-tag slow
+import { expect, test } from 'vitest';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { runningCluster } from './world/cluster.js';
+
+/** Deploys version 2 on a single server, up to the middle of its health wait. */
+async function deployAlone() {
+  const { world, clock, web, ops, versions } = await runningCluster(1);
+  const [server] = web;
+  ops.leave();
+  await clock.run(minute);
+  const client = new Client(server);
+  const rollout = client.follow(client.update('shop', '2'));
+  await world.until(() =>
+    server.engine().parts.executors.find('shop')?.phase?.startsWith('healthy'),
+  );
+  async function versionAfterRestart() {
+    server.crash(second);
+    await clock.run(2 * minute);
+    return versions()[0];
+  }
+  return { world, server, client, rollout, versionAfterRestart };
+}
+
+test('a commit and a rollback are saved in the reserved space', async () => {
+  const { world, server, client, rollout, versionAfterRestart } = await deployAlone();
+  const success = { result: 'succeeded', atMs: expect.any(Number) };
+  server.disk.isFull = true;
+
+  expect((await world.finish(rollout)).end).toEqual(success);
+  expect(await versionAfterRestart()).toBe('2');
+
+  expect((await world.finish(client.follow(client.rollback('shop', '1')))).end).toEqual(success);
+  expect(await versionAfterRestart()).toBe('1');
+});
+
+test('a commit that cannot be saved is unconfirmed, and is saved once there is room', async () => {
+  const { world, server, rollout, versionAfterRestart } = await deployAlone();
+  server.exhaustDisk();
+
+  expect((await world.finish(rollout)).end).toMatchObject({
+    code: 'unconfirmed',
+    reason: expect.stringContaining('not on disk'),
+  });
+
+  server.disk.isFull = false;
+  await world.clock.run(10 * second);
+  expect(await versionAfterRestart()).toBe('2');
+});
