@@ -228,7 +228,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
   if (action === 'restart')
     return end?.result === 'interrupted'
       ? [
-          'The nodes will finish their current step. To restart the remaining nodes, repeat the command.',
+          'The nodes will finish or undo their current step. To restart the remaining nodes, repeat the command.',
         ]
       : [];
   if (end?.result === 'interrupted') {
@@ -237,7 +237,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
       ? 'keep their current state, because there is no earlier version'
       : 'then return to the desired state';
     return [
-      `The nodes will finish their current step, and ${next}. To retry the rollout, repeat the command.`,
+      `The nodes will finish or undo their current step, and ${next}. To retry the rollout, repeat the command.`,
     ];
   }
   if (isInEffect(end?.result)) {
