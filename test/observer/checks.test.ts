@@ -47,6 +47,14 @@ describe('untrueResults', () => {
     expect(judge({ ...deploy, a: { 5: 'v1', 27: error } })).toEqual([]);
   });
 
+  test('accepts a repeated deploy of a failing release only if it repairs the node', () => {
+    const first = { command: late, a: { 5: 'v1', 40: error }, b: { 10: 'v1' } };
+    expect(judge(first, { command: late })).toEqual([
+      'deploy exited with 0, but a had been failing for 50.0 s',
+    ]);
+    expect(judge(first, { command: late, a: { 20: 'v1' } })).toEqual([]);
+  });
+
   test('reports a release that nobody could reach, unless the balancer was dead', () => {
     const deploy: Sketch = {
       command: { ...v1, flaw: 'loopback-only', to: ['a'] },

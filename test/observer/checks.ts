@@ -144,32 +144,31 @@ function notUpdated(exit: Exit, node: string): string | undefined {
   const isClaimed = ['done', 'unchanged'].includes(stateOf(output, node));
   const isLive = !lostAgent(episode, node) && !before.inMaintenance.includes(node);
   if (!isClaimed && (output.exitCode !== 0 || !isLive)) return undefined;
-
-  const earlier = visitsTo(timeline, node, { startMs: 0, endMs: output.startMs });
-  const running = earlier.findLast(({ answer }) => answer)?.answer?.version;
-  const version = command.type === 'restart' ? running : command.version;
   if (isHiddenFromTserf(exit, node)) return undefined;
 
   const atExit = visitAtExit(exit, node);
-  const visits = [...visitsTo(timeline, node, output), ...(atExit ? [atExit] : [])];
-  const last = (visits.findLast(({ answer }) => answer) ?? earlier.findLast(({ answer }) => answer))
-    ?.answer;
+  const visits = visitsTo(timeline, node, { startMs: 0, endMs: atExit?.atMs ?? output.endMs });
+  const answered = visits.filter(({ answer }) => answer);
+  const running = answered.findLast(({ atMs }) => atMs < output.startMs)?.answer?.version;
+  const version = command.type === 'restart' ? running : command.version;
+  const last = answered.at(-1)?.answer;
   if (last === undefined || last.version !== version)
     return `${node} ${seen(atExit)}, not ${version}`;
-  if (command.type === 'restart' && last.startedMs < output.startMs)
-    return `${node} was not restarted`;
 
   // Errors count from the switch. A node that already had the version may have been repaired.
-  const switchedMs =
+  const switched = answered.find(({ atMs, answer }) =>
     running === version
-      ? last.startedMs
-      : (visits.find(({ answer }) => answer?.version === version)?.atMs ?? 0);
-  const outage = outagesIn(visits.filter(({ atMs }) => atMs >= switchedMs)).find(
-    (span) => lengthMs(span) > rolloutDetectionMs,
+      ? answer?.startedMs === last.startedMs
+      : atMs >= output.startMs && answer?.version === version,
+  );
+  const outage = outagesIn(visits.filter(({ atMs }) => atMs >= (switched?.atMs ?? 0))).find(
+    (span) => span.endMs >= output.startMs && lengthMs(span) > rolloutDetectionMs,
   );
   // Only a node's own agent checks its app.
-  if (outage === undefined || lostAgent(episode, node)) return undefined;
-  return `${node} had been failing for ${seconds(lengthMs(outage))}`;
+  if (outage !== undefined && !lostAgent(episode, node))
+    return `${node} had been failing for ${seconds(lengthMs(outage))}`;
+  const isStale = command.type === 'restart' && last.startedMs < output.startMs;
+  return isStale ? `${node} was not restarted` : undefined;
 }
 
 /** Only the balancer can tell that a release is unreachable, and a dead one blocks no deploy. */

@@ -6,6 +6,17 @@ import { provingOutageMs } from './timing.ts';
  * The last episode is the test, and any others must succeed.
  */
 export const scripts: Readonly<Record<string, readonly Episode[]>> = {
+  // Refusing every command would satisfy the checks, but not this sequence.
+  'nothing goes wrong': [
+    { command: { type: 'deploy', version: 'v1' } },
+    { command: { type: 'deploy', version: 'v2', to: ['web-3'] } },
+    { command: { type: 'rollback', version: 'v1', to: ['web-3'] } },
+    { command: { type: 'maintenance', node: 'web-1' } },
+    { command: { type: 'deploy', version: 'v5' } },
+    { command: { type: 'end-maintenance', node: 'web-1' } },
+    { command: { type: 'rollback', version: 'v1' } },
+    { command: { type: 'restart' } },
+  ],
   'a release fails after the canary has passed': [
     {
       command: {
