@@ -1,11 +1,13 @@
-import { reasonOf, TserfError } from '@tserf/agent/plugin';
+import { access } from 'node:fs/promises';
+import { join } from 'node:path';
+import { reasonOf, TserfError, withDiskTimeout } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
 import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
 import { FileResource } from './file-resource.js';
-import { options } from './options.js';
+import { type Options, options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
 import { renderTemplate } from './template.js';
@@ -43,9 +45,14 @@ export default defineRolloutPlugin({
     const members = new TemplateMembers(context, rollouts.refresh);
     const states = await PushStates.open(context);
     const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
+    let checked = await checkedFiles(context.options);
 
     return {
       resource: (path) => new FileResource(path, host),
+      resourceNames: () => checked,
+      async reconfigure() {
+        checked = await checkedFiles(context.options);
+      },
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
       async admit(update) {
         await rollouts.requireSpecs();
@@ -66,6 +73,22 @@ export default defineRolloutPlugin({
     };
   },
 });
+
+/**
+ * Returns the configured files whose services are checked even before the first push. A service
+ * whose file is missing may still be waiting for that push.
+ */
+async function checkedFiles({ files, root }: Options): Promise<string[]> {
+  const found = files
+    .filter(({ service, health }) => service !== undefined && health !== undefined)
+    .map(({ path }) =>
+      withDiskTimeout(join(root, path), () => access(join(root, path))).then(
+        () => [path],
+        () => [],
+      ),
+    );
+  return (await Promise.all(found)).flat();
+}
 
 /**
  * Validates an update and returns its settings.

@@ -82,3 +82,16 @@ test('a first push that fails leaves neither its file nor a `drain` tag behind',
   expect(readdirSync(root)).toEqual([]);
   expect(handler.member('self').tags).toEqual({});
 });
+
+test('a service is checked before the first push, if its file exists', async () => {
+  writeFileSync(join(root, 'cache'), '');
+  const health = { command: 'false', every: '100ms', failures: 1 };
+  const files = ['cache', 'queue'].map((service) => ({ path: `/${service}`, service, health }));
+  await using handler = await TestHandler.start(configPush, {
+    options: { root, unsigned: true, files },
+  });
+
+  await expect
+    .poll(() => handler.services, { timeout: 10_000 })
+    .toMatchObject([{ name: 'cache', state: 'down' }]);
+});

@@ -1,9 +1,11 @@
 import {
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   readlinkSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -119,3 +121,19 @@ test('an expired signer cannot deploy even the first release of an app', async (
   expect(await commit('shop')).toMatchObject({ output: { code: 'unauthorized' } });
   expect(await commit('tserf')).toMatchObject({ output: { code: 'unauthorized' } });
 });
+
+test.for(['old shop', 'current'])(
+  'an app that tserf did not install is checked in "%s"',
+  async (name) => {
+    mkdirSync(join(root, name));
+    if (name !== 'current') symlinkSync(name, join(root, 'current'));
+    const health = { command: 'test -e "$MARKER"', every: '100ms', failures: 1 };
+    const apps = { shop: { dir: root, after: 'true', health, env: { MARKER: 'alive' } } };
+    await using handler = await TestHandler.start(deploy, { options: { apps, unsigned: true } });
+    const state = () => handler.services[0]?.state;
+
+    await expect.poll(state, { timeout: 10_000 }).toBe('down');
+    writeFileSync(join(root, name, 'alive'), '');
+    await expect.poll(state, { timeout: 10_000 }).toBe('up');
+  },
+);

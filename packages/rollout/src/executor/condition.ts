@@ -152,11 +152,16 @@ export class Condition {
     return this.#host.resource(this.#name);
   }
 
-  /** The resource's health check, or undefined while nothing is installed. */
+  /**
+   * The resource's health check, or undefined while there is nothing to check. A service is checked
+   * no matter who installed it, because it would otherwise count as serving when it is dead.
+   */
   get #health(): ResourceHealth | undefined {
+    if (this.isEmpty || this.awaitsRelease) return undefined;
+    const resource = this.#resource;
     const { actual, problem } = this.#journal;
-    const isInstalled = (actual?.content !== undefined || problem !== undefined) && !this.isEmpty;
-    return isInstalled && !this.awaitsRelease ? this.#resource?.health : undefined;
+    const isInstalled = actual?.content !== undefined || problem !== undefined;
+    return isInstalled || resource?.service !== undefined ? resource?.health : undefined;
   }
 
   async #drift(): Promise<string | undefined> {

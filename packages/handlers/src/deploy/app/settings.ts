@@ -42,6 +42,8 @@ const settingsSchema = releaseSchema.extend({
   secrets: z.record(z.string(), z.string()),
 });
 
+const unversionedSchema = settingsSchema.omit({ version: true });
+
 /** A release, with everything that it is started with. */
 export type Settings = Readonly<z.output<typeof settingsSchema>>;
 
@@ -117,7 +119,9 @@ export class AppSettings {
   /** The configured options and the current secrets. */
   async desired(release: Release): Promise<Settings> {
     const secrets = await this.#context.secrets.values();
-    return settingsSchema.parse({ ...release, ...this.#options, secrets });
+    // The version of an adopted app is the name of its directory, which may be anything.
+    const { version } = release;
+    return { ...unversionedSchema.parse({ ...release, ...this.#options, secrets }), version };
   }
 
   /** Returns the settings that a release runs with, or would run with if it is not active. */
