@@ -135,7 +135,9 @@ export class Site {
   /** Runs `deploy` or `push` against an agent. */
   async run(name: string, ...args: readonly string[]) {
     const rpc = `-rpc-addr=${this.agent(name).rpc}`;
-    const isOrder = /^(deploy|push|secret) (?!status|list|key|.*-identity)/.test(args.join(' '));
+    const isOrder = /^(deploy|push|secret|maintenance) (?!status|list|key|.*-identity)/.test(
+      args.join(' '),
+    );
     const identity = isOrder ? [`-identity=${this.ada.path}`] : [];
     const { code, stdout, stderr } = await call(tserf, ...args, ...identity, '-format=json', rpc);
     return {

@@ -78,6 +78,11 @@ export {
   warningsQuery,
 } from './health/protocol.js';
 export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
+export {
+  areValidDigests,
+  differingSettings,
+  type SettingDigests,
+} from './health/setting-digests.js';
 export { downServices, downTag, mayBeDown, serviceNamePattern } from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
 

@@ -86,6 +86,8 @@ test('maintenance drains a node across restarts, does not count as downtime, and
     node: 'web-2',
     live: true,
     drained: false,
+    behind: [],
+    not_serving: [],
     stored_on: 2,
     problems: [],
     unreached: [],

@@ -1,12 +1,13 @@
 import type { LogLevel, Tags } from '@tserf/core';
 import { byCodePoint, errorText, within } from '@tserf/core/internal';
 import { downServices, hasUnlistedDown, mayBeDown } from '../node/tags/down-tag.js';
-import { drainTag, isDrained } from '../node/tags/drain-tag.js';
+import { drainedServices, drainTag, isDrained } from '../node/tags/drain-tag.js';
 import type { CheckResult } from './check.js';
 import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
 import {
   type FreshCheck,
+  isBehind,
   type LocalService,
   propagationMs,
   type ServiceDeclaration,
@@ -51,7 +52,7 @@ export class NodeServices {
   #drained = '';
   #drainSent: Promise<void> = Promise.resolve();
   #announced: Tags = {};
-  #operatorDown: readonly string[] = [];
+  #operatorTags: Tags = {};
   /** The announced tags that were replaced within the last `propagationMs`, oldest first. */
   #replaced: { readonly tags: Tags; readonly atMs: number }[] = [];
 
@@ -96,22 +97,22 @@ export class NodeServices {
 
   /** Returns all services (see `names`) in the form that is published to other members. */
   list(): LocalService[] {
-    const declared = this.#allDeclarations();
-    const versions = new Map(
-      declared.flatMap(({ name, version }) => (version ? [[name, version]] : [])),
-    );
     const starting = new Set(this.#startingNames());
     return this.names().map((name) => {
       const running = starting.has(name) ? 'starting' : 'ready';
-      const version = versions.get(name);
       const doubt = this.#doubtAbout(name);
       const isDown = this.#statesOf(name).some((state) => state.isDown);
+      const declarations = this.#declarationsOf(name);
+      const version = declarations.findLast((each) => each.version)?.version;
+      const settings = declarations.findLast((each) => each.settings)?.settings;
       return {
         name,
         condition: this.#isEmpty(name) ? 'empty' : running,
         ...(version && { version }),
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
+        ...(settings && { settings }),
+        ...(isBehind(declarations) && { isBehind: true }),
       };
     });
   }
@@ -189,7 +190,7 @@ export class NodeServices {
         this.#fresh.forget(name);
     if (hasUnlistedDown(tags) !== hasUnlistedDown(this.#announced)) this.#host.changed?.();
     this.#announced = tags;
-    this.#operatorDown = downServices(operatorTags);
+    this.#operatorTags = operatorTags;
   }
 
   /** All services that a plugin watches, reports or declares, sorted. */
@@ -269,13 +270,18 @@ export class NodeServices {
       reason: (flapping ?? down)?.reason,
       announcedDownBy: this.#announcedDownBy(name),
       isAnnouncedDrained: isDrained(this.#announced, name),
+      isDrainedByAgent:
+        drainedServices(this.#announced) === 'all' ||
+        isDrained(this.#operatorTags, name) ||
+        [...this.#plugins].some((plugin) => plugin.isStarting(name)),
+      declarations: this.#declarationsOf(name),
       sinceReturnMs: performance.now() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
       fresh,
     });
   }
 
   #announcedDownBy(name: string): ServiceFacts['announcedDownBy'] {
-    if (this.#operatorDown.includes(name)) return 'operator';
+    if (downServices(this.#operatorTags).includes(name)) return 'operator';
     return mayBeDown(this.#announced, name) ? 'checks' : undefined;
   }
 
@@ -297,6 +303,10 @@ export class NodeServices {
 
   #isEmpty(name: string): boolean {
     return [...this.#declarations.values()].some((each) => each.get(name)?.condition === 'empty');
+  }
+
+  #declarationsOf(name: string): ServiceDeclaration[] {
+    return [...this.#declarations.values()].flatMap((each) => each.get(name) ?? []);
   }
 
   #allDeclarations(): ServiceDeclaration[] {

@@ -1,3 +1,4 @@
+import type { SettingDigests } from './setting-digests.js';
 import type {
   Doubt,
   PublishedCondition,
@@ -6,12 +7,21 @@ import type {
   ServiceHealth,
 } from './vocabulary.js';
 
+export type Standing = 'behind' | 'unconfirmed';
+
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
   readonly condition: ServiceCondition;
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
+  /**
+   * Set if this node lacks part of the service's desired state (`behind`), or has only just come back
+   * and cannot tell yet (`unconfirmed`). It explains `isDrained` to rollouts and to the status.
+   */
+  readonly standing?: Standing | undefined;
+  /** Lets the status warn about settings that differ between the nodes of the service. */
+  readonly settings?: SettingDigests | undefined;
   /**
    * Whether an `empty` service is still meant to run in the cluster. Otherwise, when its last live
    * node becomes empty, it counts as removed from the absent nodes as well.
@@ -28,6 +38,8 @@ export interface ServiceDeclaration {
 export interface LocalService {
   readonly name: string;
   readonly condition: PublishedCondition;
+  readonly isBehind?: boolean | undefined;
+  readonly settings?: SettingDigests | undefined;
   /** Why the node can't tell whether the service works, if it can't. */
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */
@@ -42,6 +54,8 @@ export const versionLimit = 100;
 export interface ServiceReport {
   readonly name: string;
   readonly availability: ServiceAvailability;
+  /** Whether the node lacks part of the desired state, even if it is serving. */
+  readonly isBehind?: boolean | undefined;
   /** Why the service is down or pending, in up to 300 characters. */
   readonly reason?: string | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
@@ -74,6 +88,9 @@ export interface ServiceFacts {
    */
   readonly announcedDownBy: 'checks' | 'operator' | undefined;
   readonly isAnnouncedDrained: boolean;
+  /** Whether an operator, maintenance or the startup grace period drains the service. */
+  readonly isDrainedByAgent: boolean;
+  readonly declarations: readonly Pick<ServiceDeclaration, 'isDrained' | 'standing'>[];
   /**
    * Time since the service was last covered by the announced `down` or `drain` tag. Infinity if it
    * never was.
@@ -90,6 +107,14 @@ export const propagationMs = 1_500;
  * "Availability".
  */
 export function serviceReport(facts: ServiceFacts): ServiceReport {
+  return { ...availabilityOf(facts), ...(isBehind(facts.declarations) && { isBehind: true }) };
+}
+
+export function isBehind(declarations: ServiceFacts['declarations']): boolean {
+  return declarations.some(({ standing }) => standing === 'behind');
+}
+
+function availabilityOf(facts: ServiceFacts): ServiceReport {
   const { name, condition } = facts;
   const explained = (availability: ServiceAvailability, reason: string): ServiceReport => ({
     name,
@@ -102,11 +127,20 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
   const { fresh } = facts;
   const failing = 'consecutiveFailures' in fresh &&
     fresh.consecutiveFailures > 0 && { isFailing: true };
-  if (facts.isAnnouncedDrained) return { name, availability: 'drained', ...failing };
+  if (facts.isAnnouncedDrained) return { name, ...whyDrained(facts), ...failing };
   const pending = pendingReason(facts);
   return pending === undefined
     ? { name, availability: 'serving' }
     : { ...explained('pending', pending), ...failing };
+}
+
+/** Unlike other drains, one that is only due to a standing ends when the node has caught up. */
+function whyDrained({ isDrainedByAgent, declarations }: ServiceFacts): Omit<ServiceReport, 'name'> {
+  const draining = declarations.filter(({ isDrained }) => isDrained);
+  if (isDrainedByAgent || draining.length === 0 || draining.some(({ standing }) => !standing))
+    return { availability: 'drained' };
+  if (isBehind(draining)) return { availability: 'behind' };
+  return { availability: 'pending', reason: 'it is checking whether it has missed a rollout' };
 }
 
 function downReason(facts: ServiceFacts): string | undefined {

@@ -7,6 +7,7 @@ import { type CheckState, newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
+import { areValidDigests } from './setting-digests.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -305,7 +306,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
   if (services.length > serviceLimit)
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
-  return services.map(({ name, condition, isDrained, isExpected, version }) => {
+  return services.map(({ name, condition, isDrained, isExpected, version, standing, settings }) => {
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
@@ -313,11 +314,15 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(
         `the condition of the service "${name}" must be ready, empty or changing, got ${condition}`,
       );
+    if (settings !== undefined && !areValidDigests(settings))
+      throw new TypeError(`the settings of the service "${name}" are invalid or too large`);
     return {
       name,
       condition,
       isDrained: Boolean(isDrained),
       ...(isExpected && { isExpected: true }),
+      ...(standing && { standing }),
+      ...(settings && { settings: { ...settings } }),
       ...(version !== undefined && { version: printable(String(version)).slice(0, versionLimit) }),
     };
   });

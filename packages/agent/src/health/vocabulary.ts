@@ -42,6 +42,7 @@ export const availabilities = [
   'pending',
   'down',
   'drained',
+  'behind',
   'empty',
   'changing',
 ] as const;

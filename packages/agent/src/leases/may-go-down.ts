@@ -61,7 +61,12 @@ export function mayGoDown({ purpose, allowDowntime, own, others }: Takedown): Ta
 
 /** Whether a node has reported that it gets no requests. An unreachable one may still get some. */
 export function isOutOfService(availability: ObservedAvailability | undefined): boolean {
-  return availability === 'down' || availability === 'drained' || availability === 'empty';
+  return (
+    availability === 'down' ||
+    availability === 'drained' ||
+    availability === 'behind' ||
+    availability === 'empty'
+  );
 }
 
 /** Whether an availability is expected to change without anyone's intervention. */
@@ -86,6 +91,7 @@ const stateTexts: Record<ObservedAvailability | NodeRecord['type'], string> = {
   pending: 'has not passed its check yet',
   down: 'is down',
   drained: 'is drained',
+  behind: 'is drained until it has caught up',
   empty: 'has nothing to serve',
   changing: 'is being updated',
   unknown: 'is not responding',

@@ -45,6 +45,7 @@ export type LeaseHolder = Readonly<z.output<typeof leaseHolderSchema>>;
 const serviceReportSchema = z.object({
   name: serviceName,
   availability: z.enum(availabilities),
+  isBehind: z.boolean().optional(),
   reason: z.string().max(reportReasonLimit).optional(),
   isFailing: z.boolean().optional(),
 });

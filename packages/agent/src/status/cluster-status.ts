@@ -265,6 +265,8 @@ function instanceState({ node, service }: Placement): Verdict {
   // a service is drained, and has the names that don't fit.
   if (service.isDown || downServices(node.tags).includes(service.name)) return { state: 'down' };
   if (service.condition === 'empty') return { state: 'empty' };
+  if (isDrained(node.tags, service.name) && service.isBehind)
+    return { state: 'drained', reason: 'it has not caught up with the desired state' };
   if (isDrained(node.tags, service.name))
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
   if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };

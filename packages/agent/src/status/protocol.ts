@@ -151,6 +151,8 @@ const inventoryNodeSchema = z.object({
         name: z.string(),
         /** `empty` means that the service is configured, but has no release. */
         condition: z.enum(publishedConditions),
+        /** Whether the node lacks part of the service's desired state. */
+        isBehind: z.boolean().optional(),
         version: z.string().optional(),
       }),
     )

@@ -1,5 +1,6 @@
 import { shortList } from '@tserf/core/internal';
 import type { LocalService } from '../health/service-report.js';
+import { describeDifferences, differingSettings } from '../health/setting-digests.js';
 import type { StatusFacts } from './facts.js';
 import type { ServiceInstance, ServiceSummary } from './protocol.js';
 
@@ -16,6 +17,7 @@ type Rule = (service: ComparedService, facts: StatusFacts) => string | undefined
 /** By the name of the warning. */
 const rules: Readonly<Record<string, Rule>> = {
   health: unknownHealth,
+  settings: differentSettings,
 };
 
 /** Finds what is wrong with a service that none of its nodes can report by itself. */
@@ -35,4 +37,11 @@ function unknownHealth({ instances }: ComparedService): string | undefined {
   const nodes = unknown.map(({ node }) => node);
   const reasons = new Set(unknown.map(({ reason }) => reason));
   return `a failure on ${shortList(nodes, 1)} would go unnoticed: ${[...reasons].join('; ')}`;
+}
+
+function differentSettings({ instances }: ComparedService): string | undefined {
+  const byNode = instances
+    .filter(({ state }) => !['offline', 'maintenance', 'empty'].includes(state))
+    .flatMap(({ node, published: { settings } }) => (settings ? [[node, settings] as const] : []));
+  return describeDifferences(differingSettings(new Map(byNode)));
 }

@@ -19,6 +19,7 @@ import {
 } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
+import { awaitServices } from '../maintenance/services.js';
 import { submitIntent } from '../maintenance/submit.js';
 
 const start = defineAgentCommand({
@@ -96,15 +97,31 @@ const end = defineAgentCommand({
     });
     const isOffline = delivery.isDrained === undefined;
     const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
+    const { behind = [], notServing = [] } = isBack
+      ? await awaitServices(context.io, client, node)
+      : {};
+    const backState =
+      notServing.length === 0
+        ? 'It is no longer drained'
+        : `It is not serving ${notServing.join(', ')} yet: see "tserf status"`;
     const liveState = isBack
-      ? 'It is no longer drained'
+      ? backState
       : 'It is still drained: if it was drained manually, run "tserf tags -delete=drain" on that node';
     return resultOf(delivery, {
-      isComplete: isOffline || isBack,
+      isComplete: isOffline || (isBack && behind.length === 0),
       lines: [
         `The maintenance of ${showValue(node)} has ended. ${isOffline ? 'It is offline, and counts as down from now on' : liveState}.`,
+        ...behind.map(
+          (name) => `It has not caught up with the desired state of ${name}, and keeps trying.`,
+        ),
       ],
-      json: { node, live: !isOffline, drained: !isOffline && !isBack },
+      json: {
+        node,
+        live: !isOffline,
+        drained: !isOffline && !isBack,
+        behind,
+        not_serving: notServing,
+      },
     });
   },
 });

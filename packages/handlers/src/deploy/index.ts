@@ -1,3 +1,4 @@
+import { hostname, networkInterfaces } from 'node:os';
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import { openRecipient } from '../shared/secrets/recipient.js';
@@ -105,6 +106,11 @@ export default defineRolloutPlugin({
       },
       async reconfigure() {
         apps = await appsOf(context, secrets);
+        for (const [name, app] of apps) {
+          // Unreadable secrets have a warning of their own.
+          const overridden = await app.overridden().catch(() => undefined);
+          if (overridden !== undefined) context.log.warn(`${name}: ${overridden}`);
+        }
       },
       start() {
         void context.supervise('applying secrets', async () => rollouts.refresh(), {
@@ -126,9 +132,20 @@ async function appsOf(
   secrets: Secrets,
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
+  const identity = [context.self.name, hostname(), ...ownAddresses()];
   for (const [name, options] of Object.entries(context.options.apps)) {
-    const appContext = { name, log: context.log, secrets: secrets.of(name) };
+    const appContext = { name, identity, log: context.log, secrets: secrets.of(name) };
     apps.set(name, createApp(appContext, options, await openAppFiles(context, name)));
   }
   return apps;
+}
+
+function ownAddresses(): string[] {
+  try {
+    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    return all.filter(({ internal }) => !internal).map(({ address }) => address);
+  } catch {
+    // A sandbox may hide the interfaces.
+    return [];
+  }
 }

@@ -10,6 +10,7 @@ export function appContext(
   const { log = { debug() {}, info() {}, warn() {}, error() {} }, secrets = {} } = given;
   return {
     name: 'shop',
+    identity: ['web-1'],
     log,
     secrets: {
       missing: async () => undefined,

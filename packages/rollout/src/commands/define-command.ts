@@ -22,7 +22,14 @@ import { followRollout } from './follow.js';
 import { submitRollback } from './rollback.js';
 import { signAgain } from './sign.js';
 import { stageUpdate } from './stage-update.js';
-import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
+import {
+  askPauses,
+  askStatus,
+  printingWarnings,
+  requireKnown,
+  statusResult,
+  verifyAll,
+} from './status.js';
 import { requestsVia, Submitter, type SubmitterOptions } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
@@ -166,7 +173,7 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
       const pace = { plan: planOf(flags), waits: !flags['no-wait'] };
       try {
         const rollout = await submitter.submit({ type: 'restart', resource, to: flags.to }, pace);
-        return await followRollout(submitter, rollout);
+        return await followRollout(submitter, rollout, { review: printingWarnings(submitter) });
       } catch (error) {
         if (!(error instanceof NoReleaseError)) throw error;
         const reason = error.message;

@@ -6,6 +6,7 @@ import {
   countNodes,
   didYouMean,
   type Io,
+  printLine,
   type Result,
   type RpcClient,
   showValue,
@@ -13,12 +14,13 @@ import {
 import { progressBar } from '@tserf/command/terminal';
 import { readStatus } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
+import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
 import { outputLines, pauseText, shortId } from './progress-text.js';
-import { requestsVia } from './submit.js';
+import { requestsVia, type Submitter } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
 
@@ -42,6 +44,23 @@ export function askStatus(
 export async function askNodeStatuses(client: RpcClient, kind: RolloutKind, resource: string) {
   const status = await readStatus(requestsVia(client, kind).status, resource);
   return status.flatMap(({ nodes }) => nodes);
+}
+
+/**
+ * Returns a review that prints the nodes' warnings. An operator restarts to apply settings, and has
+ * to learn if one of them had no effect.
+ */
+export function printingWarnings({ options: { context, kind, resource } }: Submitter) {
+  return async (progress: Progress, client: RpcClient): Promise<Progress> => {
+    // The result of the restart stands even if the status is unavailable.
+    const nodes = await askNodeStatuses(client, kind, resource).catch(() => []);
+    for (const warning of new Set(nodes.flatMap((node) => node.warning ?? []))) {
+      const names = nodes.filter((node) => node.warning === warning).map(({ name }) => name);
+      const where = names.length === 1 ? names[0] : countNodes(names.length);
+      printLine(context.io.stderr, showValue(`Warning on ${where}: ${warning}`));
+    }
+    return progress;
+  };
 }
 
 /** How many times to ask an unresponsive member to verify its files before giving up. */

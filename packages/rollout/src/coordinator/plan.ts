@@ -224,7 +224,7 @@ function nextBatch(
 ): Action {
   const busy = nodes.filter(isChanging).length;
   const down = candidates.filter((node) => isIn(node, 'down'));
-  const idle = candidates.filter((node) => isIn(node, 'drained', 'empty'));
+  const idle = candidates.filter((node) => isIn(node, 'drained', 'behind', 'empty'));
   // Nodes that are already down can't be made worse, so update them without waiting for the
   // canaries.
   const starting = down.slice(0, Math.max(0, batch - busy));
@@ -369,7 +369,7 @@ function mayBeRepaired(node: PlanNode, service: string): boolean {
  */
 function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   const holders = inState(nodes, 'done', 'unchanged');
-  if (holders.some((node) => isIn(node, 'serving', 'drained'))) return { type: 'commit' };
+  if (holders.some((node) => isIn(node, 'serving', 'drained', 'behind'))) return { type: 'commit' };
   // A file may be pushed before the first release of its service. No node can be healthy in that
   // case, so commit anyway.
   const isUnreleased = nodes.every(

@@ -4,6 +4,7 @@ import { type InventoryNode, nodesWithPlugin } from '@tserf/agent/plugin';
 import {
   type Answer,
   askEach,
+  inBackground,
   type NoReply,
   orTimeout,
   type RolloutHost,
@@ -22,6 +23,9 @@ const roundMs = 10_000;
  */
 const searchRoundMs = 1_000;
 const searchMs = 30_000;
+
+/** About this many peers compare digests with a member as soon as it joins. */
+const greeters = 4;
 
 /** The number of peers that a sync tries before giving up. */
 const peerTries = 3;
@@ -67,6 +71,8 @@ export class SpecAntiEntropy {
   /** The last member that reported a different digest. The next round starts with it. */
   #lead: string | undefined;
   #searchUntilMs: number;
+  /** When another member's comparison may next make this node fetch specs at once. */
+  #promptAtMs = 0;
   /** Whether a peer responded to the last sync. */
   #isInContact = false;
   #catchingUp: Promise<boolean> | undefined;
@@ -117,7 +123,7 @@ export class SpecAntiEntropy {
     const host = this.#host;
     const { isComplete, untilMs } = this.#caughtUp;
     if (host.nowMs() < untilMs) return Promise.resolve(isComplete);
-    this.#catchingUp ??= this.#search()
+    this.#catchingUp ??= this.search()
       .then((isComplete) => {
         // Failures are also cached briefly, so that a caller that timed out gets a result when it
         // retries.
@@ -150,12 +156,27 @@ export class SpecAntiEntropy {
 
   /** Handles a comparison started by another member. Returns this node's digest. */
   handleDigest(from: string, digest: string): string {
-    if (digest !== this.#store.digest && this.#host.member(from)) this.#lead = from;
+    const host = this.#host;
+    if (digest === this.#store.digest || !host.member(from)) return this.#store.digest;
+    this.#lead = from;
+    // This node may be serving an outdated version, so it doesn't wait for its next round.
+    if (host.nowMs() >= this.#promptAtMs) {
+      this.#promptAtMs = host.nowMs() + roundMs;
+      inBackground(host, this.#pull(from, digest));
+    }
     return this.#store.digest;
   }
 
-  membersJoined(): void {
+  membersJoined(names: readonly string[]): void {
     this.#searchUntilMs = this.#host.nowMs() + searchMs;
+    inBackground(this.#host, this.#greet(names));
+  }
+
+  /** After a partition, either side may have missed a rollout. */
+  async #greet(names: readonly string[]): Promise<void> {
+    const peers = nodesWithPlugin(await this.#others(), this.#host.kind.plugin);
+    const joined = peers.map(({ name }) => name).filter((name) => names.includes(name));
+    await this.compareWith(joined.filter(() => this.#host.random() * peers.length < greeters));
   }
 
   /** Returns the other live members in random order. */
@@ -172,7 +193,8 @@ export class SpecAntiEntropy {
     for (const name of this.#pulled.keys()) if (!this.#host.member(name)) this.#pulled.delete(name);
   }
 
-  async #search(): Promise<boolean> {
+  /** Like `catchUp`, without its cache. */
+  async search(): Promise<boolean> {
     const host = this.#host;
     // Try drained members last, because they may have just joined too and not have the specs yet.
     const rank = ({ name, plugins }: InventoryNode) =>

@@ -75,7 +75,7 @@ export class IdealNode implements PlanNode {
       return isOwn || (this.state === undefined && service !== undefined) ? 'gone' : undefined;
     const reported = service === undefined ? undefined : this.#reports.get(service);
     if (reported === 'drained') return reported;
-    if (reported === 'down' || reported === 'empty')
+    if (reported === 'down' || reported === 'behind' || reported === 'empty')
       return this.state === 'done' ? 'serving' : reported;
     // The rollout would wait for a pending check or a running change to finish.
     return reported !== undefined || isOwn ? 'serving' : undefined;

@@ -15,6 +15,8 @@ import type { EngineRequests } from '../protocol/requests.js';
 import type { Spec } from '../protocol/spec.js';
 import { missingFor } from '../reconciliation/first-release.js';
 import { Reconciler } from '../reconciliation/reconciler.js';
+import { Standby } from '../reconciliation/standby.js';
+import { ResourceWarnings } from '../reconciliation/warnings.js';
 import { type MessageHandlers, messageHandlers } from './messages.js';
 import type { EngineParts } from './parts.js';
 import { requestHandlers } from './requests.js';
@@ -34,6 +36,8 @@ export class Engine {
   /** Handlers for requests from this agent's clients. */
   readonly requests: EngineRequests;
   readonly #reconciler: Reconciler;
+  readonly #standby: Standby;
+  readonly #warnings: ResourceWarnings;
 
   static async open(host: RolloutHost): Promise<Engine> {
     const verifier = new Verifier(host);
@@ -62,8 +66,13 @@ export class Engine {
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
+    this.#standby = new Standby(shared);
+    this.#warnings = new ResourceWarnings(shared);
     store.installed = () => executors.all.flatMap(({ actual }) => actual ?? []);
-    store.onChange = () => this.#reconciler.wake();
+    store.onChange = () => {
+      this.#standby.wake();
+      this.#reconciler.wake();
+    };
   }
 
   /**
@@ -72,12 +81,15 @@ export class Engine {
    */
   async start(): Promise<void> {
     const { host, store, executors, coordinator, antiEntropy } = this.parts;
+    await this.#standby.prepare();
     await executors.start();
     coordinator.resume();
     antiEntropy.start();
     const save = async () => void (await store.save());
     void host.supervise('saving specs', save, { wait: saveRetryMs });
     this.#reconciler.start();
+    this.#standby.start();
+    this.#warnings.start();
   }
 
   /**
@@ -99,8 +111,10 @@ export class Engine {
     return [...new Set(names)].sort(byCodePoint);
   }
 
-  membersJoined(): void {
-    this.parts.antiEntropy.membersJoined();
+  /** Called when members have joined, left, failed or changed their tags. */
+  membersChanged(joined: readonly string[]): void {
+    if (joined.length > 0) this.parts.antiEntropy.membersJoined(joined);
+    this.#standby.wake();
   }
 
   /**
@@ -110,11 +124,11 @@ export class Engine {
   async configured(): Promise<void> {
     const { executors } = this.parts;
     executors.openExpected();
-    for (const executor of executors.all) executor.backoff.reset();
     const idle = executors.all.filter(({ isRunning }) => !isRunning);
     await Promise.all(idle.map(({ condition }) => condition.update()));
     await executors.publish();
-    this.#reconciler.wake();
+    this.#reconciler.retry();
+    this.#warnings.refresh();
   }
 
   /**

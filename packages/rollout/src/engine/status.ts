@@ -1,4 +1,4 @@
-import { byCodePoint } from '@tserf/agent/plugin';
+import { byCodePoint, differingSettings } from '@tserf/agent/plugin';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -105,7 +105,8 @@ export async function clusterStatus(
     const lines = expected.flatMap(
       (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
     );
-    const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
+    const compared = withDifferingSettings(host, resource, lines, answers);
+    const nodes = (await withRemovedSigners(parts, resource, compared)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
     );
     const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
@@ -138,7 +139,7 @@ function lineOf(
   const desired = spec?.content && spec.version;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
-    const { resource: _resource, service: _service, ...reported } = state;
+    const { resource: _resource, service: _service, settings: _settings, ...reported } = state;
     // In this case, it is this node's store that is behind, and not the member's.
     if (missed !== undefined && state.desired === missed.version) return { name, ...reported };
     const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
@@ -153,6 +154,25 @@ function lineOf(
   const isExplicit = Object.keys(spec.to).length > 0;
   const mayHaveIt = member.plugins === undefined ? isExplicit : holders.has(name);
   return mayHaveIt ? { ...line, problem: whyUnreachable(host, member) } : undefined;
+}
+
+/** Makes it a problem if a node that is otherwise in sync is configured unlike the others. */
+function withDifferingSettings(
+  host: RolloutHost,
+  resource: string,
+  lines: readonly NodeStatus[],
+  answers: ReadonlyMap<string, Answer<MessageReply<'status'>>>,
+): NodeStatus[] {
+  const byNode = [...answers].flatMap(([name, { reply }]) => {
+    const settings = reply?.states.find((state) => state.resource === resource)?.settings;
+    return settings && !isInMaintenance(host, name) ? [[name, settings] as const] : [];
+  });
+  const differing = differingSettings(new Map(byNode));
+  return lines.map((line) => {
+    const names = differing.get(line.name);
+    if (names === undefined || !line.isCurrent || line.problem !== undefined) return line;
+    return { ...line, problem: clipReason(`settings differ between nodes: ${names.join(', ')}`) };
+  });
 }
 
 function whyUnreachable(host: RolloutHost, { name, status }: Member): string {

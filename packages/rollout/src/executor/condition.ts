@@ -24,6 +24,8 @@ export interface ConditionParts {
   readonly store: SpecStore;
   /** Describes an auxiliary resource that this node lacks because its signer has expired. */
   expiredAuxiliary(owner: string): Promise<string | undefined>;
+  /** Updates the condition of a resource's owner, if it is an auxiliary resource. */
+  updateOwner(resource: string): Promise<void>;
 }
 
 /**
@@ -34,6 +36,8 @@ export class Condition {
   activity: Activity = 'idle';
   /** Whether there was nothing to serve as of the last `update`. */
   isEmpty = false;
+  /** Whether a release was due for a restart, such as for new secrets, as of the last `update`. */
+  isStale = false;
   readonly #name: string;
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
@@ -97,6 +101,7 @@ export class Condition {
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
+      settings: this.isEmpty ? undefined : resource.settings,
       checks: health?.watch === undefined ? [] : [health],
     };
   }
@@ -116,6 +121,9 @@ export class Condition {
   async update(): Promise<void> {
     const resource = this.#resource;
     this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
+    const release = resource?.isEmpty && this.#journal.actual;
+    this.isStale = (release && (await resource?.isStale?.(release).catch(() => false))) ?? false;
+    await this.#parts.updateOwner(this.#name);
     if (!this.#changer.isUnhealthy || this.activity !== 'idle') return;
     // After a failed rollback, keep the service drained until it either recovers or is marked with
     // the `down` tag, which also keeps it out of rotation.
@@ -128,7 +136,7 @@ export class Condition {
    * seconds, plus however long the resource's `difference` hook takes.
    */
   async damage(): Promise<string | undefined> {
-    const drift = await this.#drift();
+    const drift = await this.drift();
     if (drift !== undefined || this.activity !== 'idle') return drift;
     const service = this.#resource?.service;
     // A resource without a service is not monitored, so check it on demand.
@@ -140,10 +148,17 @@ export class Condition {
     return report?.availability === 'down' ? `its service is down: ${report.reason}` : undefined;
   }
 
+  /** Describes how the installed version or its settings differ from what they should be. */
+  async drift(): Promise<string | undefined> {
+    const { actual } = this.#journal;
+    const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
+    return difference ?? this.#integrity.findingFor(actual)?.damage;
+  }
+
   /** Whether the installed version has no drift and passes its check right now. */
   async isIntact(): Promise<boolean> {
     await this.#integrity.settled();
-    if ((await this.#drift()) !== undefined) return false;
+    if ((await this.drift()) !== undefined) return false;
     await this.#runCheck();
     return this.#problem === undefined;
   }
@@ -162,12 +177,6 @@ export class Condition {
     const { actual, problem } = this.#journal;
     const isInstalled = actual?.content !== undefined || problem !== undefined;
     return isInstalled || resource?.service !== undefined ? resource?.health : undefined;
-  }
-
-  async #drift(): Promise<string | undefined> {
-    const { actual } = this.#journal;
-    const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
-    return difference ?? this.#integrity.findingFor(actual)?.damage;
   }
 
   async #check(): Promise<string | undefined> {
@@ -207,6 +216,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
       version: known.version ?? part.version,
+      settings: known.settings ?? part.settings,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });
   }

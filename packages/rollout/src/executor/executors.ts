@@ -7,7 +7,7 @@ import type { ManagedService, RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
 import { rejected } from '../protocol/authorize.js';
-import { ownerOf } from '../protocol/auxiliary.js';
+import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
@@ -15,6 +15,7 @@ import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
 import { type ExecutorFiles, savedResources } from './executor-files.js';
+import { type Lag, lagOf, worstLag } from './lag.js';
 
 /** The components that work on this node's own resources. */
 export interface NodeParts {
@@ -31,6 +32,10 @@ export interface NodeParts {
  * verified spec, never for arbitrary names.
  */
 export class Executors {
+  /** The services that are drained for as long as they are behind or unconfirmed. See `Standby`. */
+  readonly onStandby = new Set<string>();
+  /** False after startup or maintenance, until this node has tried to learn what it has missed. */
+  isConfirmed = true;
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #parts: Omit<ExecutorParts, 'publish'>;
@@ -50,6 +55,10 @@ export class Executors {
       files,
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
+      updateOwner: async (resource) => {
+        const owner = ownerOf(host.kind, resource);
+        if (owner !== undefined) await this.find(owner)?.condition.update();
+      },
       open: (resource) => this.open(resource),
     };
   }
@@ -66,6 +75,26 @@ export class Executors {
   /** Whether a resource's service was last declared as drained. */
   isDrained(resource: string): boolean {
     return this.#services.get(resource)?.isDrained ?? false;
+  }
+
+  /** The service that a resource last declared. */
+  serviceOf(resource: string): string | undefined {
+    return this.#services.get(resource)?.name;
+  }
+
+  /** The services that have something to serve, but not their desired state. */
+  lags(): ReadonlyMap<string, Lag> {
+    const lags = new Map<string, Lag>();
+    for (const executor of this.all) {
+      const { name, desired, condition } = executor;
+      const lag = lagOf(executor, this.#store.of(name));
+      if (lag === undefined || desired === undefined) continue;
+      const owner = restartedOwner(this.#host.kind, desired);
+      const service = this.serviceOf(owner ?? name);
+      const isEmpty = owner === undefined ? condition.isEmpty : this.find(owner)?.condition.isEmpty;
+      if (service !== undefined && !isEmpty) lags.set(service, worstLag(lag, lags.get(service)));
+    }
+    return lags;
   }
 
   find(resource: string): Executor | undefined {
@@ -129,9 +158,46 @@ export class Executors {
     this.#errors = errors;
     const services = mergeServices([...this.#services.values()].flatMap((each) => each ?? []));
     await this.#host
-      .declare(services)
+      .declare(this.#withStandings(services))
       .catch((error) => this.#host.log.error(`cannot declare services: ${reasonOf(error)}`));
     return errors;
+  }
+
+  #withStandings(services: readonly ManagedService[]): ManagedService[] {
+    const lags = this.lags();
+    if (this.isConfirmed)
+      for (const name of this.onStandby) if (!lags.has(name)) this.onStandby.delete(name);
+    return services.map((service) => {
+      const isOnStandby = this.onStandby.has(service.name);
+      const isDrained = service.isDrained || isOnStandby;
+      if (lags.has(service.name)) return { ...service, isDrained, standing: 'behind' };
+      return isOnStandby ? { ...service, isDrained, standing: 'unconfirmed' } : service;
+    });
+  }
+
+  /**
+   * Says why this node is not on a resource's desired version. Undefined if it is, or if it is
+   * installing its first version and nothing stands in the way.
+   */
+  async whyBehind(executor: Executor): Promise<string | undefined> {
+    const { name, actual, desired, condition } = executor;
+    const expired = await this.#store.expiredFor(name);
+    const missed = expired && !executor.has(expired.spec) ? expired : undefined;
+    if ((missed ?? lagOf(executor, this.#store.of(name))) === undefined) return undefined;
+    if (this.#host.resource(name) === undefined) return undefined;
+    if (missed !== undefined) return `${name}: ${this.#expiredText(missed)}`;
+    const reason = await this.#problemOf(executor, false);
+    if (executor.has(desired))
+      return `${name}: ${reason ?? (await condition.drift()) ?? 'restart pending'}`;
+    if (actual === undefined && reason === undefined && !this.#isOnStandby(name)) return undefined;
+    const hasOther = actual !== undefined && actual.version !== desired?.version;
+    const state = hasOther ? `is on ${actual.version} instead of` : 'lacks';
+    return `${name} ${state} ${desired?.version}: ${reason ?? 'catching up'}`;
+  }
+
+  #isOnStandby(resource: string): boolean {
+    const service = this.serviceOf(resource);
+    return service !== undefined && this.onStandby.has(service);
   }
 
   /**
@@ -164,6 +230,7 @@ export class Executors {
       isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,
+      this.isConfirmed && this.#isOnStandby(name) ? 'drained until it has caught up' : undefined,
     ]);
     const warning = warnings.filter((each) => each !== undefined).join('; ') || undefined;
     const isRollout = holder !== undefined && !holder.isPreemptible;
@@ -180,6 +247,7 @@ export class Executors {
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
       service: resource.service,
+      settings: this.#services.get(name)?.settings,
     };
   }
 

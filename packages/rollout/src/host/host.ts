@@ -112,8 +112,10 @@ export interface RolloutHost {
   prefetch(version: Version): Promise<void>;
   /** Announces the result of a rollout or reconciliation to operators. */
   announce(entry: HistoryEntry): void;
-  /** Reports why resources on this node are not in their desired state. */
+  /** Reports errors in the plugin's own code, such as a resource whose getters throw. */
   report(problems: readonly string[]): void;
+  /** Raises a warning about this node, or resolves it if there are no `problems`. */
+  warn(name: 'behind' | 'drift', problems: readonly string[]): void;
   /** Runs a background loop until the plugin stops. */
   readonly supervise: Supervise;
   /** This node's wall clock, in milliseconds since the epoch. It may be skewed. */

@@ -1,3 +1,4 @@
+import type { SettingDigests } from '@tserf/agent/plugin';
 import type { Spec } from '../protocol/spec.js';
 import type { Preview, ResourceHealth, StepContext } from '../resource/resource.js';
 
@@ -21,6 +22,7 @@ export interface ManagedResource {
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;
   readonly drainMs: number | undefined;
+  readonly settings?: SettingDigests | undefined;
   prune(specs: readonly Spec[]): Promise<void>;
   find(version: string): Promise<Spec['content']>;
   isEmpty?(): Promise<boolean>;

@@ -69,6 +69,7 @@ export function agentHost(
     declare: (declared) => services.declare(declared),
     announce: (entry) => announceResult(context, kind, entry),
     report: (problems) => context.problem(problemText(problems)),
+    warn: (name, problems) => context.services.warn(name, problemText(problems)),
     supervise: context.supervise,
     clockMs: () => Date.now(),
     nowMs: () => performance.now(),

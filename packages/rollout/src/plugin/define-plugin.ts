@@ -197,7 +197,8 @@ async function start(
     },
     queries: { ...functions.queries, ...queryFunctions(kind, engine, content.transfer) },
     onMembers(event: MemberEvent) {
-      if (event.type === 'member-join') engine.membersJoined();
+      const joined = event.type === 'member-join' ? event.members : [];
+      engine.membersChanged(joined.map(({ name }) => name));
       functions.onMembers?.(event);
     },
     async reconfigure() {

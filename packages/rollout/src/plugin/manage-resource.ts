@@ -67,6 +67,9 @@ export function manageResource(
     get drainMs() {
       return resource.drainMs;
     },
+    get settings() {
+      return resource.settings;
+    },
     async prune(specs) {
       try {
         await resource.prune?.(specs);

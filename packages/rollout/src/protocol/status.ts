@@ -1,4 +1,4 @@
-import { z } from '@tserf/agent/plugin';
+import { areValidDigests, z } from '@tserf/agent/plugin';
 import { rolloutActionSchema } from './history.js';
 import {
   idSchema,
@@ -41,6 +41,7 @@ const stateSchema = z.object({
 export const resourceStateSchema = stateSchema.extend({
   resource: resourceSchema,
   service: nameSchema.optional(),
+  settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
 });
 
 /** A resource on one node. */

@@ -5,7 +5,7 @@ import { selectedNames } from '../desired-state/placement.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
-import { inBackground, type RolloutHost } from '../host/host.js';
+import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
@@ -66,6 +66,7 @@ export class Reconciler {
   readonly #maybeStale = new Set<Executor>();
   /** When all resources were last inspected. Undefined before the first round. */
   #inspectedMs: number | undefined;
+  #wasInMaintenance = false;
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
@@ -87,6 +88,7 @@ export class Reconciler {
     const host = this.#host;
     const { executors } = this.#parts;
     this.#inspectedMs ??= host.nowMs();
+    this.#noteMaintenance();
     const opened = executors.openExpected();
     const isDue = host.nowMs() - this.#inspectedMs > inspectMs;
     if (isDue) this.#inspectedMs = host.nowMs();
@@ -97,7 +99,7 @@ export class Reconciler {
     await Promise.all(opened.map(({ condition }) => condition.update()));
     const errors = await executors.publish();
     for (const executor of executors.all) if (!errors.has(executor.name)) this.#compare(executor);
-    this.#reportFailures(errors);
+    host.report([...errors].map(([name, error]) => `${name}: ${reasonOf(error)}`));
   }
 
   /** Triggers an immediate comparison after the desired state or the configuration has changed. */
@@ -105,10 +107,28 @@ export class Reconciler {
     this.#wakeup.notify();
   }
 
+  /** Retries everything that has failed, because its cause may have been fixed. */
+  retry(): void {
+    for (const { backoff } of this.#parts.executors.all) backoff.reset();
+    for (const progress of this.#progress.values())
+      Object.assign(progress, { waits: 0, notBeforeMs: 0, refreshFailures: 0, refreshAtMs: 0 });
+    this.wake();
+  }
+
   /** Reapplies the current specs of stale resources. */
   refresh(): void {
     for (const executor of this.#parts.executors.all) this.#maybeStale.add(executor);
     this.wake();
+  }
+
+  #noteMaintenance(): void {
+    const isIn = isInMaintenance(this.#host, this.#host.self.name);
+    if (this.#wasInMaintenance && !isIn) {
+      this.retry();
+      // A failure during maintenance was not announced.
+      for (const progress of this.#progress.values()) progress.isAlerted = false;
+    }
+    this.#wasInMaintenance = isIn;
   }
 
   #compare(executor: Executor): void {
@@ -337,14 +357,6 @@ export class Reconciler {
     };
     if (result !== 'succeeded') host.announce(entry);
     await this.#parts.history.add(entry);
-  }
-
-  #reportFailures(errors: ReadonlyMap<string, unknown>): void {
-    const problems = this.#parts.executors.all.flatMap(({ name, failureText }) =>
-      failureText === undefined ? [] : `${name}: ${failureText}`,
-    );
-    for (const [name, error] of errors) problems.push(`${name}: ${reasonOf(error)}`);
-    this.#host.report(problems);
   }
 }
 

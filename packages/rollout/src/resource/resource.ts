@@ -1,4 +1,4 @@
-import type { Check, RunningCheck } from '@tserf/agent/plugin';
+import type { Check, RunningCheck, SettingDigests } from '@tserf/agent/plugin';
 import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
@@ -71,6 +71,8 @@ export interface Resource<C extends Content = Content> {
    * that in-flight requests can finish. Default: no draining.
    */
   readonly drainMs?: number | undefined;
+  /** Digests of the settings that should be the same on all nodes of the `service`. */
+  readonly settings?: SettingDigests | undefined;
   /**
    * Deletes old versions, except those in `specs` (the current, previous and desired ones). A spec
    * without content represents a `forget`.
@@ -88,7 +90,7 @@ export interface Resource<C extends Content = Content> {
   find?(version: string): MaybePromise<Content | undefined>;
   /**
    * Describes how the resource has drifted from the spec, such as `changed by hand`. `status` shows
-   * the result, and the next rollout repairs the drift.
+   * the result, and the next rollout repairs the drift. It is also polled for the warning `drift`.
    */
   difference?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**

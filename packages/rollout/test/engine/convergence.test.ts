@@ -27,15 +27,39 @@ test('a node whose port was blocked during a deploy catches up within a minute',
   await world.until(() => versions()[2] === '2', minute);
 });
 
-test('nodes that are behind change a batch at a time', async () => {
+test('half of the nodes keep serving when new tags put most of them behind', async () => {
   const { world, web, deploy, versions } = await runningCluster(8, { isSigned: false });
   await deploy('2', { to: { zone: 'a' }, plan: { batch: '25%' } });
+  await world.clock.run(minute);
   let most = 0;
 
-  for (const machine of web) machine.tags = { role: 'web', zone: 'a' };
+  for (const machine of web) {
+    machine.tags = { role: 'web', zone: 'a' };
+    machine.engine().membersChanged([]);
+  }
   await world.until(() => {
     most = Math.max(most, web.filter((machine) => !machine.service().isServing).length);
     return versions().every((version) => version === '2');
+  }, 3 * minute);
+
+  expect(most).toBeLessThanOrEqual(4);
+});
+
+test('nodes that are behind and have to serve change a batch at a time', async () => {
+  const { world, web, deploy, versions } = await runningCluster(8, { isSigned: false });
+  await deploy('2', { to: { zone: 'a' }, plan: { batch: '25%' } });
+  await world.clock.run(minute);
+  web[0].isDrained = true;
+  const rest = web.slice(1);
+  for (const machine of rest) {
+    machine.tags = { role: 'web', zone: 'a' };
+    machine.engine().membersChanged([]);
+  }
+  let most = 0;
+
+  await world.until(() => {
+    most = Math.max(most, rest.filter((machine) => !machine.service().isServing).length);
+    return versions().filter((version) => version === '2').length > 3;
   }, 3 * minute);
 
   expect(most).toBeLessThanOrEqual(2);

@@ -7,6 +7,7 @@ import { Client, type UpdateOptions } from './world/client.js';
 import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
+import { Lagging } from './world/lagging.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
 import { secretsOf } from './world/secrets.js';
@@ -41,6 +42,7 @@ export function simulate(seed: number, tell?: (line: string) => void): Promise<S
 class Simulation {
   readonly #world: World;
   readonly #convergence: Convergence;
+  readonly #lagging: Lagging;
   readonly #services: readonly string[];
   /** These follow from the seed itself, so that any range of seeds has its share of each. */
   readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets', boolean>>;
@@ -64,6 +66,7 @@ class Simulation {
     const migrateMs = seed % 3 === 0 ? undefined : dice.pick([2, 10, 40]) * second;
     this.#world = new World({ seed, machines, isSigned, undrained, migrateMs, tell });
     this.#convergence = new Convergence(this.#world);
+    this.#lagging = new Lagging(this.#world);
     // Signed commands need clocks that agree within five minutes.
     for (const machine of this.#world.machines)
       if (dice.chance(0.3))
@@ -166,6 +169,7 @@ class Simulation {
       await this.#world.clock.run(lookMs);
       this.#world.monitor.noteNetwork();
       this.#convergence.look();
+      this.#lagging.look();
     }
   }
 

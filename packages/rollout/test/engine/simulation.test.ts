@@ -52,6 +52,7 @@ const minimums = {
   'maintenance start kept the last node': 2,
   'maintenance end done': 2,
   'serving node drained for maintenance': 5,
+  'serving node drained for standby': 2,
   undo: 5,
   promote: 1,
   cancel: 1,
@@ -67,6 +68,9 @@ const minimums = {
   'fault: late failure': 5,
   'fault: drained node': 5,
   'fault: changed tags': 1,
+  'fault: changed settings': 5,
+  'fault: reload': 5,
+  'fault: refusing node': 5,
   'fault: replay': 100,
   'fault: forged commit': 20,
 };

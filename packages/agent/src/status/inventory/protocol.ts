@@ -3,6 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
 import { versionLimit } from '../../health/service-report.js';
+import { areValidDigests } from '../../health/setting-digests.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
@@ -39,6 +40,8 @@ const entrySchema = z.object({
       z.object({
         name: z.string().regex(serviceNamePattern),
         condition: z.enum(publishedConditions),
+        isBehind: z.boolean().optional(),
+        settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
         doubt: z.enum(doubts).optional(),
         isDown: z.boolean().optional(),
         version: z

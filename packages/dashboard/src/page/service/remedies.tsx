@@ -20,7 +20,7 @@ export function Remedies({ service }: { service: Service }) {
   const resource = resourceOf(service);
   const [down] = nodesInState('down', service);
   const [offline] = nodesInState('offline', service);
-  const [drained] = nodesInState('drained', service);
+  const drained = service.nodes.find(({ state, reason }) => state === 'drained' && !reason)?.node;
   const [inMaintenance] = nodesInState('maintenance', service);
   const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
   const isUndeployed = service.state === 'undeployed';

@@ -49,6 +49,8 @@ export interface AppSecrets {
 /** The context that the plugin provides to each app. */
 export interface AppContext {
   readonly name: string;
+  /** This node's name and addresses. A setting that contains one may differ between nodes. */
+  readonly identity: readonly string[];
   readonly secrets: AppSecrets;
   readonly log: HandlerLog;
 }

@@ -219,7 +219,7 @@ export class App implements Resource {
 
   get health(): ResourceHealth | undefined {
     const { masking, inEffect, active } = this.#settings;
-    const health = this.#runtime.health(inEffect.health, () => this.#runningSettings());
+    const health = this.#runtime.health(inEffect.health, () => this.#checkedSettings());
     if (health === undefined) return undefined;
     return {
       ...health,
@@ -262,7 +262,17 @@ export class App implements Resource {
   }
 
   async warning(): Promise<string | undefined> {
-    return this.#runtime.warning?.();
+    const warnings = await Promise.all([this.#runtime.warning?.(), this.overridden()]);
+    return warnings.filter((each) => each !== undefined).join('; ') || undefined;
+  }
+
+  /** Describes the variables of `env` that secrets override. */
+  overridden(): Promise<string | undefined> {
+    return this.#settings.overridden();
+  }
+
+  get settings(): Resource['settings'] {
+    return this.#settings.digests;
   }
 
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
@@ -380,6 +390,12 @@ export class App implements Resource {
   async #runningSettings(): Promise<Settings | undefined> {
     const current = await this.#runtime.current();
     return current && this.#settingsOf(current);
+  }
+
+  /** What another tool has installed may have no version, but its check still needs `env`. */
+  async #checkedSettings(): Promise<Settings | undefined> {
+    const running = await this.#runningSettings();
+    return running ?? ((await this.isEmpty()) ? undefined : this.#settingsOf({ version: '' }));
   }
 
   #warn(what: string, error: unknown): void {

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   checkSchema,
   formatGoDuration,
+  type SettingDigests,
   type StateFile,
   type StateFormat,
   validEntries,
@@ -21,6 +22,7 @@ import {
   releaseSchema,
   runtimeKey,
 } from './release.js';
+import { settingDigests } from './setting-digests.js';
 
 /** The options that take effect when the app starts, apart from `env` and its location. */
 const startOptions = ['run', 'command', 'docker_options', 'shared'] as const;
@@ -110,6 +112,21 @@ export class AppSettings {
     const { after, health } = isBehind ? active : this.#options;
     // A check that has been removed from the options never comes back.
     return { after, health: this.#options.health && health };
+  }
+
+  /** Describes the configured settings. `pendingChange` says whether they have been applied. */
+  get digests(): SettingDigests {
+    const secrets = Object.keys(this.active?.secrets ?? {});
+    return settingDigests(this.#options, { identity: this.#context.identity, secrets });
+  }
+
+  /** Describes the variables of `env` that have no effect, because secrets override them. */
+  async overridden(): Promise<string | undefined> {
+    const secrets = await this.#context.secrets.values();
+    const names = Object.keys(this.#options.env).filter((name) => Object.hasOwn(secrets, name));
+    if (names.length === 0) return undefined;
+    const remedy = `remove it from 'env', or run "tserf secret unset ${this.#context.name} ${names.join(' ')}"`;
+    return `env ${names.join(', ')} has no effect, because a secret overrides it (${remedy})`;
   }
 
   assertReadable(): void {
@@ -229,7 +246,9 @@ export class AppSettings {
     return [
       ...(isMoved ? ["'dir'"] : []),
       ...changedOptions(startOptions, active, this.#options),
-      ...changedNames(active.env, this.#options.env).map((name) => `env ${name}`),
+      ...changedNames(active.env, this.#options.env)
+        .filter((name) => !Object.hasOwn(active.secrets, name))
+        .map((name) => `env ${name}`),
     ];
   }
 

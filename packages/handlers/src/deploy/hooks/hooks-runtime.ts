@@ -329,11 +329,7 @@ export class HooksRuntime implements Runtime {
   /** The working directory and environment for the `health` and `log` commands. */
   async #commandContext(running: RunningSettings) {
     const settings = await running();
-    if (settings === undefined) {
-      // Another tool may have created `current` as a directory.
-      const environment = this.#context.options.env;
-      return (await this.isEmpty()) ? {} : { dir: this.#dirs.current, environment };
-    }
+    if (settings === undefined) return {};
     return {
       dir: await this.#currentDir(),
       environment: environmentOf(this.#context.name, settings),

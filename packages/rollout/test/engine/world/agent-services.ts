@@ -6,6 +6,7 @@ import {
 } from '../../../../agent/src/health/check-state.js';
 import {
   type FreshCheck,
+  isBehind,
   type LocalService,
   type ServiceReport,
   serviceReport,
@@ -64,7 +65,11 @@ export class AgentServices {
   list(): LocalService[] {
     return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
       const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
-      return declared.size === 0 ? [] : [{ name, condition: isEmpty ? 'empty' : 'ready' }];
+      const settings = declared.get('deploy')?.settings;
+      const facts = { isBehind: isBehind([...declared.values()]), ...(settings && { settings }) };
+      return declared.size === 0
+        ? []
+        : [{ name, condition: isEmpty ? 'empty' : 'ready', ...facts }];
     });
   }
 
@@ -89,6 +94,11 @@ export class AgentServices {
           entry.state &&= afterChange(entry.state);
         monitor.declared(entry.service, plugin, declared?.condition === 'changing');
       }
+      if (isOnStandby(declared) && !before?.isDrained && this.#agent.isStarted)
+        monitor.standingBy(entry.service);
+      // A node may decide to change just before it has to return.
+      if (isOnStandby(before) && !declared?.isDrained && declared?.standing)
+        entry.service.disturb();
       if (declared?.condition === 'changing' && declared.isDrained)
         monitor.takingOut(entry.service, plugin);
       const hasChecks = [...entry.declared.values()].some(({ checks }) => checks.length > 0);
@@ -120,6 +130,8 @@ export class AgentServices {
       reason: state?.reason,
       announcedDownBy: state?.isDown ? 'checks' : undefined,
       isAnnouncedDrained: this.#isDrained(entry),
+      isDrainedByAgent: this.#isNodeDrained,
+      declarations: [...entry.declared.values()],
       sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       fresh: this.#recent(entry) ?? { status: 'none' },
     });
@@ -140,8 +152,12 @@ export class AgentServices {
   }
 
   #isDrained(entry: Entry): boolean {
+    return this.#isNodeDrained || isDrained(entry);
+  }
+
+  get #isNodeDrained(): boolean {
     const { machine, maintenance } = this.#agent;
-    return machine.isDrained || maintenance?.isDrained || isDrained(entry);
+    return machine.isDrained || (maintenance?.isDrained ?? false);
   }
 
   #recent({ fresh }: Entry): FreshCheck | undefined {
@@ -166,6 +182,10 @@ export class AgentServices {
     if (state.isDown && !entry.state.isDown) service.disturb();
     this.announce();
   }
+}
+
+function isOnStandby(declared: ManagedService | undefined): boolean {
+  return declared?.condition === 'ready' && declared.isDrained && declared.standing === 'behind';
 }
 
 function isDrained({ declared }: Entry): boolean {

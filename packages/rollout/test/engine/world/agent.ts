@@ -33,6 +33,8 @@ export class Agent {
   readonly inventory: AgentInventory;
   readonly leases: LeaseTable;
   readonly engines = new Map<PluginName, Engine>();
+  /** The current warnings, by plugin and name, such as `deploy behind`. */
+  readonly warnings = new Map<string, readonly string[]>();
   /** Undefined until the records have been read. */
   maintenance: AgentMaintenance | undefined;
   /** Whether its plugins have started. */
@@ -194,6 +196,7 @@ export class Agent {
       prefetch: (version) => content.fetch(version),
       announce: (entry) => world.monitor.announced(machine, entry),
       report() {},
+      warn: (name, problems) => void this.warnings.set(`${plugin} ${name}`, problems),
       supervise: this.supervise,
       clockMs: () => machine.clockMs(),
       nowMs: () => clock.nowMs,

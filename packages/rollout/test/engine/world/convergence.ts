@@ -3,6 +3,7 @@ import { isInEffect } from '../../../src/protocol/history.js';
 import type { Progress } from '../../../src/protocol/progress.js';
 import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
+import { differs } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
 import { secretsOf } from './secrets.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
@@ -80,7 +81,7 @@ export class Convergence {
     ];
     for (const machine of this.#world.remaining) {
       for (const name of machine.agent?.services.drained ?? [])
-        if (machine.service(name).installed.deploy !== undefined)
+        if (machine.service(name).installed.deploy !== undefined && !differs(machine.service(name)))
           problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
       for (const plugin of machine.plugins) {
         const { store, coordinator, executors } = machine.engine(plugin).parts;
@@ -155,7 +156,7 @@ export class Convergence {
   #canFetch(place: Place, desired: Spec): boolean {
     const { machine, service, plugin, resource } = place;
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
-    if (this.#awaitsFile(place)) return false;
+    if (this.#awaitsFile(place) || machine.refusal !== undefined) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
     // The node is not expected to start fetching while a rollout holds the resource's lease, or
     // while it is backing off after a failure.

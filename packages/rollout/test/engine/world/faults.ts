@@ -180,6 +180,27 @@ export class Faults {
             machine.tags = { ...machine.tags, zone: clock.pick(['a', 'b']) };
         },
       },
+      reload: { everyMs: 3 * minute, inject: (machine) => machine.reload() },
+      'changed settings': {
+        everyMs: 4 * minute,
+        inject(machine) {
+          const settings = clock.pick(['initial', 'tuned']);
+          for (const each of clock.chance(0.5) ? machines : [machine]) {
+            for (const service of each.services.values()) service.settings = settings;
+            each.reload();
+          }
+        },
+      },
+      'refusing node': {
+        everyMs: 5 * minute,
+        inject(machine, later) {
+          machine.refusal = 'it is misconfigured';
+          later(() => {
+            machine.refusal = undefined;
+            machine.reload();
+          });
+        },
+      },
       replay: { everyMs: 5 * second, inject: () => this.#replay() },
       'forged commit': { everyMs: 30 * second, inject: (machine) => this.#forgeCommit(machine) },
     };

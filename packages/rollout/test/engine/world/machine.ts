@@ -199,6 +199,12 @@ export class Machine {
     agent.stop();
   }
 
+  /** Makes the plugins read their configuration again, like `tserf reload`. */
+  reload(): void {
+    if (this.agent?.isStarted)
+      for (const engine of this.agent.engines.values()) void engine.configured();
+  }
+
   /** Restarts the agent with another list of services. Those that it drops stay on its disk. */
   reconfigure(services: readonly string[]): void {
     this.shutDown(1_000);

@@ -19,6 +19,9 @@ const blindMs = 6 * second;
 /** The maximum age of the check in a report. */
 const cachedMs = second;
 
+/** The same for a survey, which relies on scheduled checks. */
+const noticeMs = 15 * second;
+
 /** The period during which one plugin declares a service as changing. */
 interface Change {
   readonly service: Service;
@@ -204,17 +207,23 @@ export class Monitor {
       // Without leases, as when a node learns of its maintenance late, the change is like a fault.
       // A guarded one is not, so it is no excuse for a rollout that takes the last serving node.
       if (guarded === undefined || guarded.agent !== guarded.agent.machine.agent) service.disturb();
-      else if (service.isServing) this.#checkMaintenance(service, guarded.sinceMs - blindMs);
+      else if (service.isServing)
+        this.#checkDrain('maintenance', service, guarded.sinceMs - blindMs);
     }
   }
 
-  #checkMaintenance(service: Service, sinceMs: number): void {
+  /** Called just before a node drains a service because it is behind. */
+  standingBy(service: Service): void {
+    if (service.isServing) this.#checkDrain('standby', service, this.#world.clock.nowMs - noticeMs);
+  }
+
+  #checkDrain(cause: 'maintenance' | 'standby', service: Service, sinceMs: number): void {
     const world = this.#world;
-    world.count('serving node drained for maintenance');
+    world.count(`serving node drained for ${cause}`);
     const all = world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
     if (!all.some((other) => other !== service && other.isServing))
-      world.violate('maintenance takes the last serving node', nameOf(service));
+      world.violate(`${cause} takes the last serving node`, nameOf(service));
   }
 
   /** Called when the service is drained or stopped. */

@@ -121,8 +121,12 @@ export class Service {
     const committedSecrets = () =>
       agent.engines.get('deploy')?.parts.store.newest(secretsOf(this.name))?.version;
     const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
+    const digests = () => (plugin === 'deploy' ? { env: this.settings } : undefined);
     return {
       service: this.name,
+      get settings() {
+        return digests();
+      },
       drainMs: machine.world.drainMsOf(this.name),
       refuses: async () => machine.refusal ?? this.refusals[plugin],
       prepare: async (spec, step) => {

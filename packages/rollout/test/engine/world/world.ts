@@ -147,7 +147,8 @@ export class World {
           one.missing.delete(other);
           one.agent?.maintenance?.running.membersJoined([other.name]);
           one.agent?.inventory.changed([other.name]);
-          for (const engine of one.agent?.engines.values() ?? []) engine.membersJoined();
+          for (const engine of one.agent?.engines.values() ?? [])
+            engine.membersChanged([other.name]);
         });
       }
   }

@@ -1,0 +1,34 @@
+// See docs/internals/protocol/rollouts.md, "Nodes that are behind".
+
+import { compare, isSame, type Spec } from '../protocol/spec.js';
+import type { Executor } from './executor.js';
+
+/**
+ * How a node differs from its desired state, worst first.
+ *
+ * - `missed`: it lacks a committed version.
+ * - `reassigned`: its version is still committed for other selectors, as after a change of tags.
+ * - `diverged`: it has a version that was never committed, or is due for a restart or a repair. This
+ *   can happen to most nodes at once, as after an interrupted rollout.
+ */
+const lags = ['missed', 'reassigned', 'diverged'] as const;
+
+export type Lag = (typeof lags)[number];
+
+export function worstLag(one: Lag, other = one): Lag {
+  return lags.indexOf(one) < lags.indexOf(other) ? one : other;
+}
+
+/** @param committed All committed specs of the executor's resource. */
+export function lagOf(executor: Executor, committed: readonly Spec[]): Lag | undefined {
+  const { actual, desired, admission, condition } = executor;
+  if (desired?.content === undefined || executor.stateProblem !== undefined) return undefined;
+  if (executor.has(desired)) return condition.isStale ? 'diverged' : undefined;
+  if (actual === undefined) return 'missed';
+  if (isSame(actual, desired)) return 'diverged';
+  const isRollingOut = admission?.isFinished === false && compare(admission.spec, desired) > 0;
+  if (isRollingOut && executor.has(admission.spec)) return undefined;
+  if (committed.some(({ id }) => id === actual.id))
+    return executor.failure === undefined ? 'reassigned' : 'missed';
+  return compare(actual, desired) > 0 ? 'diverged' : 'missed';
+}

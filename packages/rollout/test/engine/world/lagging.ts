@@ -1,0 +1,106 @@
+import { second } from './clock.js';
+import type { PluginName } from './machine.js';
+import { secretsOf } from './secrets.js';
+import { resourceOf, type Service } from './service.js';
+import type { World } from './world.js';
+
+/** How long a node may take to notice that an invariant doesn't hold, and to act. */
+const toleranceMs = 45 * second;
+
+/** Checks how nodes route and warn while they lack their desired state or their settings differ. */
+export class Lagging {
+  readonly #world: World;
+  #sinceMs = new Map<string, number>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Samples the cluster's state. Must be called every few seconds. */
+  look(): void {
+    const world = this.#world;
+    const { nowMs } = world.clock;
+    const all = world.machines.flatMap(({ agent, services }) =>
+      agent?.isStarted ? [...services.values()].filter(({ installed }) => installed.deploy) : [],
+    );
+    const sinceMs = new Map<string, number>();
+    for (const service of world.isSplit ? [] : all) {
+      const peers = all.filter(({ name }) => name === service.name);
+      const where = `${service.name} on ${service.machine.name}`;
+      for (const invariant of [...misrouted(service, peers), ...misreported(service, peers)]) {
+        const key = `${invariant} ${where}`;
+        const firstMs = Math.max(this.#sinceMs.get(key) ?? nowMs, service.disturbedMs);
+        sinceMs.set(key, firstMs);
+        if (nowMs - firstMs > toleranceMs) world.violate(invariant, where);
+      }
+    }
+    this.#sinceMs = sinceMs;
+  }
+}
+
+/** Whether a service runs with anything but the desired state that its node knows. */
+export function differs(service: Service): boolean {
+  const { machine, name, secrets } = service;
+  const committed = machine.agent?.engines.get('deploy')?.parts.store.newest(secretsOf(name));
+  const hasSecrets = [secrets.stored, secrets.applied].every((each) => each === committed?.version);
+  return !hasSecrets || machine.plugins.some((plugin) => lacks(service, plugin));
+}
+
+function* misrouted(service: Service, peers: readonly Service[]): Generator<string> {
+  const { machine, name } = service;
+  const isOnStandby = machine.agent?.services.known(name)?.availability === 'behind';
+  if (isOnStandby && service.isHealthy && !peers.some(({ isServing }) => isServing))
+    yield 'the last node stays on standby';
+  if (isLeased(service)) return;
+  const substitutes = peers.filter((peer) => peer.isServing && !differs(peer));
+  const isOlder = (plugin: PluginName) => {
+    const { actual, desired } = executorOf(service, plugin) ?? {};
+    const isReassigned = machine.engine(plugin).parts.store.all.some(({ id }) => id === actual?.id);
+    if (isReassigned && 2 * substitutes.length < peers.length) return false;
+    return lacks(service, plugin) && (actual?.atMs ?? 0) < (desired?.atMs ?? 0);
+  };
+  if (service.isServing && substitutes.length > 0 && machine.plugins.some(isOlder))
+    yield 'a node that is behind gets requests';
+}
+
+function* misreported(service: Service, peers: readonly Service[]): Generator<string> {
+  const { machine, name } = service;
+  const { agent, plugins } = machine;
+  if (agent === undefined || isLeased(service)) return;
+  const warns = (key: string) => agent.warnings.get(key)?.some((text) => text.startsWith(name));
+  for (const plugin of plugins) {
+    const isWarning = warns(`${plugin} behind`);
+    const hasVersion = service.installed[plugin] !== undefined;
+    if (hasVersion && lacks(service, plugin) && !isWarning)
+      yield 'a node is behind without a warning';
+    // A node that could not write its journal doesn't know what it has.
+    if (isWarning && !differs(service) && !machine.disk.wasFull)
+      yield 'a current node warns that it is behind';
+  }
+  if (executorOf(service, 'deploy')?.actual === undefined) return;
+  const isPending = service.settings !== service.appliedSettings;
+  if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift')))
+    yield 'the warning about pending settings is wrong';
+  // The status takes time to compute, so only one node's is checked.
+  if (service !== peers[0]) return;
+  const compared = peers.filter(
+    (peer) => peer.machine.plugins.includes('deploy') && !agent.leases.recordOf(peer.machine.name),
+  );
+  const summary = agent.inventory.status().services.find((each) => each.name === name);
+  const isReported = summary?.warnings.some((warning) => warning.name === 'settings') ?? false;
+  if (isReported !== new Set(compared.map(({ settings }) => settings)).size > 1)
+    yield 'the warning about differing settings is wrong';
+}
+
+function lacks(service: Service, plugin: PluginName): boolean {
+  const desired = executorOf(service, plugin)?.desired;
+  return desired !== undefined && desired.version !== service.installed[plugin];
+}
+
+function executorOf({ machine, name }: Service, plugin: PluginName) {
+  return machine.agent?.engines.get(plugin)?.parts.executors.find(resourceOf(plugin, name));
+}
+
+function isLeased({ machine, name }: Service): boolean {
+  return machine.agent?.leases.holderOf([`service:${name}`]) !== undefined;
+}
