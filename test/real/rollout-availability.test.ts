@@ -151,6 +151,7 @@ test('a push waits for a deploy of the same service', () =>
 test('a failed first push leaves no node drained', () =>
   fleet.losesNoRequest(async () => {
     const file = fleet.path(balancer, 'greeting');
+    writeFileSync(file, 'hello');
 
     const done = await fleet.run(balancer, 'push', file, '-path=/broken', '-to=role=web');
 

@@ -224,7 +224,10 @@ export class Site {
     const ports = await this.ports(name);
     const root = join(this.dir, name);
     mkdirSync(root, { recursive: true });
-    if (!existsSync(join(root, 'greeting'))) writeFileSync(join(root, 'greeting'), 'hello');
+    // A node that has the file counts as running the shop.
+    const hasShop = { shop, ...apps }.shop !== undefined;
+    if (hasShop && !existsSync(join(root, 'greeting')))
+      writeFileSync(join(root, 'greeting'), 'hello');
     const operators = join(root, 'operators');
     if (!existsSync(operators))
       writeFileSync(operators, `ada@example.com namespaces="*@tserf" ${this.ada.line}\n`);
