@@ -48,4 +48,11 @@ test('a version migrates once, a restart keeps it, and a new node starts it afte
 
   await site.serves('1 pushed', 'web-1', 'web-2', 'web-3');
   expect(readFileSync(migrations, 'utf8')).toBe('1\nslow\n');
+
+  const again = await site.run('web-1', 'deploy', 'shop', '1', '-migrate-on=web-2');
+  expect(again, site.report(again)).toMatchObject({
+    code: 0,
+    result: { migration: { node: 'web-2' } },
+  });
+  expect(readFileSync(migrations, 'utf8')).toBe('1\nslow\n1\n');
 });

@@ -88,7 +88,7 @@ test('only confirmed nodes get a secret, even if they were offline', async () =>
   await knows({ 'db-2': 'failed', mallory: 'alive' });
   const stderr = expect.stringContaining(`${await keyOf('mallory')}  mallory`);
   expect(await push('swordfish-2', '-secret')).toMatchObject({ code: 1, stderr });
-  const withoutMallory = { code: 1, result: { ok: false, result: 'succeeded' } };
+  const withoutMallory = { code: 1, result: { ok: false, result: 'incomplete' } };
   const skipping = await push('swordfish-2', '-secret', '-new-recipients=skip');
   expect(skipping, site.report(skipping)).toMatchObject(withoutMallory);
   await site.start(['db-2']);

@@ -155,7 +155,7 @@ test('a deploy that one node refuses exits with 1', async () => {
 
   await eventually(async () => {
     const done = await site.run('web-1', 'deploy', 'shop', '1.0', ...everywhere);
-    expect(done).toMatchObject({ code: 1, result: { ok: false, result: 'succeeded' } });
+    expect(done).toMatchObject({ code: 1, result: { ok: false, code: 'rejected' } });
   }, generous);
 });
 

@@ -107,7 +107,8 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const migrateOn = (own as UpdateContext<typeof migrateFlag>).flags['migrate-on'];
       const staged = { ...(await stageUpdate(definition, own, submitter)), migrateOn };
-      const plan = planOf(own.flags);
+      const allowRejections = definition.allowsRejections?.(own) || undefined;
+      const plan = { ...planOf(own.flags), allowRejections };
       if (flags['dry-run'])
         return dryRunResult(staged, await submitter.operator.dryRun(staged, plan));
 

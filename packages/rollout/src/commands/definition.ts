@@ -88,6 +88,11 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
    * invalid.
    */
   check?(context: UpdateContext<NoInfer<Flags>>): string | undefined;
+  /**
+   * Whether the command line leaves out some targets on purpose, so that rejections don't count
+   * toward `-max-failures`. The result is still `incomplete`.
+   */
+  allowsRejections?(context: UpdateContext<NoInfer<Flags>>): boolean;
   /** Returns the resource's name. Default: the first argument. */
   resource?(context: UpdateContext<Flags>): string | Promise<string>;
   /**

@@ -47,6 +47,7 @@ export interface Limits {
   /** May be infinite. */
   readonly maxFailures: number;
   readonly allowDowntime: boolean;
+  readonly allowRejections?: boolean | undefined;
   /** Whether to pause after the canaries. */
   readonly pauses: boolean;
 }
@@ -94,6 +95,7 @@ export function limitsOf(plan: Plan, targetCount: number, { isPromoted = false }
     batch: batchSize(plan, targetCount),
     maxFailures: failureLimit(plan),
     allowDowntime: plan.allowDowntime ?? false,
+    allowRejections: plan.allowRejections,
     pauses: plan.pauseMs !== undefined && !isPromoted,
   };
 }
@@ -108,7 +110,7 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const failed = inState(nodes, 'failed', 'unhealthy', 'reverting');
   const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
   if (fatal !== undefined) return { type: 'fail', code: 'node-failed', node: fatal.name };
-  const refusing = nodes.filter((node) => node.isRefusing);
+  const refusing = limits.allowRejections ? [] : nodes.filter((node) => node.isRefusing);
   if (failed.length + refusing.length > limits.maxFailures)
     return { type: 'fail', code: 'rejected', node: refusing[0]?.name };
   const revert = nextRollback('revert', limits, nodes);

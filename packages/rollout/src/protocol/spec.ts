@@ -54,6 +54,8 @@ export const planSchema = z.object({
     .regex(/^[1-9]\d{0,5}%?$/, 'must be a number of nodes or a percentage: 3 or 25%'),
   /** The number of failed nodes that the rollout tolerates. */
   maxFailures: z.union([z.int().nonnegative('must be 0 or more'), z.literal('unlimited')]),
+  /** Whether the operator expects some targets to reject the spec. They don't count as failed then. */
+  allowRejections: z.boolean().optional(),
   /** Whether a step may take down the last serving node of a service. */
   allowDowntime: z.boolean().optional(),
   /**

@@ -192,6 +192,12 @@ describe('an update', () => {
       'fail rejected c',
       { maxFailures: 1 },
     ],
+    [
+      'goes on if rejections are expected',
+      'waiting, rejected refusing',
+      'apply a',
+      { allowRejections: true },
+    ],
     ['pauses after the canary', 'done canary, waiting', 'pause', { pauses: true }],
     [
       'blames a paused canary that has gone down',

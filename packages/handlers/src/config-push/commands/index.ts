@@ -71,6 +71,7 @@ export const command = defineRolloutCommand(kind, {
   commands: commandTable({
     key: ["Shows this node's public key for secrets", async () => showKey],
   }),
+  allowsRejections: ({ flags }) => flags.secret === true && flags['new-recipients'] === 'skip',
   resource: ({ args, flags }) => resourceOf(args, flags.path ?? ''),
   async update(context, { client, resource, signedAction, limits }) {
     const { flags, args, io } = context;

@@ -74,7 +74,9 @@ export async function commitChange(
   const restartsOwner = !flags['no-restart'];
   const version = randomBytes(4).toString('hex');
   const update = { type: 'update', resource, version, to: {}, content, restartsOwner } as const;
-  const pace = { plan: restartsOwner ? planOf(flags) : allAtOnce, waits: !flags['no-wait'] };
+  const allowRejections = flags['new-recipients'] === 'skip';
+  const plan = { ...(restartsOwner ? planOf(flags) : allAtOnce), allowRejections };
+  const pace = { plan, waits: !flags['no-wait'] };
   // `update` only holds the place in the queue. Its files are staged once its turn has come.
   const rebase = async () => {
     const base = await askConfirmedBase(client, app, live, io);
