@@ -80,6 +80,7 @@ export async function simulatedTarget(
     whyMissing: (name) => `${name} is not configured here`,
     ask: silence,
     askAgent: silence,
+    routing: async () => ({ state: 'unknown', isIdle: false, isUnused: false }),
     async declare(services) {
       [service] = services;
       member.setTags({ ...self.tags, ...(service?.isDrained && { drain: service.name }) });

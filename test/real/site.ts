@@ -45,6 +45,8 @@ export interface NodeSettings {
   /** With `log`, the node also accepts unsigned commands. */
   readonly signatures?: 'log';
   readonly advertise?: string;
+  /** The loopback address for gossip. Default: 127.0.0.1. */
+  readonly host?: string;
   /** Default: the addresses on which the nodes listen. */
   readonly seeds?: readonly string[];
   readonly tags?: Readonly<Record<string, string>>;
@@ -217,6 +219,7 @@ export class Site {
       profile = 'local',
       files = [],
       advertise,
+      host = '127.0.0.1',
       seeds = [...this.#ports.values()].map(({ gossip }) => `127.0.0.1:${gossip}`),
       tags,
       signatures,
@@ -272,6 +275,7 @@ export class Site {
     writeFileSync(`${root}.json`, JSON.stringify(config));
     const agent = await Agent.start(tserf, {
       node: name,
+      host,
       gossipPort: ports.gossip,
       rpcPort: ports.rpc,
       tags: { role: 'web', http: String(ports.shop), ...tags },

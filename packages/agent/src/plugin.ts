@@ -86,6 +86,11 @@ export {
 export { downServices, downTag, mayBeDown, serviceNamePattern } from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
 
+// Load balancers.
+
+export type { PoolReader, PoolReading, PoolServer } from './health/pools/pool.js';
+export type { Routing } from './health/pools/routing.js';
+
 // Cluster status.
 
 export { clusterStatus } from './status/cluster-status.js';
@@ -121,6 +126,7 @@ export {
 export { type LocalLeases, leaseTtlMs } from './leases/lease-table.js';
 export {
   describeOtherNodes,
+  isFaulty,
   isOutOfService,
   isUnsettled,
   mayGoDown,

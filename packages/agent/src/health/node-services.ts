@@ -5,6 +5,9 @@ import { drainedServices, drainTag, isDrained } from '../node/tags/drain-tag.js'
 import type { CheckResult } from './check.js';
 import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
+import type { Balancers } from './pools/balancers.js';
+import { NodePools, type NodePoolsHost } from './pools/node-pools.js';
+import { type Routing, routingOf } from './pools/routing.js';
 import {
   type FreshCheck,
   isBehind,
@@ -18,7 +21,9 @@ import {
 import type { Doubt, ServiceCondition } from './vocabulary.js';
 import type { Watcher } from './watcher.js';
 
-export interface NodeServicesHost {
+export interface NodeServicesHost extends Partial<NodePoolsHost> {
+  /** Omitted for a node that has no cluster to ask. */
+  readonly balancers?: Balancers;
   setTag(owner: object, name: string, value: string | undefined): Promise<void>;
   /** Immediately broadcasts any `down` tag change that is being held back by rate limiting. */
   flushTags(): Promise<void>;
@@ -39,6 +44,7 @@ const firstChecksLimitMs = 2_000;
  * docs/internals/protocol/rollouts.md, "Availability".
  */
 export class NodeServices {
+  readonly pools: NodePools;
   readonly #host: NodeServicesHost;
   readonly #plugins = new Set<Watcher>();
   /** Declarations by plugin. During a reload, this also contains those of stopped plugins. */
@@ -58,6 +64,7 @@ export class NodeServices {
 
   constructor(host: NodeServicesHost) {
     this.#host = host;
+    this.pools = new NodePools({ members: () => [], ...host });
   }
 
   /**
@@ -191,6 +198,7 @@ export class NodeServices {
     if (hasUnlistedDown(tags) !== hasUnlistedDown(this.#announced)) this.#host.changed?.();
     this.#announced = tags;
     this.#operatorTags = operatorTags;
+    this.#host.balancers?.tagsAnnounced(tags, this.names());
   }
 
   /** All services that a plugin watches, reports or declares, sorted. */
@@ -231,10 +239,17 @@ export class NodeServices {
     return this.#report(name, this.#fresh.recent(name) ?? { status: 'none' });
   }
 
-  /** Reports availability based on a fresh check. Takes at most 1.5 s. */
+  /** See `Services.routing`. */
+  async routing(name: string): Promise<Routing> {
+    const balancers = this.#conditionOf(name) && this.#host.balancers;
+    return balancers?.ask(name) ?? routingOf(name, this.#announced, []);
+  }
+
+  /** Reports availability based on a fresh check and the load balancers. Takes at most 1.5 s. */
   async probe(name: string): Promise<ServiceReport | undefined> {
     if (this.#conditionOf(name) !== 'ready') return this.known(name);
-    return this.#report(name, await this.#fresh.get(name));
+    const [fresh] = await Promise.all([this.#fresh.get(name), this.routing(name)]);
+    return this.#report(name, fresh);
   }
 
   /**
@@ -277,6 +292,7 @@ export class NodeServices {
       declarations: this.#declarationsOf(name),
       sinceReturnMs: performance.now() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
       fresh,
+      routing: this.#host.balancers?.recent(name),
     });
   }
 

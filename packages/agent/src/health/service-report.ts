@@ -1,3 +1,4 @@
+import type { Routing } from './pools/routing.js';
 import type { SettingDigests } from './setting-digests.js';
 import type {
   Doubt,
@@ -56,7 +57,7 @@ export interface ServiceReport {
   readonly availability: ServiceAvailability;
   /** Whether the node lacks part of the desired state, even if it is serving. */
   readonly isBehind?: boolean | undefined;
-  /** Why the service is down or pending, in up to 300 characters. */
+  /** Why the service is not serving, in up to 300 characters. */
   readonly reason?: string | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
   readonly isFailing?: boolean | undefined;
@@ -72,6 +73,14 @@ export type FreshCheck =
   | { readonly status: 'running'; readonly consecutiveFailures: number }
   | { readonly status: 'passed' }
   | { readonly status: 'failed'; readonly consecutiveFailures: number; readonly problem: string };
+
+/** What the load balancers last said about a service. */
+export type ObservedRouting = Routing & {
+  /** How long the node has been waiting for them to use it. */
+  readonly forMs: number;
+  /** Time since this node's tags last withdrew the service. Infinity if they never did. */
+  readonly sinceReturnMs: number;
+};
 
 /** Everything that the availability of a service depends on. */
 export interface ServiceFacts {
@@ -97,10 +106,17 @@ export interface ServiceFacts {
    */
   readonly sinceReturnMs: number;
   readonly fresh: FreshCheck;
+  readonly routing?: ObservedRouting | undefined;
 }
 
 /** How long load balancers may take to learn that a service is back. */
 export const propagationMs = 1_500;
+
+/** For this long after a service's return, a rejection may stem from a check that preceded it. */
+const recheckMs = 10_000;
+
+/** How long a load balancer may take to use a service again, or its agent to restart. */
+const routingWaitMs = 30_000;
 
 /**
  * Determines whether this node is serving a service. See docs/internals/protocol/rollouts.md,
@@ -129,9 +145,34 @@ function availabilityOf(facts: ServiceFacts): ServiceReport {
     fresh.consecutiveFailures > 0 && { isFailing: true };
   if (facts.isAnnouncedDrained) return { name, ...whyDrained(facts), ...failing };
   const pending = pendingReason(facts);
-  return pending === undefined
-    ? { name, availability: 'serving' }
-    : { ...explained('pending', pending), ...failing };
+  if (pending !== undefined) return { ...explained('pending', pending), ...failing };
+  const { routing } = facts;
+  const availability = routing === undefined ? 'serving' : routedAvailability(routing);
+  return availability === 'serving'
+    ? { name, availability }
+    : explained(availability, routing?.reason ?? '');
+}
+
+/** Lowers the availability of a service that is serving as far as this node can tell. */
+function routedAvailability(routing: ObservedRouting): ServiceAvailability {
+  const isWaiting = routing.forMs < routingWaitMs;
+  const failing = routing.isUnused ? 'down' : 'rejected';
+  switch (routing.state) {
+    case 'used':
+    case 'unknown':
+      return 'serving';
+    case 'unreachable':
+      return failing;
+    case 'rejected':
+      return routing.sinceReturnMs < recheckMs ? 'pending' : failing;
+    case 'excluded':
+      return routing.isUnused ? 'drained' : 'unrouted';
+    case 'pending':
+    case 'stranded':
+      return isWaiting ? 'pending' : 'unrouted';
+    case 'restored':
+      return isWaiting ? 'pending' : 'serving';
+  }
 }
 
 /** Unlike other drains, one that is only due to a standing ends when the node has caught up. */

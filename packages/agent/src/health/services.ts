@@ -5,6 +5,9 @@ import type { CheckResult } from './check.js';
 import { CheckHistory, type CheckHistoryHost } from './check-history.js';
 import { type CheckState, newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
+import type { PoolReader } from './pools/pool.js';
+import { checkedReading } from './pools/protocol.js';
+import type { Routing } from './pools/routing.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
 import { areValidDigests } from './setting-digests.js';
@@ -114,6 +117,25 @@ export interface Services {
    *   the service has no check or all are inconclusive.
    */
   check(name: string): Promise<CheckResult | undefined>;
+  /**
+   * Reports which servers a load balancer really uses, until the plugin stops. The agent calls
+   * `read` every second and whenever a server asks. A server that the pool rejects doesn't count as
+   * serving, in `tserf status` or in a rollout. Call this in `setup`. A node can have 100 pools.
+   *
+   * @param name Names the balancer in messages, such as `haproxy`.
+   * @throws {TypeError} For an invalid name.
+   * @example
+   * ```ts
+   * context.services.watchPool('proxy', () => ({
+   *   service: 'shop',
+   *   state: 'up',
+   *   servers: [{ node: 'web-1', state: 'used', requests: 3 }],
+   * }));
+   * ```
+   */
+  watchPool(name: string, read: PoolReader): void;
+  /** Asks the pools what they do with one of this node's services. Takes at most 1.5 s. */
+  routing(name: string): Promise<Routing>;
 }
 
 /**
@@ -210,6 +232,14 @@ export class ServiceTracker implements Services {
 
   readonly check: Services['check'] = (name) => this.#node.check(name);
 
+  readonly watchPool: Services['watchPool'] = (name, read) => {
+    checkName(name);
+    if (this.#isStopped) return;
+    this.#node.pools.watch(this, name, async (signal) => checkedReading(await read(signal)));
+  };
+
+  readonly routing: Services['routing'] = (name) => this.#node.routing(name);
+
   warnings(): Warning[] {
     return this.#warnings.list();
   }
@@ -230,6 +260,7 @@ export class ServiceTracker implements Services {
 
   #stopChecks(): Promise<void> {
     this.#services.clear();
+    this.#node.pools.remove(this);
     this.#watcher.stop();
     this.#warnings.clear();
     return this.#history.save();

@@ -34,12 +34,16 @@ export const doubts = ['no-check', 'no-result', 'inconclusive', 'no-plugin'] as 
 export type Doubt = (typeof doubts)[number];
 
 /**
- * Can this node be relied on to serve right now? `pending` means "ask again soon". See
+ * Can this node be relied on to serve right now? `pending` means "ask again soon". `rejected` and
+ * `unrouted` mean that the node can't be relied on, yet may still get requests: a load balancer
+ * finds fault with it, or leaves it out for another reason. See
  * docs/internals/protocol/rollouts.md, "Availability".
  */
 export const availabilities = [
   'serving',
   'pending',
+  'rejected',
+  'unrouted',
   'down',
   'drained',
   'behind',
@@ -62,6 +66,7 @@ export type ObservedAvailability = ServiceAvailability | 'unknown' | 'gone';
  */
 export const instanceStates = [
   'down',
+  'rejected',
   'offline',
   'unknown',
   'starting',

@@ -1,6 +1,6 @@
 // The availability rule. See docs/internals/protocol/rollouts.md, "The last serving node".
 
-import { shortList } from '@tserf/core/internal';
+import { printable, shortList } from '@tserf/core/internal';
 import type { ObservedAvailability } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 
@@ -8,6 +8,8 @@ import type { NodeRecord } from '../node/node-record.js';
 export interface OtherNode {
   readonly name: string;
   readonly availability: ObservedAvailability;
+  /** The node's own explanation of its availability. */
+  readonly reason?: string | undefined;
   /**
    * Set if the deciding node has a maintenance or retirement record for it. This overrides its
    * report, because a node that has just come back may not have received its own record yet.
@@ -49,13 +51,18 @@ export function mayGoDown({ purpose, allowDowntime, own, others }: Takedown): Ta
   if (allowDowntime || isOutOfService(own)) return { answer: 'yes' };
   const unsettled: OtherNode[] = [];
   let isOnlyNode = true;
+  let fellow: OtherNode | undefined;
   for (const other of others) {
     isOnlyNode = false;
     if (other.recordType !== undefined) continue;
     if (other.availability === 'serving') return { answer: 'yes', witness: other.name };
     if (isUnsettled(other.availability)) unsettled.push(other);
+    if (other.availability === 'rejected') fellow ??= other;
   }
   if (isOnlyNode && purpose === 'restart') return { answer: 'yes' };
+  // If one balancer rejects every node, a fix must still get through. The nodes then take turns, for
+  // the sake of the balancers that use them.
+  if (own === 'rejected' && fellow !== undefined) return { answer: 'yes', witness: fellow.name };
   return unsettled.length > 0 ? { answer: 'wait', unsettled } : { answer: 'no' };
 }
 
@@ -69,6 +76,11 @@ export function isOutOfService(availability: ObservedAvailability | undefined): 
   );
 }
 
+/** Whether a node fails its own check or a load balancer's. */
+export function isFaulty(availability: ObservedAvailability | undefined): boolean {
+  return availability === 'down' || availability === 'rejected';
+}
+
 /** Whether an availability is expected to change without anyone's intervention. */
 export function isUnsettled(availability: ObservedAvailability | undefined): boolean {
   return availability === 'pending' || availability === 'changing' || availability === 'unknown';
@@ -77,9 +89,12 @@ export function isUnsettled(availability: ObservedAvailability | undefined): boo
 /** Explains a refusal, as in `web-2 is down, web-3 is in maintenance`. Names up to three nodes. */
 export function describeOtherNodes(others: readonly OtherNode[]): string {
   return shortList(
-    others.map(
-      ({ name, availability, recordType }) => `${name} ${stateTexts[recordType ?? availability]}`,
-    ),
+    others.map(({ name, availability, recordType, reason }) => {
+      const state = recordType ?? availability;
+      const isExplained =
+        reason !== undefined && ['pending', 'rejected', 'unrouted', 'drained'].includes(state);
+      return `${name} ${isExplained ? `is not serving, because ${printable(reason)}` : stateTexts[state]}`;
+    }),
     3,
   );
 }
@@ -90,6 +105,8 @@ const stateTexts: Record<ObservedAvailability | NodeRecord['type'], string> = {
   serving: 'is serving',
   pending: 'has not passed its check yet',
   down: 'is down',
+  rejected: 'is rejected by a load balancer',
+  unrouted: 'is left out by a load balancer',
   drained: 'is drained',
   behind: 'is drained until it has caught up',
   empty: 'has nothing to serve',

@@ -9,6 +9,8 @@ import {
   nodeReportQuery,
   reportLimits,
 } from '../handlers/report-protocol.js';
+import type { NodePools } from '../health/pools/node-pools.js';
+import { poolsQuery } from '../health/pools/protocol.js';
 import { serviceLimit, servicesQuery, warningsQuery } from '../health/protocol.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import { leaseProtocol, leasesQuery } from '../leases/protocol.js';
@@ -39,6 +41,7 @@ const agentProtocol = defineProtocol({
     log: logQuery,
     keyring: keyringQuery,
     leases: leasesQuery,
+    pools: poolsQuery,
     ...leaseProtocol.queries,
     ...inventoryProtocol.queries,
   },
@@ -52,6 +55,7 @@ export function agentTarget(
   agent: Agent,
   handlers: Handlers,
   leases: LeaseTable,
+  pools: NodePools,
   status: NodeStatus,
   startedAtMs: number,
 ) {
@@ -67,6 +71,8 @@ export function agentTarget(
       ...leases.queries,
       ...inventoryQueries(() => status.inventory()),
       leases: () => leases.list(),
+      pools: ({ service }: { service: string }, { from }: { readonly from: string }) =>
+        pools.answer(service, from),
       services: () => handlers.plugins.services().slice(0, serviceLimit),
       warnings: async () => (await status.warnings()).slice(0, serviceLimit),
       clock: () => Date.now(),

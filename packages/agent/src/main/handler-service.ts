@@ -18,11 +18,12 @@ import { Handlers } from '../handlers/handlers.js';
 import { progressRequest } from '../handlers/schedule/schedules.js';
 import type { HandlersConfig } from '../handlers/settings.js';
 import { NodeServices } from '../health/node-services.js';
+import { Balancers } from '../health/pools/balancers.js';
 import { nodeLeases } from '../leases/node-leases.js';
 import { MaintenanceService } from '../maintenance/maintenance-service.js';
 import type { RecordStore } from '../maintenance/record-store.js';
 import type { Agent } from '../node/agent.js';
-import { agentPlugin, maintenancePlugin } from '../node/declared-queries.js';
+import { agentPlugin, askerOf, maintenancePlugin } from '../node/declared-queries.js';
 import type { PluginRequest, Service } from '../node/service.js';
 import { answerQuery } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
@@ -38,7 +39,15 @@ export async function startHandlers(
   const dir = dataDirOf(agent.config);
   let signing: OpenedOperators | undefined;
   const tokenFor = scriptTokens(agent.access);
+  const balancers = new Balancers({
+    ...askerOf((name, payload, options) => agent.query(name, payload, options)),
+    balancers: () => status.balancers(),
+    log: agent.log,
+  });
   const services = new NodeServices({
+    balancers,
+    warnOfPools: (message) => void status.warn('pool', message),
+    members: () => agent.members(),
     setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
     flushTags: () => agent.flushTags(),
     changed: () => status.servicesChanged(),
@@ -52,6 +61,7 @@ export async function startHandlers(
   const status: NodeStatus = new NodeStatus(agent, {
     records: () => records.table.inEffect(Date.now()),
     services: () => services.list(),
+    pools: () => services.pools.list(),
     plugins: () => handlers.plugins.names(),
     isExpected: (service) => services.isExpected(service),
     arePluginsRunning: () => handlers.plugins.areRunning(),
@@ -104,7 +114,7 @@ export async function startHandlers(
   // Loaded on first use, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
-      agentTarget(agent, handlers, leases, status, startedAtMs),
+      agentTarget(agent, handlers, leases, services.pools, status, startedAtMs),
     );
     return own;
   };
@@ -137,6 +147,7 @@ export async function startHandlers(
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
   return {
     async stop() {
+      balancers.stop();
       await Promise.all([handlers.stop(), status.stop()]);
     },
     shuttingDown: () => status.shuttingDown(),

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
 import { byCodePoint, shortList } from '@tserf/core/internal';
+import type { ServiceReport } from '../health/service-report.js';
 import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
 import { leaseLimits } from '../leases/limits.js';
@@ -90,7 +91,7 @@ export class Clearance {
         if (result.status === 'silent') return silent(name);
         leases.set(name, lease);
       }
-      const reportOf = (name: string, service: string) => leases.get(name)?.availability(service);
+      const reportOf = (name: string, service: string) => leases.get(name)?.report(service);
       checked.push(...this.#nodesOf(scope.services, [...names], reportOf, silentOf));
     }
     const stale = this.#leases.find(({ isFresh }) => !isFresh);
@@ -125,7 +126,7 @@ export class Clearance {
     const inventory = await this.#host.inventory();
     const unheard = inventory.filter(({ name, isAlive }) => isAlive && !surveys.has(name));
     const reportOf = (name: string, service: string) =>
-      surveys.get(name)?.services.find((report) => report.name === service)?.availability;
+      surveys.get(name)?.services.find((report) => report.name === service);
     const silentOf = (service: string) =>
       nodesWithRelease(unheard, service).map(({ name }) => name);
     const members = [...surveys.keys()];
@@ -140,20 +141,20 @@ export class Clearance {
   #nodesOf(
     services: readonly string[],
     members: readonly string[],
-    reportOf: (member: string, service: string) => ServiceAvailability | undefined,
+    reportOf: (member: string, service: string) => ServiceReport | undefined,
     silentOf: Group['silentOf'],
   ): ServiceNodes[] {
     const names = members.filter((name) => name !== this.#node).sort(byCodePoint);
-    const other = (name: string, availability: ObservedAvailability | undefined) =>
-      availability === undefined
+    const other = (name: string, report: Pick<OtherNode, 'availability' | 'reason'> | undefined) =>
+      report === undefined
         ? []
-        : { name, availability, recordType: this.#host.store.effectOn(name)?.type };
+        : { ...report, name, recordType: this.#host.store.effectOn(name)?.type };
     return services.map((service) => ({
       service,
-      own: reportOf(this.#node, service) ?? 'unknown',
+      own: reportOf(this.#node, service)?.availability ?? 'unknown',
       others: [
         ...names.flatMap((name) => other(name, reportOf(name, service))),
-        ...silentOf(service).flatMap((name) => other(name, 'unknown')),
+        ...silentOf(service).flatMap((name) => other(name, { availability: 'unknown' })),
       ],
     }));
   }
@@ -202,7 +203,10 @@ function witnessesOf({ others }: ServiceNodes): string[] {
   const eligible = others.filter(({ recordType }) => recordType === undefined);
   const withState = (state: ServiceAvailability) =>
     eligible.flatMap(({ name, availability }) => (availability === state ? name : []));
-  return [...withState('serving'), ...withState('pending')].slice(0, witnessLimit);
+  return [...withState('serving'), ...withState('pending'), ...withState('rejected')].slice(
+    0,
+    witnessLimit,
+  );
 }
 
 function leaseAsker(host: MaintenanceHost): LeaseAsker {

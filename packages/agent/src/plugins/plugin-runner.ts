@@ -176,7 +176,7 @@ export class PluginRunner {
       },
       host.services,
     );
-    const { watch, report, warn, remove, list, declare, check } = this.services;
+    const { watch, report, warn, remove, list, declare, check, watchPool, routing } = this.services;
     this.#peers = new PluginPeers(
       host.peers,
       (request) => host.routeRequest?.(this, request) ?? this.respond(request),
@@ -208,7 +208,7 @@ export class PluginRunner {
         this.#tags.add(tag);
         return host.setTag(this, tag, value);
       },
-      services: { watch, report, warn, remove, list, declare, check },
+      services: { watch, report, warn, remove, list, declare, check, watchPool, routing },
       status: () => host.status(),
       inventory: (options) => host.inventory(options),
       leases: host.leases,

@@ -3,6 +3,8 @@ import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { QueryEvent, QueryResponse, RequestError, UserEvent } from '@tserf/core';
 import { abortable, Ownership, RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
+import type { PoolReader } from '../health/pools/pool.js';
+import { checkedReading } from '../health/pools/protocol.js';
 import {
   checkedDeclarations,
   checkedWatch,
@@ -53,6 +55,7 @@ let dispatch: Dispatch;
 let known: Snapshot;
 /** The agent schedules the checks of services, and this thread runs them. */
 const checks = new Map<string, ServiceCheck>();
+const pools = new Map<string, PoolReader>();
 const responders = new PluginResponders();
 const ownership = new Ownership(
   () => known.all,
@@ -148,6 +151,17 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
       calls.set(id, aborter);
       const check = checks.get(name) ?? (() => 'unknown' as const);
       return resultOfCheck(check, aborter.signal).finally(() => calls.delete(id));
+    },
+    async readPool(id, name) {
+      const read = pools.get(name);
+      if (read === undefined) throw new Error(`this thread has no pool '${name}'`);
+      const aborter = new AbortController();
+      calls.set(id, aborter);
+      try {
+        return checkedReading(await read(aborter.signal));
+      } finally {
+        calls.delete(id);
+      }
     },
     abort: (id) => calls.get(id)?.abort(),
     queryUpdate(query, update) {
@@ -299,6 +313,12 @@ const context: HandlerContext = {
       update(await limited(() => agent.declareServices(checked)));
     },
     check: (name) => limited(() => agent.runChecks(name)),
+    watchPool(name, read) {
+      checkName(name);
+      pools.set(name, read);
+      send(() => agent.watchPool(name));
+    },
+    routing: (name) => limited(() => agent.routing(name)),
   },
   status: () => limited(() => agent.status()),
   inventory: (options) => limited(() => agent.inventory(options)),

@@ -10,6 +10,8 @@ import type {
   SerfMember,
 } from '@tserf/core';
 import type { CheckResult } from '../health/check.js';
+import type { PoolReading } from '../health/pools/pool.js';
+import type { Routing } from '../health/pools/routing.js';
 import type { ServiceStatus } from '../health/protocol.js';
 import type { ServiceDeclaration } from '../health/service-report.js';
 import type { WatchOptions } from '../health/services.js';
@@ -78,6 +80,8 @@ export interface ThreadFunctions {
   queryEnd(query: number, early: boolean): void;
   /** Runs the check of a service. `abort` with the same id aborts its signal. */
   checkService(id: number, name: string): Promise<CheckResult | undefined>;
+  /** Reads a pool. `abort` with the same id aborts its signal. */
+  readPool(id: number, name: string): Promise<PoolReading>;
   reconfigure(config: PluginConfig): Promise<Result>;
   stop(): Promise<Result>;
 }
@@ -98,6 +102,8 @@ export interface AgentFunctions
   declareServices(services: readonly ServiceDeclaration[]): Promise<Snapshot>;
   /** Runs the checks of all plugins. */
   runChecks(name: string): Promise<CheckResult | undefined>;
+  watchPool(name: string): void;
+  routing(name: string): Promise<Routing>;
   /** Checks the signed command of a call in progress. */
   authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;

@@ -216,12 +216,15 @@ export class PluginThreads {
   #connect(port: MessagePort): void {
     const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
     const queries = new Map<number, Query>();
-    const checkService = async (name: string, signal: AbortSignal) => {
+    const idFor = (signal: AbortSignal) => {
       const id = ++this.#lastCall;
       signal.addEventListener('abort', () => void thread.abort.asEvent(id));
+      return id;
+    };
+    const checkService = async (name: string, signal: AbortSignal) => {
       // If the thread exits during the check, the result is unknown, because that says nothing
       // about the service's health.
-      return (await thread.checkService(id, name).catch(() => undefined)) ?? 'unknown';
+      return (await thread.checkService(idFor(signal), name).catch(() => undefined)) ?? 'unknown';
     };
     const functions: AgentFunctions = {
       log: (level, text) => log[level](text),
@@ -240,6 +243,9 @@ export class PluginThreads {
       declareServices: (declared) => services.declare(declared).then(() => this.#snapshot()),
       warn: services.warn,
       runChecks: services.check,
+      watchPool: (name) =>
+        services.watchPool(name, (signal) => thread.readPool(idFor(signal), name)),
+      routing: services.routing,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       status: this.#context.status,
       inventory: this.#context.inventory,

@@ -1,5 +1,7 @@
 import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
+import type { Balancer } from '../health/pools/balancers.js';
+import type { PublishedPool } from '../health/pools/pool.js';
 import type { LocalService } from '../health/service-report.js';
 import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
@@ -9,6 +11,7 @@ import { hungTag } from '../node/tags/hung-tag.js';
 import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
 import { nodeStates } from './node-states.js';
+import { isRunning, type PlacedPool, poolVerdict } from './pool-verdicts.js';
 import type {
   ClusterStatus,
   InventoryNode,
@@ -63,11 +66,26 @@ export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
     .sort((one, other) => byCodePoint(one.name, other.name));
 }
 
+/** Returns the nodes that `clusterStatus` lists and that maintain pools. */
+export function balancerNodes(facts: StatusFacts): Balancer[] {
+  return nodesOf(facts)
+    .filter(({ isExempt, pools }) => !isExempt && pools.length > 0)
+    .map(({ name, absence, pools }) => ({
+      name,
+      isAlive: absence === undefined,
+      hasShutDown: absence?.cause === 'stopped',
+      pools,
+    }));
+}
+
 /** A member's entry reaches every agent within this time, even if its announcement is lost. */
 const entryLimitMs = 120_000;
 
 /** An instance may be unknown for this long while a plugin restarts and runs its first checks. */
 const unknownGraceMs = 30_000;
+
+/** A balancer may reject an instance for this long while it restarts without a drain. */
+const rejectedGraceMs = 30_000;
 
 /** The facts about one node, from all sources. */
 interface Node {
@@ -77,6 +95,7 @@ interface Node {
   readonly services: readonly LocalService[];
   readonly plugins: readonly string[] | undefined;
   readonly warnings: readonly NodeWarning[];
+  readonly pools: readonly PublishedPool[];
   readonly isEphemeral: boolean;
   /** Whether it may be absent only because this agent has not reached it yet. */
   readonly isUnreached: boolean;
@@ -93,6 +112,8 @@ interface Node {
 interface Placement {
   readonly node: Node;
   readonly service: LocalService;
+  /** The service's pools, on all nodes. */
+  readonly pools: readonly PlacedPool[];
 }
 
 function nodesOf(facts: StatusFacts): Node[] {
@@ -126,6 +147,7 @@ function nodesOf(facts: StatusFacts): Node[] {
         // A live node with a tombstone has come back, and its new entry has not arrived yet.
         plugins: known?.isRemoved ? undefined : known && (known.plugins ?? []),
         warnings: absence === undefined ? withHungWarning(known?.warnings ?? [], tags) : [],
+        pools: known?.pools ?? [],
         isEphemeral,
         isUnreached: member === undefined && facts.isSettled === false,
         absence,
@@ -178,11 +200,12 @@ function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
 
 /** Groups nodes by service name. */
 function placementsOf(nodes: readonly Node[]): Map<string, Placement[]> {
+  const pools = poolsOf(nodes);
   const byService = new Map<string, Placement[]>();
   for (const node of nodes)
     for (const service of node.services) {
       const placements = byService.get(service.name) ?? [];
-      placements.push({ node, service });
+      placements.push({ node, service, pools: pools.get(service.name) ?? [] });
       byService.set(service.name, placements);
     }
   for (const [name, placements] of byService) {
@@ -193,6 +216,25 @@ function placementsOf(nodes: readonly Node[]): Map<string, Placement[]> {
     if (counted.length === 0) byService.delete(name);
     else byService.set(name, counted);
   }
+  return byService;
+}
+
+/** Groups pools by service name. */
+function poolsOf(nodes: readonly Node[]): Map<string | undefined, PlacedPool[]> {
+  const byService = new Map<string | undefined, PlacedPool[]>();
+  for (const { name, pools, tags, absence, maintenance } of nodes.filter(
+    ({ isExempt }) => !isExempt,
+  ))
+    for (const pool of pools) {
+      const placed = byService.get(pool.service) ?? [];
+      placed.push({
+        ...pool,
+        balancer: name,
+        isAbsent: absence !== undefined || Object.hasOwn(tags, hungTag),
+        isInMaintenance: maintenance !== undefined,
+      });
+      byService.set(pool.service, placed);
+    }
   return byService;
 }
 
@@ -223,7 +265,7 @@ function summarizeService(
     serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
     versions: versionsOf(nodes),
-    warnings: serviceWarnings({ name, instances }, facts),
+    warnings: serviceWarnings({ name, instances, pools: placements[0]?.pools ?? [] }, facts),
     nodes,
   };
 }
@@ -240,9 +282,11 @@ function instanceOf(
   const offline = state === 'offline' ? absence : undefined;
   const sinceMs = offline?.sinceMs ?? sinceOf(state, previous, facts);
   const isPlanned = state === 'drained' || offline?.cause === 'stopped';
+  const mayBeRestarting = state === 'rejected' && placement.pools.some(isRunning);
   const isInGrace =
     state === 'starting' ||
     (state === 'unknown' && facts.nowMs - sinceMs < unknownGraceMs) ||
+    (mayBeRestarting && facts.nowMs - sinceMs < rejectedGraceMs) ||
     (isPlanned && !isOverdue({ sinceMs }, facts));
   return { node, ...verdict, ...(version !== undefined && { version }), sinceMs, isInGrace };
 }
@@ -256,7 +300,7 @@ const doubtVerdicts: Record<Doubt, Verdict> = {
   'no-plugin': { state: 'unknown', reason: 'the plugin that checks it is not running' },
 };
 
-function instanceState({ node, service }: Placement): Verdict {
+function instanceState({ node, service, pools }: Placement): Verdict {
   if (node.maintenance) return { state: 'maintenance' };
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };
@@ -269,13 +313,15 @@ function instanceState({ node, service }: Placement): Verdict {
     return { state: 'drained', reason: 'it has not caught up with the desired state' };
   if (isDrained(node.tags, service.name))
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
+  const lowered = poolVerdict(node.name, pools);
+  if (lowered !== undefined) return lowered;
   if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };
   return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
 }
 
 function serviceState(nodes: readonly ServiceInstance[]): ServiceSummary['state'] {
   const states = new Set(nodes.map(({ state }) => state));
-  const isBroken = states.has('down') || states.has('offline');
+  const isBroken = states.has('down') || states.has('rejected') || states.has('offline');
   if (states.has('serving')) return isBroken ? 'degraded' : 'ok';
   if (states.has('unchecked')) return isBroken ? 'degraded' : 'unchecked';
   if (states.has('unknown')) return 'unknown';
@@ -289,7 +335,8 @@ function isServiceInGrace(
   state: ServiceSummary['state'],
   nodes: readonly ServiceInstance[],
 ): boolean {
-  if (nodes.some(({ state }) => state === 'down')) return false;
+  if (nodes.some(({ state, isInGrace }) => ['down', 'rejected'].includes(state) && !isInGrace))
+    return false;
   if (state === 'degraded')
     return nodes.every(({ state, isInGrace }) => state !== 'offline' || isInGrace);
   // One node in its grace period is enough, because the outage ends as soon as any node returns.

@@ -1,4 +1,5 @@
 import type { Tags } from '@tserf/core';
+import type { PublishedPool } from '../health/pools/pool.js';
 import type { LocalService } from '../health/service-report.js';
 import type { NodeRecord } from '../node/node-record.js';
 import type { ClusterStatus } from './protocol.js';
@@ -38,6 +39,7 @@ export interface StatusMember {
 export interface KnownNode {
   readonly node: string;
   readonly services: readonly LocalService[];
+  readonly pools?: readonly PublishedPool[] | undefined;
   readonly plugins?: readonly string[];
   readonly warnings?: readonly NodeWarning[] | undefined;
   readonly isEphemeral?: boolean;

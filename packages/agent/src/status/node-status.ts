@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberEvent } from '@tserf/core';
+import type { Balancer } from '../health/pools/balancers.js';
 import type { Warning } from '../health/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { stateWarning } from '../state/state-files.js';
 import { realClock } from '../system/clock.js';
 import { dataDirOf } from '../system/data-dir.js';
-import { clusterStatus, inventoryNodes } from './cluster-status.js';
+import { balancerNodes, clusterStatus, inventoryNodes } from './cluster-status.js';
 import type { InventoryOptions, KnownNode, StatusFacts } from './facts.js';
 import type { Inventory, InventoryHost } from './inventory/inventory.js';
 import type { OwnWarnings, WarningSources } from './own-warnings.js';
@@ -17,7 +18,10 @@ import type { StatusConfig } from './settings.js';
 /** What the status needs from the other parts of an agent. */
 export interface StatusSources
   extends WarningSources,
-    Pick<InventoryHost, 'records' | 'services' | 'isExpected' | 'plugins' | 'arePluginsRunning'> {
+    Pick<
+      InventoryHost,
+      'records' | 'services' | 'pools' | 'isExpected' | 'plugins' | 'arePluginsRunning'
+    > {
   /** See `StatusFacts.hasJoined`. */
   hasJoined(): Promise<boolean>;
 }
@@ -59,6 +63,11 @@ export class NodeStatus {
   async nodes({ syncWith = [] }: InventoryOptions = {}): Promise<InventoryNode[]> {
     await (await this.#inventoryIfAny())?.replicator.syncNow(syncWith);
     return inventoryNodes(this.#facts());
+  }
+
+  /** The nodes that maintain pools, and are alive or expected back. */
+  balancers(): Balancer[] {
+    return this.#inventory?.hasPools ? balancerNodes(this.#facts()) : [];
   }
 
   /** The nodes in the status, including ephemeral ones that are listed only for a service. */

@@ -26,6 +26,7 @@ const serviceInstanceSchema = z.object({
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
    * - `down`: its check is failing.
+   * - `rejected`: its load balancer finds fault with it, or is not running.
    * - `offline`: the node has failed or shut down.
    * - `maintenance`: the node is in maintenance, whether or not it is running.
    */
@@ -37,7 +38,8 @@ const serviceInstanceSchema = z.object({
   sinceMs: time,
   /**
    * Whether the instance is not serving but is expected back: it is `starting`, or it has been
-   * `drained` or shut down for less than the grace period, or `unknown` for less than 30 s.
+   * `drained` or shut down for less than the grace period, or `unknown` or `rejected` for less than
+   * 30 s.
    */
   isInGrace: z.boolean(),
 });
@@ -48,7 +50,7 @@ const serviceSummarySchema = z.object({
   /**
    * - `outage`: no node serves it, and none of the reasons below applies.
    * - `unknown`: no node is known to serve it, but one may.
-   * - `degraded`: it is served, but `down` or `offline` on some nodes.
+   * - `degraded`: it is served, but `down`, `rejected` or `offline` on some nodes.
    * - `starting`, `maintenance`: no node serves it for that reason, and it is not `down` or
    *   `offline` anywhere.
    * - `unchecked`: like `ok`, but no node that receives its requests has a check.

@@ -2,11 +2,13 @@ import { shortList } from '@tserf/core/internal';
 import type { LocalService } from '../health/service-report.js';
 import { describeDifferences, differingSettings } from '../health/setting-digests.js';
 import type { StatusFacts } from './facts.js';
+import { balancerWarning, type PlacedPool } from './pool-verdicts.js';
 import type { ServiceInstance, ServiceSummary } from './protocol.js';
 
 /** One service across its nodes. */
 export interface ComparedService {
   readonly name: string;
+  readonly pools: readonly PlacedPool[];
   /** Worst first. Each has the service's part of its node's inventory entry. */
   readonly instances: readonly (ServiceInstance & { readonly published: LocalService })[];
 }
@@ -16,6 +18,7 @@ type Rule = (service: ComparedService, facts: StatusFacts) => string | undefined
 
 /** By the name of the warning. */
 const rules: Readonly<Record<string, Rule>> = {
+  balancer: ({ pools }) => balancerWarning(pools),
   health: unknownHealth,
   settings: differentSettings,
 };

@@ -37,6 +37,8 @@ import {
 import { queryForEvent } from '@tserf/core/internal';
 import type { AuditRecord } from '@tserf/signing';
 import { NodeServices } from '../health/node-services.js';
+import type { NodePools } from '../health/pools/node-pools.js';
+import type { PoolReading } from '../health/pools/pool.js';
 import type { ServiceStatus, Warning } from '../health/protocol.js';
 import { nodeLeases } from '../leases/node-leases.js';
 import { leaseProtocol } from '../leases/protocol.js';
@@ -84,6 +86,7 @@ export class TestHandler {
   readonly log: string[] = [];
   readonly #definition: HandlerDefinition;
   readonly #on: readonly string[];
+  readonly #pools: NodePools;
   readonly #runner: PluginRunner;
   readonly #peers: TestPeers;
   readonly #members = new Map<string, SerfMember>();
@@ -147,6 +150,7 @@ export class TestHandler {
       services.tagsAnnounced(announced, operatorTags);
       this.#peers.tagsChanged();
     });
+    this.#pools = services.pools;
     const leases = nodeLeases(services);
     this.#queries = new TestQueries(node, given, (plugin) => {
       if (plugin === leaseProtocol.plugin) return builtInTarget(leaseProtocol, leases);
@@ -205,6 +209,11 @@ export class TestHandler {
   /** The services that the plugin reports. */
   get services(): readonly ServiceStatus[] {
     return this.#runner.services.list();
+  }
+
+  /** Reads the pools that the plugin reports, by name. */
+  pools(): Promise<Record<string, PoolReading>> {
+    return this.#pools.read();
   }
 
   /** The warnings that the plugin and its checks have raised. */

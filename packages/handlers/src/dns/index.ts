@@ -20,6 +20,14 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { update } = context.options;
+    // Clients cache records, so any member with a role may get requests until its drain time is up.
+    context.services.watchPool('dns', () => ({
+      state: 'up',
+      servers: context
+        .members()
+        .filter(({ tags }) => tags['role'])
+        .map(({ name }) => ({ node: name, state: 'used' })),
+    }));
     return update === undefined ? startNameServer(context) : startUpdates(context, update);
   },
 });

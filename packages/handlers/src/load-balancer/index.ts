@@ -10,6 +10,7 @@ import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-end
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
+import { observeNginx } from './observe-nginx.js';
 import { throttleWeights } from './throttle-weights.js';
 
 /** Matches names that HAProxy and nginx accept without quotes. */
@@ -52,6 +53,12 @@ const options = z
             'A command that validates the configuration. If it fails, the last good file is restored.',
           ),
         reload: z.string().default('nginx -s reload').describe('A command that reloads nginx.'),
+        pid: localPath()
+          .min(1)
+          .optional()
+          .describe(
+            'The PID file of nginx, which shows whether nginx is running. If unset, `/run/nginx.pid` is used once it has named a running process.',
+          ),
         weight_interval: duration('1m').describe(
           'If only weights have changed, nginx is not reloaded until this much time has passed since the last reload.',
         ),
@@ -85,7 +92,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
     if (nginx !== undefined) {
       const file = poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds));
-      targets.push(throttleWeights(file, nginx.weight_interval));
+      targets.push(observeNginx(throttleWeights(file, nginx.weight_interval), nginx.pid));
     }
     return keepPool(context, targets);
   },

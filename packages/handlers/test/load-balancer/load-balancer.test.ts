@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestHandler, testMember } from '@tserf/agent/testing';
@@ -17,7 +17,11 @@ const web = (number: number, weight = '1') =>
 const read = (name: string) => readFileSync(join(dir, name), 'utf8');
 const eventually = <T>(check: () => T) => vi.waitFor(check, { timeout: 30_000 });
 
-function start(nginx: { readonly upstream?: string; readonly check?: string }) {
+function start(nginx: {
+  readonly upstream?: string;
+  readonly check?: string;
+  readonly pid?: string;
+}) {
   const options = {
     select: { role: 'web' },
     port: 8080,
@@ -93,4 +97,18 @@ test('needs HAProxy or nginx', async () => {
   await expect(TestHandler.start(loadBalancer, { options })).rejects.toThrow(
     "needs 'haproxy', 'nginx' or both",
   );
+});
+
+test('reports the servers that nginx has, and that nginx has died', async () => {
+  const pid = join(dir, 'nginx.pid');
+  writeFileSync(pid, `${process.pid}\n`);
+  const handler = await start({ pid });
+  await handler.join(web(1), web(2, '0'), web(3, 'heavy'));
+  const servers = [{ state: 'used' }, { state: 'excluded' }, { state: 'rejected' }];
+  await eventually(async () => expect(await handler.pools()).toMatchObject({ nginx: { servers } }));
+
+  rmSync(pid);
+
+  expect(await handler.pools()).toMatchObject({ nginx: { state: 'down' } });
+  await handler.stop();
 });

@@ -121,7 +121,8 @@ export function failureOf(
   const others = roster.all.flatMap((other) => {
     const availability = other.availability(node?.service);
     if (other === node || availability === undefined) return [];
-    return { name: other.name, availability, recordType: other.recordType };
+    const reason = node?.service && other.lease.report(node.service)?.reason;
+    return { name: other.name, availability, reason, recordType: other.recordType };
   });
   const problem = `${name} is the last node that serves ${node?.service} (${describeOtherNodes(others)})`;
   const [tried] = roster.inState('still-down');

@@ -1,4 +1,5 @@
 import {
+  isFaulty,
   isUnsettled,
   type LeaseHolder,
   type LeaseResult,
@@ -314,7 +315,7 @@ export class Participant implements PlanNode {
     else if (this.state === 'queued') {
       // Only treat the node as up to date if its files are intact and its service is not down,
       // because a rollout also repairs drift and restarts services that are down.
-      if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
+      if (reply.holds === 'intact' && !isFaulty(this.availability(this.service)))
         this.state = 'unchanged';
     } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
@@ -334,7 +335,7 @@ export class Participant implements PlanNode {
    */
   begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
-      this.wasDown = this.availability(this.service) === 'down';
+      this.wasDown = isFaulty(this.availability(this.service));
     this.state = runningStates[step];
     this.#phase = undefined;
   }
@@ -401,7 +402,7 @@ export class Participant implements PlanNode {
   /** Why the node is down or gone, if it is. */
   get #trouble(): string | undefined {
     if (this.isGone) return 'it stopped responding';
-    if (this.availability(this.service) !== 'down') return undefined;
+    if (!isFaulty(this.availability(this.service))) return undefined;
     return this.#watch.problem ?? this.#report?.reason ?? 'its service is down';
   }
 

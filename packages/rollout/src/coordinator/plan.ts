@@ -144,7 +144,7 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
  * are excluded, because a file pushed to them is never health-checked.
  */
 export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
-  return inState(nodes, 'done').filter((node) => !isIn(node, 'empty', 'down'));
+  return inState(nodes, 'done').filter((node) => !isIn(node, 'empty', 'down', 'rejected'));
 }
 
 /** Decides the next action of a failed restart. Only the nodes that have gone down are restored. */
@@ -187,7 +187,10 @@ export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
 
 /** Whether a node has gone down or disappeared after its switch. */
 function hasLapsed(node: PlanNode): boolean {
-  return node.state === 'done' && (isIn(node, 'gone') || (isIn(node, 'down') && !node.wasDown));
+  return (
+    node.state === 'done' &&
+    (isIn(node, 'gone') || (isIn(node, 'down', 'rejected') && !node.wasDown))
+  );
 }
 
 function decideRollback(
@@ -237,10 +240,10 @@ function nextBatch(
     starting.length < down.length + idle.length || candidates.some((node) => isIn(node, 'pending'));
   const servers = new Servers(nodes);
   const taking = new Set(starting);
-  for (const node of isOthersTurn ? [] : candidates.filter((each) => isIn(each, 'serving'))) {
+  for (const node of isOthersTurn ? [] : inOrderOf(candidates, 'rejected', 'unrouted', 'serving')) {
     if (room(Math.max(1, batch - servers.outOfService(node.service, taking))) === 0) break;
     const others = servers.others(node.service, taking, node);
-    if (mayRestart({ own: 'serving', others, allowDowntime }).answer !== 'yes') continue;
+    if (mayRestart({ own: ownOf(node), others, allowDowntime }).answer !== 'yes') continue;
     starting.push(node);
     taking.add(node);
   }
@@ -272,7 +275,9 @@ class Servers {
    */
   witness(service: string | undefined, taking: ReadonlySet<PlanNode>): PlanNode | undefined {
     const others = this.others(service, taking);
-    const verdict = mayRestart({ own: 'serving', others, allowDowntime: false });
+    const isRejected = [...taking].some((node) => node.availability(service) === 'rejected');
+    const own = isRejected ? 'rejected' : 'serving';
+    const verdict = mayRestart({ own, others, allowDowntime: false });
     if (verdict.answer !== 'yes') return undefined;
     return this.#of(service).all.find(({ name }) => name === verdict.witness);
   }
@@ -330,17 +335,18 @@ function irreplaceableNode(
   nodes: readonly PlanNode[],
 ): PlanNode | undefined {
   for (const service of new Set(nodes.flatMap((node) => node.service ?? []))) {
-    const due = nodes.filter(
-      (node) => node.service === service && isUnstarted(node) && isIn(node, 'serving'),
-    );
+    const unstarted = nodes.filter((node) => node.service === service && isUnstarted(node));
+    const due = inOrderOf(unstarted, 'serving', 'rejected', 'unrouted');
     // Checking one of them is enough, provided that it can be the witness for the rest.
     const next = due.find(({ recordType }) => recordType === undefined) ?? due[0];
+    if (next === undefined) continue;
+    // Unless this node is serving, the others that are due cannot rely on it to get repaired first.
+    const blocked = new Set(isIn(next, 'serving') ? [] : due);
+    const mayRecover = (node: PlanNode) => !blocked.has(node) && mayBeRepaired(node, service);
     const others = serversOf(nodes, service)
       .filter((node) => node !== next)
-      .map((node) =>
-        asOther(node, mayBeRepaired(node, service) ? 'changing' : node.availability(service)),
-      );
-    if (next && mayRestart({ own: 'serving', others, allowDowntime }).answer === 'no') return next;
+      .map((node) => asOther(node, mayRecover(node) ? 'changing' : node.availability(service)));
+    if (mayRestart({ own: ownOf(next), others, allowDowntime }).answer === 'no') return next;
   }
   return undefined;
 }
@@ -371,7 +377,8 @@ function mayBeRepaired(node: PlanNode, service: string): boolean {
  */
 function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   const holders = inState(nodes, 'done', 'unchanged');
-  if (holders.some((node) => isIn(node, 'serving', 'drained', 'behind'))) return { type: 'commit' };
+  if (holders.some((node) => isIn(node, 'serving', 'drained', 'behind', 'unrouted')))
+    return { type: 'commit' };
   // A file may be pushed before the first release of its service. No node can be healthy in that
   // case, so commit anyway.
   const isUnreleased = nodes.every(
@@ -393,6 +400,18 @@ function act(type: NodeStep | 'refresh' | 'blame', nodes: readonly PlanNode[]): 
 
 function inState(nodes: readonly PlanNode[], ...states: readonly NodeState[]): PlanNode[] {
   return nodes.filter(({ state }) => state !== undefined && states.includes(state));
+}
+
+/** Returns the nodes that have one of these availabilities, in that order. */
+function inOrderOf(
+  nodes: readonly PlanNode[],
+  ...availabilities: readonly ObservedAvailability[]
+): PlanNode[] {
+  return availabilities.flatMap((each) => nodes.filter((node) => isIn(node, each)));
+}
+
+function ownOf(node: PlanNode): ObservedAvailability {
+  return node.availability(node.service) ?? 'unknown';
 }
 
 function isIn(node: PlanNode, ...availabilities: readonly ObservedAvailability[]): boolean {

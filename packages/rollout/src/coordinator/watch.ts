@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Watching until the commit".
 
-import { isUnsettled, type ObservedAvailability, renewMs } from '@tserf/agent/plugin';
+import { isFaulty, isUnsettled, type ObservedAvailability, renewMs } from '@tserf/agent/plugin';
 import type { MessageReply } from '../protocol/messages.js';
 import { pluginSilenceMs } from './step-machine.js';
 
@@ -39,7 +39,7 @@ export const unobserved: WatchState = { passedMs: Number.NEGATIVE_INFINITY };
 
 export function afterObservation(state: WatchState, observation: Observation): WatchState {
   const { atMs, availability, check, reason = 'it does not report its health' } = observation;
-  const hasFailed = observation.isFailing || availability === 'down' || check.status === 'failed';
+  const hasFailed = observation.isFailing || isFaulty(availability) || check.status === 'failed';
   if (!hasFailed && !isUnsettled(availability) && check.status !== 'running')
     return { passedMs: atMs };
 

@@ -1,4 +1,4 @@
-import type { ObservedAvailability } from '@tserf/agent/plugin';
+import { isFaulty, type ObservedAvailability } from '@tserf/agent/plugin';
 import { decideUpdate, type Limits, type PlanNode } from '../coordinator/plan.js';
 import type { NodeState } from '../protocol/progress.js';
 
@@ -74,8 +74,8 @@ export class IdealNode implements PlanNode {
     if (this.#reports === undefined)
       return isOwn || (this.state === undefined && service !== undefined) ? 'gone' : undefined;
     const reported = service === undefined ? undefined : this.#reports.get(service);
-    if (reported === 'drained') return reported;
-    if (reported === 'down' || reported === 'behind' || reported === 'empty')
+    if (reported === 'drained' || reported === 'unrouted') return reported;
+    if (isFaulty(reported) || reported === 'behind' || reported === 'empty')
       return this.state === 'done' ? 'serving' : reported;
     // The rollout would wait for a pending check or a running change to finish.
     return reported !== undefined || isOwn ? 'serving' : undefined;

@@ -5,6 +5,7 @@ import { interruptedTwice } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import { awaitDrain, awaitRouting } from './balancer-waits.js';
 import { HaltedError, RestoredError } from './change-errors.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
 
@@ -66,10 +67,7 @@ export class ResourceChanger {
     const { resource } = change;
     const isEmpty = await resource.isEmpty?.();
     await change.setSwitching(true);
-    if (resource.drainMs !== undefined && !isEmpty) {
-      change.enter('draining');
-      await this.#host.pause(resource.drainMs);
-    }
+    if (!isEmpty) await awaitDrain(this.#host, resource, change);
     change.enter('removing');
     await this.#journal.forget();
     this.isUnhealthy = false;
@@ -156,10 +154,7 @@ export class ResourceChanger {
     if (times - agentRestarts >= attemptsLimit) throw new StepError(interruptedTwice);
     change.signal.throwIfAborted();
     await change.setSwitching(true);
-    if (resource.drainMs !== undefined && phase !== 'check') {
-      change.enter('draining');
-      await pauseStep(this.#host, resource.drainMs, change.signal);
-    }
+    if (phase !== 'check') await awaitDrain(this.#host, resource, change);
     if (phase === 'activate') {
       await markers.clear();
       await this.#countAttempt(pending, change);
@@ -181,10 +176,14 @@ export class ResourceChanger {
     this.isUnhealthy = false;
     await change.setSwitching(false);
     // The previous version has already proven itself, and someone is waiting for the rollout to end.
-    if (!isChecked || pending.isHalted) return;
+    if (!isChecked || change.awaitsRelease || pending.isHalted) return;
     this.isWatching = true;
     try {
+      const routed = () =>
+        awaitRouting(this.#host, resource, change, () => this.#awaitHealth(change, {}));
+      await routed();
       await this.#awaitHealth(change, { forMs: healthyForMs });
+      await routed();
     } finally {
       this.isWatching = false;
     }

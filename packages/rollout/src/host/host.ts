@@ -12,6 +12,7 @@ import {
   type MemberReplies,
   nodesWithPlugin,
   type OutputOf,
+  type Routing,
   reasonOf,
   type ServiceDeclaration,
   type Supervise,
@@ -103,6 +104,8 @@ export interface RolloutHost {
    * Replaces this plugin's service declarations. Resolves once the `drain` tag has been broadcast.
    */
   declare(services: readonly ManagedService[]): Promise<void>;
+  /** Asks the load balancers what they do with one of this node's services. */
+  routing(service: string): Promise<Routing>;
   /**
    * Returns some live members that have a version's files, or just this node if it has them.
    * Undefined if the version has no manifest.

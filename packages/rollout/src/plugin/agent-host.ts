@@ -67,6 +67,7 @@ export function agentHost(
     ask: network.ask,
     askAgent: network.askAgent,
     declare: (declared) => services.declare(declared),
+    routing: context.services.routing,
     announce: (entry) => announceResult(context, kind, entry),
     report: (problems) => context.problem(problemText(problems)),
     warn: (name, problems) => context.services.warn(name, problemText(problems)),

@@ -67,8 +67,8 @@ export interface Resource<C extends Content = Content> {
    */
   readonly health?: ResourceHealth | undefined;
   /**
-   * If set, the `service` is added to the `drain` tag, and `activate` is delayed by this long so
-   * that in-flight requests can finish. Default: no draining.
+   * If set, the `service` is added to the `drain` tag, and `activate` is delayed by up to this long
+   * so that in-flight requests can finish. Default: no draining.
    */
   readonly drainMs?: number | undefined;
   /** Digests of the settings that should be the same on all nodes of the `service`. */

@@ -24,7 +24,7 @@ export const serviceShape = {
   drain: durationOrZero()
     .optional()
     .describe(
-      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish.',
+      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish, or until HAProxy has none left.',
     ),
   health: checkSchema
     .refine(

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { InputOf } from '@tserf/client';
 import type { Timer } from '@tserf/core/internal';
+import { type PublishedPool, poolLimits } from '../../health/pools/pool.js';
 import { serviceLimit } from '../../health/protocol.js';
 import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
@@ -24,6 +25,8 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
   /** The names of the plugins that are active on this node. */
   plugins(): readonly string[];
   services(): readonly LocalService[];
+  /** Undefined until every pool has been read. Omitted by hosts that have none. */
+  pools?(): readonly PublishedPool[] | undefined;
   /** Whether a service that is empty on this node is still meant to run in the cluster. */
   isExpected(service: string): boolean;
   /**
@@ -120,6 +123,10 @@ export class Inventory {
     return this.#table.changes;
   }
 
+  get hasPools(): boolean {
+    return this.#table.hasPools;
+  }
+
   /** Returns the current state of all nodes. */
   nodes(): KnownNode[] {
     this.#update();
@@ -202,12 +209,14 @@ export class Inventory {
       .filter((name) => name.length <= pluginLimits.nameLength)
       .sort()
       .slice(0, pluginLimits.count);
+    const pools = this.#ownPools(before?.pools ?? []);
     const content = {
       isEphemeral: host.config().isEphemeral,
       isRemoved: false,
       warnings: host.warnings(),
       plugins,
       services,
+      pools: pools.length > 0 ? pools : undefined,
     };
     // Bump the revision at every start, so that agents that were offline learn that this node came
     // back in the meantime.
@@ -237,6 +246,19 @@ export class Inventory {
     // What was known before the agent started says nothing about the present.
     if (this.#isAnnounced && nowMs - this.#incompleteSinceMs < restartMs) return previous;
     return previous.map(({ isDown, ...service }) => ({ ...service, doubt: 'no-plugin' }));
+  }
+
+  /** Keeps the pools of a plugin that isn't running, because their balancers still route. */
+  #ownPools(before: readonly PublishedPool[]): readonly PublishedPool[] {
+    const current = this.#host.pools?.();
+    if (current === undefined) return before;
+    if (this.#incompleteSinceMs === undefined) return current;
+    if (this.#host.clock.nowMs() - this.#incompleteSinceMs < restartMs) return before;
+    const unknown = { state: 'unknown', reason: 'its plugin is not running', unused: [] } as const;
+    const missing = before
+      .filter((old) => !current.some((it) => it.name === old.name && it.service === old.service))
+      .map((pool) => ({ ...pool, ...unknown }));
+    return [...current, ...missing].slice(0, poolLimits.pools);
   }
 
   #runRounds(): Promise<void> {

@@ -1,6 +1,7 @@
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
+import { publishedPoolsSchema } from '../../health/pools/protocol.js';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
 import { versionLimit } from '../../health/service-report.js';
 import { areValidDigests } from '../../health/setting-digests.js';
@@ -8,7 +9,10 @@ import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
 
-/** Maximum number of nodes in an inventory, and of services across all nodes. */
+/**
+ * Maximum number of nodes in an inventory, and of services across all nodes. Pools and the servers
+ * that they list count as services.
+ */
 export const inventoryLimits = { nodes: 20_000, services: 100_000 };
 
 /** Maximum number of plugins in an entry, and the maximum length of their names. */
@@ -35,6 +39,7 @@ const entrySchema = z.object({
     .refine((warnings) => new Set(warnings.map(({ name }) => name)).size === warnings.length)
     .readonly()
     .optional(),
+  pools: publishedPoolsSchema.optional(),
   services: z
     .array(
       z.object({

@@ -48,6 +48,10 @@ export class InventoryTable {
     return Array.from(this.#rows.values(), ({ entry, absence }) => ({ ...entry, absence }));
   }
 
+  get hasPools(): boolean {
+    return [...this.#rows.values()].some(({ entry }) => entry.pools !== undefined);
+  }
+
   entryOf(node: string): Entry | undefined {
     return this.#rows.get(node)?.entry;
   }
@@ -142,7 +146,15 @@ export class InventoryTable {
     if (row === undefined || row.entry.isRemoved) return false;
     const revision = row.entry.revision + tombstoneRevisionGap;
     this.#put(
-      { ...row.entry, revision, isRemoved: true, plugins: [], warnings: [], services: [] },
+      {
+        ...row.entry,
+        revision,
+        isRemoved: true,
+        plugins: [],
+        warnings: [],
+        services: [],
+        pools: undefined,
+      },
       row.absence,
     );
     return true;
@@ -199,7 +211,7 @@ export class InventoryTable {
    */
   #makeRoomFor(entry: Entry, statuses: Statuses): boolean {
     const known = this.entryOf(entry.node);
-    const added = entry.services.length - (known?.services.length ?? 0);
+    const added = sizeOf(entry) - (known === undefined ? 0 : sizeOf(known));
     const lacksRow = () => known === undefined && this.#rows.size >= inventoryLimits.nodes;
     const lacksServices = () => added > 0 && this.#serviceCount + added > inventoryLimits.services;
     const fits = () => !lacksRow() && !lacksServices();
@@ -207,7 +219,7 @@ export class InventoryTable {
       for (const { entry: other } of [...this.#rows.values()].reverse()) {
         if (rankOf(other, statuses) !== rank || other === known || other.node === this.#self)
           continue;
-        if (lacksRow() || other.services.length > 0) this.#delete(other.node);
+        if (lacksRow() || sizeOf(other) > 0) this.#delete(other.node);
         if (fits()) break;
       }
     return fits();
@@ -231,7 +243,7 @@ export class InventoryTable {
 
   #count({ entry, bucket, hash }: Row, sign: 1 | -1): void {
     this.#digest[bucket] = (this.#digest[bucket] ?? 0) ^ hash;
-    this.#serviceCount += sign * entry.services.length;
+    this.#serviceCount += sign * sizeOf(entry);
     this.changes += 1;
   }
 
@@ -244,6 +256,11 @@ export class InventoryTable {
 /** Returns the services for which a node has a release. */
 export function releasesOf({ services }: Pick<Entry, 'services'>): string[] {
   return services.filter(({ condition }) => condition !== 'empty').map(({ name }) => name);
+}
+
+/** What an entry counts toward `inventoryLimits.services`. */
+function sizeOf({ services, pools = [] }: Entry): number {
+  return pools.reduce((sum, { unused }) => sum + 1 + unused.length, services.length);
 }
 
 /** In a full table, an entry displaces those of a lower rank. */

@@ -67,7 +67,14 @@ function memberOf(node: Node): Member {
   const instances = instancesByNode.value.get(node.name) ?? [];
   const releases = releasesByNode.value.get(node.name) ?? [];
   const failures = failuresByNode.value.get(node.name) ?? [];
-  const troubles = [...failures.map(({ text }) => text), ...node.problems.map(problemText)];
+  const rejections = instances
+    .filter(({ instance }) => instance.state === 'rejected')
+    .map(({ service }) => `${service.name} gets no requests from its load balancer`);
+  const troubles = [
+    ...failures.map(({ text }) => text),
+    ...node.problems.map(problemText),
+    ...rejections,
+  ];
   const condition = conditionOf(node, { instances, troubles, releases });
   const mark = instances.some(isOutageCause) ? 'outage' : conditionMarks[condition];
   return { mark, condition, instances, troubles, releases, ...node };

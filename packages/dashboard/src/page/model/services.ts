@@ -33,6 +33,7 @@ export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
 
 export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
   down: { mark: 'problem', word: 'down', color: 'problem' },
+  rejected: { mark: 'problem', word: 'rejected', color: 'problem' },
   offline: { mark: 'failed', word: 'offline', color: 'problem' },
   unknown: { mark: 'problem', word: 'unknown', color: 'problem' },
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
@@ -52,7 +53,11 @@ export const instancesByNode = computed(() => {
 
 /** Whether this instance is one of the causes of its service's outage. */
 export const isOutageCause = ({ service, instance }: NodeInstance) =>
-  service.state === 'outage' && ['down', 'offline', 'drained'].includes(instance.state);
+  service.state === 'outage' && ['down', 'rejected', 'offline', 'drained'].includes(instance.state);
+
+/** Like `nodesInState`, but without the nodes whose state has a reason other than the usual one. */
+export const unexplained = (state: Instance['state'], { nodes }: Service) =>
+  nodes.filter((each) => each.state === state && each.reason === undefined).map(({ node }) => node);
 
 /** Returns the names of the nodes on which a service has this state. */
 export const nodesInState = (state: Instance['state'], { nodes }: Service) =>

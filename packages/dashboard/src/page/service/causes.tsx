@@ -3,7 +3,7 @@ import type { Service } from '../../api/schemas.js';
 import { now } from '../agent/state.js';
 import { duration } from '../format/words.js';
 import { membersByName } from '../model/members.js';
-import { instanceLooks, nodesInState } from '../model/services.js';
+import { instanceLooks, nodesInState, unexplained } from '../model/services.js';
 import { Ago, NodeLinks } from '../parts/text.js';
 
 const reasonLimit = 3;
@@ -58,10 +58,10 @@ export function OtherCauses({ service }: { service: Service }) {
       <Cause names={nodesInState('starting', service)} hasCopula>
         starting
       </Cause>
-      <Cause names={nodesInState('drained', service)} hasCopula>
+      <Cause names={unexplained('drained', service)} hasCopula>
         drained
       </Cause>
-      <Cause names={nodesInState('maintenance', service)} hasCopula>
+      <Cause names={unexplained('maintenance', service)} hasCopula>
         in maintenance
       </Cause>
       <Cause names={service.state === 'undeployed' ? [] : nodesInState('empty', service)} hasCopula>

@@ -8,7 +8,7 @@ import {
 } from '../format/commands.js';
 import { hourMs } from '../format/words.js';
 import { runningRollout } from '../model/rollouts.js';
-import { nodesInState, resourceOf } from '../model/services.js';
+import { nodesInState, resourceOf, unexplained } from '../model/services.js';
 import { MaintenanceEnd, MissingNodeRemedies } from '../parts/remedies.js';
 import { Ago, Remedy, Section } from '../parts/text.js';
 
@@ -20,8 +20,8 @@ export function Remedies({ service }: { service: Service }) {
   const resource = resourceOf(service);
   const [down] = nodesInState('down', service);
   const [offline] = nodesInState('offline', service);
-  const drained = service.nodes.find(({ state, reason }) => state === 'drained' && !reason)?.node;
-  const [inMaintenance] = nodesInState('maintenance', service);
+  const [drained] = unexplained('drained', service);
+  const [inMaintenance] = unexplained('maintenance', service);
   const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
   const isUndeployed = service.state === 'undeployed';
   if (!(down || offline || isDrainedByHand || inMaintenance || (resource && isUndeployed)))

@@ -128,7 +128,7 @@ const appFieldsSchema = z.strictObject({
   ),
   ...serviceShape,
   drain: serviceShape.drain.describe(
-    'Removes the app from load balancers before a change, and waits this long for in-flight requests to finish. Default: `5s`, or no drain for apps with `dir`.',
+    'Removes the app from load balancers before a change, and waits this long for in-flight requests to finish, or until HAProxy has none left. Default: `5s`, or no drain for apps with `dir`.',
   ),
   log: serviceShape.log.describe(
     'A command that prints the recent output of the app. It is shown when a release does not become healthy. Only for apps with `dir` or `image`.',

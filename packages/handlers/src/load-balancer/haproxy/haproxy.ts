@@ -1,15 +1,19 @@
-import { TserfError } from '@tserf/agent/plugin';
+import { errorCode, TserfError } from '@tserf/agent/plugin';
 import type { BackEnd } from '../../shared/pool/back-ends.js';
 import { replace } from '../../shared/pool/checked-file.js';
 import type { PoolTarget } from '../../shared/pool/pool-keeper.js';
+import type { PoolContents } from '../../shared/pool/pool-report.js';
+import { isRunning } from '../is-running.js';
 import {
   type HeldStates,
   nextCommands,
   noteHeldStates,
+  restoreCommands,
   unservedBackEnds,
 } from './next-commands.js';
 import { askHaproxy } from './runtime-api.js';
 import { type HaproxyServer, parseServers } from './servers.js';
+import { contentsOf } from './stats.js';
 
 interface HaproxyOptions {
   /** The path of the stats socket. */
@@ -29,8 +33,11 @@ const stateFileMode = 0o640;
 export function haproxyBackend({ socket, backend, state }: HaproxyOptions): PoolTarget {
   const held: HeldStates = new Map();
   let savedServers = '';
+  /** The processes that have answered, and may still be running. */
+  let pids: readonly number[] = [];
+  let refusal: TserfError | undefined;
   // Poll often, because HAProxy forgets its servers when it restarts without a state file.
-  return { name: 'haproxy', intervalMs: 1_000, apply };
+  return { name: 'haproxy', intervalMs: 1_000, apply, read, restore };
 
   async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     let responses = '';
@@ -40,6 +47,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
       noteHeldStates(held, servers);
       const commands = nextCommands(servers, backEnds, held);
       if (commands.length === 0) {
+        refusal = undefined;
         await save(servers, text);
         checkSize(servers, backEnds);
         return step > 0;
@@ -49,7 +57,38 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
     }
     const reasons = new Set(responses.split('\n').filter((line) => line !== ''));
     const hint = reasons.has('Permission denied') ? " (the stats socket needs 'level admin')" : '';
-    throw new TserfError('FAILED', `HAProxy refused a change: ${[...reasons].join('; ')}${hint}`);
+    refusal = new TserfError(
+      'FAILED',
+      `HAProxy refused a change: ${[...reasons].join('; ')}${hint}`,
+    );
+    throw refusal;
+  }
+
+  async function read(signal: AbortSignal): Promise<PoolContents> {
+    let response: string;
+    try {
+      const commands = `show servers state ${backend};show stat ${backend} 4 -1;show info`;
+      response = await askHaproxy(socket, commands, signal);
+    } catch (error) {
+      // After any other error, such as a lack of permission, HAProxy may well be running.
+      if (!['ECONNREFUSED', 'ENOENT'].includes(errorCode((error as Error).cause) ?? ''))
+        throw error;
+      return { state: 'down', reason: `nothing listens on ${socket}` };
+    }
+    if (refusal !== undefined) throw refusal;
+    const [servers = '', stats = '', info = ''] = response.split(/\n\n+/);
+    // After a reload, the old process finishes its requests, which the new one doesn't count.
+    const pid = Number(/^Pid: (\d+)$/m.exec(info)?.[1]);
+    pids = [pid, ...pids.filter((old) => old !== pid && isRunning(old))];
+    return contentsOf(parseServers(servers, backend), stats, { countsAll: pids.length === 1 });
+  }
+
+  async function restore(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void> {
+    const show = () => askHaproxy(socket, `show servers state ${backend}`, signal);
+    for (const command of restoreCommands(parseServers(await show(), backend), backEnds, held))
+      await askHaproxy(socket, command, signal);
+    const text = await show();
+    await save(parseServers(text, backend), text);
   }
 
   function checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {

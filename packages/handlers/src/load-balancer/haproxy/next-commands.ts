@@ -59,6 +59,17 @@ export function unservedBackEnds(
   return match(servers, backEnds).without;
 }
 
+/** Returns the commands that put removed servers back, to be used once they pass their checks. */
+export function restoreCommands(
+  servers: readonly HaproxyServer[],
+  backEnds: readonly BackEnd[],
+  held: HeldStates,
+): string[] {
+  return [...match(servers, backEnds).used]
+    .filter(([server]) => isFree(server) && server.hasChecks && !held.has(addressOf(server)))
+    .flatMap(([server, backEnd]) => update(server, backEnd, true));
+}
+
 /** Matches back ends to servers by address. */
 function match(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]) {
   const byAddress = new Map<string, HaproxyServer>();
@@ -109,7 +120,7 @@ function remove({ name }: HaproxyServer): string {
   return `set server ${name} weight 0;set server ${name} state maint`;
 }
 
-function isFree({ isDisabled, isDraining, weight, host }: HaproxyServer): boolean {
+export function isFree({ isDisabled, isDraining, weight, host }: HaproxyServer): boolean {
   return isDisabled && !isDraining && (weight === 0 || host === unusedHost);
 }
 

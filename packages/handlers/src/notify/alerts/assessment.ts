@@ -1,4 +1,9 @@
-import type { ClusterStatus, NodeSummary, ServiceSummary } from '@tserf/agent/plugin';
+import type {
+  ClusterStatus,
+  NodeSummary,
+  ServiceInstance,
+  ServiceSummary,
+} from '@tserf/agent/plugin';
 import type { Ledger } from './ledger.js';
 import { keyOf, type Subject } from './subject.js';
 
@@ -50,13 +55,18 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
   };
 }
 
+/** Whether an instance on a live node deserves an alert. */
+export function isFailing({ state, isInGrace }: ServiceInstance): boolean {
+  return state === 'down' || (state === 'rejected' && !isInGrace);
+}
+
 export function isInMaintenance({ nodes }: ClusterStatus, node: string): boolean {
   return nodes.some(({ name, state }) => name === node && state === 'maintenance');
 }
 
 function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSummary): Problem[] {
   const problems = nodes
-    .filter(({ state }) => state === 'down')
+    .filter(isFailing)
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
   // Don't report a drain during the grace period, since a rollout may briefly drain a service's
   // only node. A longer drain counts as an ordinary outage.
@@ -159,6 +169,7 @@ const outageOutcomes: Record<ServiceSummary['state'], Outcome | undefined> = {
 
 const instanceOutcomes: Record<ServiceSummary['nodes'][number]['state'], Outcome | undefined> = {
   down: undefined,
+  rejected: undefined,
   offline: undefined,
   unknown: undefined,
   starting: undefined,

@@ -1,7 +1,7 @@
 import { type ClusterStatus, plural } from '@tserf/agent/plugin';
 import { groupBy } from '../../shared/group-by.js';
 import type { Closing, Opening } from './alerter.js';
-import type { Outcome } from './assessment.js';
+import { isFailing, type Outcome } from './assessment.js';
 import { keyOf, type Subject } from './subject.js';
 import { nameList, plainName } from './text.js';
 
@@ -129,10 +129,10 @@ export function recoveryLines(closed: readonly Closing[], status: ClusterStatus)
   return isLate ? [...lines, 'The alert could not be delivered in time.'] : lines;
 }
 
-/** The subjects of the nodes on which a service's check fails. */
+/** The subjects of the nodes on which a service is failing. */
 export function downInstances({ services }: ClusterStatus, service: string): Subject[] {
   return (services.find(({ name }) => name === service)?.nodes ?? [])
-    .filter(({ state }) => state === 'down')
+    .filter(isFailing)
     .map(({ node }) => ({ type: 'service', service, node }));
 }
 

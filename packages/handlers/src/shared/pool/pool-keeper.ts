@@ -3,13 +3,17 @@ import {
   type HandlerContext,
   type HandlerFunctions,
   memberSelector,
+  type PoolReading,
   plural,
   problemText,
   type Timer,
 } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { DrainWatch } from './drain.js';
+import { type PoolContents, poolServers, serviceBehind } from './pool-report.js';
+import { TemporaryDrains } from './temporary-drains.js';
 
 /** A service or file that receives a pool's servers. */
 export interface PoolTarget {
@@ -26,6 +30,10 @@ export interface PoolTarget {
    * a worse state than before.
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
+  /** Finds out what a load balancer does with its servers. Rejects if it cannot tell. */
+  read?(signal: AbortSignal): Promise<PoolContents>;
+  /** Puts removed servers back, provided that the balancer checks them before it uses them. */
+  restore?(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void>;
 }
 
 /** The debounce delay for changes. */
@@ -40,6 +48,9 @@ const maxWaitMs = 3_000;
  */
 const joinMs = 3_000;
 
+/** How long putting servers back may delay the agent's shutdown. */
+const restoreLimitMs = 2_000;
+
 /** Maximum number of names in a log line. */
 const namesLimit = 10;
 
@@ -48,32 +59,87 @@ export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
 ): Promise<HandlerFunctions> {
-  const { options, members, signal, log } = context;
-  const isSelected = await memberSelector(options.select);
+  const isSelected = await memberSelector(context.options.select);
+  const selected = () => context.members().filter(isSelected);
   const problemsByTarget = new Map<PoolTarget, readonly string[]>();
-  const schedules = targets.map((target) => {
-    const table = new BackEndTable(options);
-    return schedule(context, target, async () => {
-      const { backEnds, problems } = table.update(members().filter(isSelected), performance.now());
-      try {
-        if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
-          log.info(`${target.name}: ${describeServers(backEnds)}`);
-      } catch (error) {
-        if (signal.aborted) return;
-        problems.unshift(`${target.name}: ${withoutTimestamps((error as Error).message)}`);
-      }
+  const keepers = targets.map((target) =>
+    keepTarget(context, target, selected, (problems) => {
       problemsByTarget.set(target, problems);
       context.problem(problemText([...new Set([...problemsByTarget.values()].flat())]));
-    });
-  });
+    }),
+  );
   const drains = new DrainWatch();
   return {
     onMembers() {
-      const isUrgent = drains.hasChanged(members().filter(isSelected));
-      for (const { changed } of schedules) changed(isUrgent);
+      const isUrgent = drains.hasChanged(selected());
+      for (const { changed } of keepers) changed(isUrgent);
     },
     async stop() {
-      await Promise.all(schedules.map(({ stop }) => stop()));
+      await Promise.all(keepers.map(({ stop }) => stop()));
+    },
+  };
+}
+
+/** Updates one target, and tells the agent what it does with the servers. */
+function keepTarget(
+  context: HandlerContext<BackEndOptions>,
+  target: PoolTarget,
+  selected: () => readonly SerfMember[],
+  report: (problems: readonly string[]) => void,
+) {
+  const { options, signal, log } = context;
+  const table = new BackEndTable(options);
+  const temporary = new TemporaryDrains(context);
+  /** Undefined until the first update has finished. */
+  let lastUpdate: { readonly backEnds: readonly BackEnd[]; readonly failure?: string } | undefined;
+
+  async function update(): Promise<void> {
+    const members = selected();
+    const { backEnds, problems } = table.update(members, performance.now());
+    try {
+      if (target.restore !== undefined) await temporary.update(members, backEnds);
+      if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
+        log.info(`${target.name}: ${describeServers(backEnds)}`);
+      lastUpdate = { backEnds };
+    } catch (error) {
+      if (signal.aborted) return;
+      lastUpdate = { backEnds, failure: withoutTimestamps((error as Error).message) };
+      problems.unshift(`${target.name}: ${lastUpdate.failure}`);
+    }
+    report(problems);
+  }
+
+  async function read(limit: AbortSignal): Promise<PoolReading> {
+    const members = selected();
+    // Nobody knows when the readers of a file stop using a server, so drains take their full time.
+    if (target.read === undefined)
+      return { state: 'up', servers: members.map(({ name }) => ({ node: name, state: 'used' })) };
+    const service = options.service ?? serviceBehind(options, members, await context.inventory());
+    try {
+      const contents = await target.read(limit);
+      if (contents.state === 'down') return { service, ...contents };
+      if (lastUpdate === undefined)
+        return { service, state: 'unknown', reason: 'its plugin is starting' };
+      const facts = {
+        options,
+        members,
+        wanted: lastUpdate.backEnds,
+        temporary: temporary.backEnds,
+      };
+      return { service, state: 'up', servers: poolServers(contents, facts) };
+    } catch (error) {
+      return { service, state: 'unknown', reason: lastUpdate?.failure ?? (error as Error).message };
+    }
+  }
+
+  const updates = schedule(context, target, update);
+  context.services.watchPool(target.name, read);
+  return {
+    changed: updates.changed,
+    async stop() {
+      await updates.stop();
+      if (temporary.backEnds.length > 0)
+        await target.restore?.(temporary.backEnds, AbortSignal.timeout(restoreLimitMs));
     },
   };
 }

@@ -102,6 +102,7 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
       const { state, reason } = instances.get(row.service ?? '') ?? {};
       if (row.state === 'down') return row;
       if (state === 'down') return { ...row, state, reason: 'the node lists it in its "down" tag' };
+      if (state === 'rejected') return { ...row, state: 'down', reason, forMs: undefined };
       if (state === 'unknown') return { ...row, state, reason, forMs: undefined };
       const isUnavailable = state === 'drained' || state === 'empty' || state === 'starting';
       return isUnavailable ? { ...row, state, forMs: undefined } : row;

@@ -3,6 +3,7 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { backEndOptions } from '../../../src/shared/pool/back-ends.js';
 import { keepPool, type PoolTarget } from '../../../src/shared/pool/pool-keeper.js';
+import { serviceBehind } from '../../../src/shared/pool/pool-report.js';
 
 /** The number of servers that the target received in each call. */
 let sizes: number[];
@@ -103,4 +104,44 @@ test('a drain bypasses the debounce', async () => {
 
   expect(sizes).toEqual([2, 1]);
   await handler.stop();
+});
+
+test('when the plugin stops, it puts back only the servers that are drained for a change', async () => {
+  const restore = vi.fn();
+  const restoring = defineHandler({
+    name: 'pool',
+    options: z.strictObject(backEndOptions),
+    setup: (context) => keepPool(context, [{ ...target, restore }]),
+  });
+  const handler = await TestHandler.start(restoring, {
+    options: { select: { role: 'web' }, port: 80 },
+    reply({ nodes: [node = ''] = [] }) {
+      const availability = node === 'web-3' ? 'drained' : 'changing';
+      return { [node]: { offer: 'x', services: [{ name: 'shop', availability }] } };
+    },
+  });
+  await handler.join(member(1), member(2), member(3), member(4));
+  await vi.advanceTimersByTimeAsync(300);
+  await handler.update('web-2', { role: 'web', drain: 'shop' });
+  await handler.update('web-3', { role: 'web', drain: 'shop' });
+  await handler.update('web-4', { role: 'web', drain: 'true' });
+  await vi.waitFor(() => expect(sizes.at(-1)).toBe(1));
+
+  await handler.stop();
+
+  expect(restore.mock.lastCall?.[0]).toMatchObject([{ name: 'web-2' }]);
+});
+
+test.each([
+  [['shop'], ['disk', 'web'], 'shop'],
+  [['shop', 'blog'], ['web'], 'web'],
+  [['shop', 'blog'], [], undefined],
+  [[], ['disk'], undefined],
+])('with the apps %j and the checks %j, an unnamed pool is for %s', (apps, checks, expected) => {
+  const services = [
+    ...apps.map((name) => ({ name, condition: 'ready', version: '1' }) as const),
+    ...checks.map((name) => ({ name, condition: 'ready' }) as const),
+  ];
+  const inventory = [{ name: 'web-1', isAlive: true, services }];
+  expect(serviceBehind({ select: { role: 'web' } }, [member(1)], inventory)).toBe(expected);
 });

@@ -134,6 +134,11 @@ export class AgentServices {
       declarations: [...entry.declared.values()],
       sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       fresh: this.#recent(entry) ?? { status: 'none' },
+      routing: {
+        ...this.#agent.machine.routing(),
+        forMs: this.#agent.clock.nowMs - entry.returnedMs,
+        sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
+      },
     });
   }
 

@@ -186,6 +186,7 @@ export class Agent {
       ask: this.asker(plugin),
       askAgent: this.asker('agent'),
       leases: this.leases,
+      routing: async () => machine.routing(),
       declare: async (services) => {
         if (machine.agent === this) this.services.declare(plugin, services);
       },

@@ -1,3 +1,4 @@
+import type { Routing } from '@tserf/agent/plugin';
 import type { AuditEntry } from '@tserf/signing';
 import type { SharedEntry } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Engine } from '../../../src/engine/engine.js';
@@ -66,6 +67,8 @@ export class Machine {
   /** The services that were dropped from the configuration. */
   readonly #dropped = new Map<string, Service>();
   #isDrained = false;
+  /** What the load balancers say about the machine's services. */
+  routing = (): Routing => ({ state: 'unknown', isIdle: false, isUnused: false });
 
   constructor(
     world: World,

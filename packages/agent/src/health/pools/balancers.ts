@@ -1,0 +1,204 @@
+import type { Asker } from '@tserf/client';
+import type { LogLevel, Tags } from '@tserf/core';
+import { after, errorText, type Timer } from '@tserf/core/internal';
+import type { ObservedRouting } from '../service-report.js';
+import { isLoopbackOnly } from './loopback.js';
+import { mayRoute, type PoolAnswer, type PublishedPool } from './pool.js';
+import { isWithdrawn, type PoolView, type Routing, routingOf } from './routing.js';
+
+/** A node whose inventory entry lists pools. */
+export interface Balancer {
+  readonly name: string;
+  readonly isAlive: boolean;
+  readonly hasShutDown?: boolean | undefined;
+  readonly pools: readonly PublishedPool[];
+}
+
+export interface BalancersHost extends Pick<Asker, 'ask'> {
+  /** The balancers that are alive or expected back. */
+  balancers(): readonly Balancer[];
+  log(level: LogLevel, text: string): void;
+}
+
+/** A service's balancers beyond this number aren't asked, and count as silent. */
+const askedLimit = 16;
+
+/** The answers must arrive within the 1.5 s that a lease request waits for checks. */
+const replyLimitMs = 1_200;
+
+/** How often a node asks while it waits for a balancer to take it out or to put it back. */
+const followMs = 1_000;
+
+/** How long an answer stands in for a fresh one. */
+const reuseMs = 3_000;
+
+/** Answers that are further apart than this don't belong to the same wait. */
+const continuityMs = 60_000;
+
+interface Memory {
+  /** The balancers that last answered while the service was out, and if they'd put it back. */
+  readonly removedBy: Map<string, { readonly isRestoredOnStop: boolean }>;
+  latest?:
+    | { readonly routing: Routing; readonly sinceMs: number; readonly atMs: number }
+    | undefined;
+  /** When this node's tags last began or ceased to withdraw the service. */
+  turnedMs: number;
+  followUp?: Timer;
+}
+
+/** Asks the load balancers about this node. See docs/internals/protocol/pools.md, "Routing". */
+export class Balancers {
+  readonly #host: BalancersHost;
+  /** By service. Only this node's own services that have a pool get an entry. */
+  readonly #memories = new Map<string, Memory>();
+  #tags: Tags = {};
+  #isStopped = false;
+
+  constructor(host: BalancersHost) {
+    this.#host = host;
+  }
+
+  /** Asks about each service that leaves or returns, to learn which balancers have noticed. */
+  tagsAnnounced(tags: Tags, services: readonly string[]): void {
+    const before = this.#tags;
+    this.#tags = tags;
+    for (const service of services) {
+      if (isWithdrawn(tags, service) === isWithdrawn(before, service)) continue;
+      const memory = this.#memoryOf(service);
+      memory.turnedMs = performance.now();
+      memory.latest = undefined;
+      void this.ask(service);
+    }
+  }
+
+  /** Returns the latest answer, if it is recent. */
+  recent(service: string): ObservedRouting | undefined {
+    const { latest, turnedMs = 0 } = this.#memories.get(service) ?? {};
+    const nowMs = performance.now();
+    if (latest === undefined || nowMs - latest.atMs > reuseMs) return undefined;
+    return { ...latest.routing, forMs: nowMs - latest.sinceMs, sinceReturnMs: nowMs - turnedMs };
+  }
+
+  /** Asks the service's balancers now. Takes at most 1.5 s, and never rejects. */
+  async ask(service: string): Promise<Routing> {
+    const balancers = balancersOf(service, this.#host.balancers());
+    if (balancers.length === 0 || this.#isStopped) {
+      this.#memories.get(service)?.followUp?.cancel();
+      this.#memories.delete(service);
+      return routingOf(service, this.#tags, []);
+    }
+    const answers = await this.#answersOf(service, balancers);
+    const views = await Promise.all(
+      balancers.flatMap((each) => viewsOf(service, each, answers.get(each.name))).map(probed),
+    );
+    const memory = this.#memoryOf(service);
+    const own = views.filter((view) => view.service === service);
+    const isOut = isWithdrawn(this.#tags, service);
+    noteRemovals(memory, own, isOut);
+    const routing = routingOf(
+      service,
+      this.#tags,
+      views.map((view) => ({ ...view, removal: removalOf(view, memory, balancers) })),
+    );
+    noteRouting(memory, routing, performance.now());
+    memory.followUp?.cancel();
+    if (!this.#isStopped && needsFollowUp(memory, isOut))
+      memory.followUp = after(followMs, () => void this.ask(service));
+    return routing;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { followUp } of this.#memories.values()) followUp?.cancel();
+  }
+
+  #memoryOf(service: string): Memory {
+    const memory = this.#memories.get(service) ?? {
+      removedBy: new Map(),
+      turnedMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#memories.set(service, memory);
+    return memory;
+  }
+
+  async #answersOf(service: string, balancers: readonly Balancer[]) {
+    const nodes = balancers.flatMap(({ name, isAlive }) => (isAlive ? name : []));
+    const options = { nodes: nodes.slice(0, askedLimit), timeoutMs: replyLimitMs };
+    const answers = new Map<string, readonly PoolAnswer[]>();
+    try {
+      // Loaded on demand, because its schemas need zod.
+      const { poolsQuery } = await import('./protocol.js');
+      for await (const reply of this.#host.ask(poolsQuery, { service }, options))
+        if (reply.status === 'ok') answers.set(reply.from, reply.output);
+    } catch (error) {
+      this.#host.log('DEBUG', `agent: Cannot ask the balancers of ${service}: ${errorText(error)}`);
+    }
+    return answers;
+  }
+}
+
+/** The service's own balancers, and then, if there are any, those that may route it as well. */
+function balancersOf(service: string, all: readonly Balancer[]): Balancer[] {
+  const isOwn = ({ pools }: Balancer) => pools.some((pool) => pool.service === service);
+  const possible = all.filter(({ pools }) => pools.some((pool) => mayRoute(pool, service)));
+  const own = possible.filter(isOwn);
+  return own.length === 0 ? [] : [...own, ...possible.filter((each) => !isOwn(each))];
+}
+
+/** A pool that is listed but hasn't answered, as while its plugin restarts, is `unknown`. */
+function viewsOf(
+  service: string,
+  { name: balancer, pools }: Balancer,
+  answers: readonly PoolAnswer[] = [],
+): PoolView[] {
+  const silent = pools
+    .filter((pool) => !answers.some((it) => it.name === pool.name && it.service === pool.service))
+    .map((pool): PoolAnswer => ({ name: pool.name, service: pool.service, state: 'unknown' }));
+  return [...answers, ...silent]
+    .filter((pool) => mayRoute(pool, service))
+    .map((pool) => ({ ...pool, balancer }));
+}
+
+/** The balancer may have no checks, or may not have run one since the service restarted. */
+async function probed(view: PoolView): Promise<PoolView> {
+  const address = view.server?.address;
+  if (address === undefined || view.service === undefined) return view;
+  return { ...view, isLoopbackOnly: await isLoopbackOnly(address.host, address.port) };
+}
+
+function noteRemovals({ removedBy }: Memory, views: readonly PoolView[], isOut: boolean): void {
+  for (const name of new Set([...removedBy.keys(), ...views.map(({ balancer }) => balancer)])) {
+    const pools = views.filter(({ balancer }) => balancer === name);
+    if (pools.some(({ state }) => state === 'unknown')) continue;
+    // A pool that still uses a withdrawn server is about to remove it, and may not get to say so.
+    const removed = pools.filter(({ server }) => server && (isOut || server.state === 'removed'));
+    const isRestoredOnStop = removed.every(({ server }) => server?.isRestoredOnStop);
+    if (removed.length === 0) removedBy.delete(name);
+    else removedBy.set(name, { isRestoredOnStop });
+  }
+}
+
+function removalOf(
+  { balancer, state }: PoolView,
+  { removedBy }: Memory,
+  balancers: readonly Balancer[],
+): PoolView['removal'] {
+  const removal = removedBy.get(balancer);
+  if (state !== 'unknown' || removal === undefined) return undefined;
+  const hasShutDown = balancers.find(({ name }) => name === balancer)?.hasShutDown;
+  return hasShutDown && removal.isRestoredOnStop ? 'restored' : 'stranded';
+}
+
+function noteRouting(memory: Memory, routing: Routing, atMs: number): void {
+  const { latest } = memory;
+  // These states share one time limit, so that a succession of them cannot stall a rollout.
+  const isWaiting = ({ state }: Routing) => ['pending', 'stranded', 'restored'].includes(state);
+  const hasLasted =
+    latest !== undefined && isWaiting(latest.routing) && atMs - latest.atMs < continuityMs;
+  memory.latest = { routing, atMs, sinceMs: hasLasted ? latest.sinceMs : atMs };
+}
+
+/** Whether `removedBy` may become outdated without a change of this node's tags. */
+function needsFollowUp({ removedBy }: Memory, isOut: boolean): boolean {
+  return [...removedBy.values()].some(({ isRestoredOnStop }) => !isOut || isRestoredOnStop);
+}

@@ -1,0 +1,224 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { SerfMember } from '@tserf/core';
+import {
+  abortable,
+  after,
+  pause,
+  printable,
+  shortList,
+  type Timer,
+  withSignal,
+} from '@tserf/core/internal';
+import { reasonOf } from '../../system/reason-of.js';
+import {
+  mayRoute,
+  type PoolAnswer,
+  type PoolReader,
+  type PoolReading,
+  type PublishedPool,
+  poolLimits,
+} from './pool.js';
+import { isWithdrawn } from './routing.js';
+
+export interface NodePoolsHost {
+  members(): readonly Pick<SerfMember, 'name' | 'tags' | 'status'>[];
+  /** Called when the result of `list` may have changed. */
+  changed?(): void;
+  /** Raises the warning about pools without a service, or resolves it. */
+  warnOfPools?(message: string | undefined): void;
+}
+
+/** How often a pool is read when no server asks. */
+const intervalMs = 1_000;
+
+/** The minimum time between reads, however many servers ask. */
+const spacingMs = 50;
+
+const readLimitMs = 5_000;
+
+/** Trouble is published once it has lasted this long, which a restart or reload doesn't. */
+const lastingMs = 5_000;
+
+/** The pools that this node's plugins maintain. See docs/internals/protocol/pools.md. */
+export class NodePools {
+  readonly #host: NodePoolsHost;
+  #pools: readonly WatchedPool[] = [];
+
+  constructor(host: NodePoolsHost) {
+    this.#host = host;
+  }
+
+  /** Adds a pool, or replaces the owner's pool of that name. */
+  watch(owner: object, name: string, read: PoolReader): void {
+    this.#removeIf((pool) => pool.owner === owner && pool.name === name);
+    if (this.#pools.length >= poolLimits.pools)
+      throw new RangeError(`a node can have at most ${poolLimits.pools} pools`);
+    const host = { ...this.#host, changed: () => this.#changed() };
+    this.#pools = [...this.#pools, new WatchedPool(host, owner, name, read)];
+  }
+
+  remove(owner: object): void {
+    this.#removeIf((pool) => pool.owner === owner);
+  }
+
+  /** Returns the pools for this node's inventory entry, or undefined until all have been read. */
+  list(): PublishedPool[] | undefined {
+    const listed: PublishedPool[] = [];
+    let room = poolLimits.unused;
+    for (const { published } of this.#pools) {
+      if (published === undefined) return undefined;
+      const unused = published.unused.slice(0, room);
+      listed.push({ ...published, unused, isTruncated: published.unused.length > room });
+      room -= unused.length;
+    }
+    return listed;
+  }
+
+  /** Reads all pools now, by name. */
+  async read(): Promise<Record<string, PoolReading>> {
+    const reading = this.#pools.map(async (pool) => [pool.name, await pool.read()] as const);
+    return Object.fromEntries(await Promise.all(reading));
+  }
+
+  /** Answers `poolsQuery`. */
+  answer(service: string, member: string): Promise<PoolAnswer[]> {
+    const pools = this.#pools.filter(({ published }) => mayRoute(published ?? {}, service));
+    const answering = pools.map(async (pool): Promise<PoolAnswer> => {
+      const reading = await pool.read();
+      if (reading.state !== 'up') return { name: pool.name, ...reading };
+      const { servers, ...rest } = reading;
+      return { name: pool.name, ...rest, server: servers.find(({ node }) => node === member) };
+    });
+    return Promise.all(answering);
+  }
+
+  #removeIf(isRemoved: (pool: WatchedPool) => boolean): void {
+    const removed = this.#pools.filter(isRemoved);
+    for (const pool of removed) pool.stop();
+    this.#pools = this.#pools.filter((pool) => !isRemoved(pool));
+    if (removed.length > 0) this.#changed();
+  }
+
+  #changed(): void {
+    this.#host.changed?.();
+    this.#host.warnOfPools?.(this.list()?.map(unattributedTrouble).find(Boolean));
+  }
+}
+
+/** Describes trouble that no service's status shows, because the pool has no service. */
+function unattributedTrouble({
+  name,
+  service,
+  state,
+  reason,
+  unused,
+}: PublishedPool): string | undefined {
+  if (service !== undefined) return undefined;
+  if (state !== 'up') return `${name} is ${state}: ${reason}`;
+  const rejected = unused.filter(({ state }) => state === 'rejected').map(({ node }) => node);
+  if (rejected.length === 0) return undefined;
+  return `${name} rejects ${shortList(rejected, 3)}. Rollouts ignore this until the pool names its service`;
+}
+
+class WatchedPool {
+  readonly owner: object;
+  readonly name: string;
+  published: Omit<PublishedPool, 'isTruncated'> | undefined;
+  readonly #host: NodePoolsHost;
+  readonly #reader: PoolReader;
+  readonly #stopping = new AbortController();
+  /** Resolves when the next read may start. */
+  #rested: Promise<void> = Promise.resolve();
+  #next: Promise<PoolReading> | undefined;
+  #timer: Timer | undefined;
+  #lastUpMs = performance.now();
+  #unusedSinceMs: ReadonlyMap<string, number> = new Map();
+
+  constructor(host: NodePoolsHost, owner: object, name: string, reader: PoolReader) {
+    this.#host = host;
+    this.owner = owner;
+    this.name = name;
+    this.#reader = reader;
+    void this.read();
+  }
+
+  /**
+   * Resolves to a reading that started after this call, because an earlier one may predate the
+   * caller's drain or restart. Callers that wait together share it. Never rejects.
+   */
+  read(): Promise<PoolReading> {
+    if (this.#next !== undefined) return this.#next;
+    this.#next = this.#rested.then(() => this.#readNow());
+    this.#rested = this.#next.then(() => pause(spacingMs, this.#stopping.signal));
+    return this.#next;
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#timer?.cancel();
+  }
+
+  async #readNow(): Promise<PoolReading> {
+    this.#next = undefined;
+    this.#timer?.cancel();
+    const reading = await withSignal([this.#stopping.signal], readLimitMs, (signal) =>
+      abortable(signal, async () => this.#reader(signal)),
+    ).catch(
+      (error): PoolReading => ({
+        service: this.published?.service,
+        state: 'unknown',
+        reason: printable(reasonOf(error)).slice(0, poolLimits.reasonLength),
+      }),
+    );
+    if (this.#stopping.signal.aborted) return reading;
+    this.#timer = after(intervalMs, () => void this.read());
+    this.#publish(reading, performance.now());
+    return reading;
+  }
+
+  #publish(reading: PoolReading, nowMs: number): void {
+    const { service, state } = reading;
+    if (state === 'up') this.#lastUpMs = nowMs;
+    else if (nowMs - this.#lastUpMs < lastingMs) return;
+    const before = this.published;
+    // The first reason stays, because one that contains a time or a count would churn the entry.
+    const reason = state !== 'up' && (before?.state === state ? before.reason : reading.reason);
+    this.published = {
+      name: this.name,
+      ...(service && { service }),
+      state,
+      ...(reason && { reason }),
+      unused: this.#lastinglyUnused(reading, nowMs),
+    };
+    if (!isDeepStrictEqual(this.published, before)) this.#host.changed?.();
+  }
+
+  #lastinglyUnused(reading: PoolReading, nowMs: number): PublishedPool['unused'] {
+    const unused = this.#unexplained(reading);
+    const sinceMs = (node: string) => this.#unusedSinceMs.get(node) ?? nowMs;
+    this.#unusedSinceMs = new Map(unused.map(({ node }) => [node, sinceMs(node)]));
+    const before = new Map(this.published?.unused.map((server) => [server.node, server]));
+    return unused
+      .filter(({ node }) => nowMs - sinceMs(node) >= lastingMs)
+      .map((server) => {
+        const first = before.get(server.node);
+        return first?.state === server.state ? first : server;
+      });
+  }
+
+  /** The unused servers that every member would take for serving, going by their tags. */
+  #unexplained(reading: PoolReading): PublishedPool['unused'] {
+    if (reading.state !== 'up') return [];
+    const unused = reading.servers.flatMap(({ node, state, reason }) =>
+      state === 'rejected' || state === 'excluded'
+        ? { node, state, ...(reason && { reason }) }
+        : [],
+    );
+    if (unused.length === 0) return [];
+    const serving = this.#host
+      .members()
+      .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, reading.service));
+    const names = new Set(serving.map(({ name }) => name));
+    return unused.filter(({ node }) => names.has(node));
+  }
+}

@@ -1,0 +1,77 @@
+// What a load balancer's plugin tells the agent. See docs/internals/protocol/pools.md.
+
+/**
+ * Does the balancer send requests to a server?
+ *
+ * - `used`: yes, and it passes the balancer's checks, if there are any.
+ * - `checking`: perhaps. The balancer's checks have yet to decide.
+ * - `removed`: no, because its member is, or just was, drained, down or absent.
+ * - `excluded`: no, because an operator wants it that way.
+ * - `rejected`: no, although it should.
+ */
+export const serverStates = ['used', 'checking', 'removed', 'excluded', 'rejected'] as const;
+
+/** Is the balancer running? One that is `unknown` may still be routing requests. */
+export const poolStates = ['up', 'down', 'unknown'] as const;
+
+/** A member that a pool selects, as the balancer treats it right now. */
+export interface PoolServer {
+  /** The name of the member. */
+  readonly node: string;
+  readonly state: (typeof serverStates)[number];
+  /** Why the server isn't used. Truncated to 200 characters. */
+  readonly reason?: string | undefined;
+  /** The IP address and TCP port that the balancer connects to. */
+  readonly address?: { readonly host: string; readonly port: number } | undefined;
+  /** The number of requests in progress. Omit it unless the balancer can tell. */
+  readonly requests?: number | undefined;
+  /** Whether the plugin puts this `removed` server back if the agent shuts down. */
+  readonly isRestoredOnStop?: boolean | undefined;
+}
+
+/** The state of a pool. See `Services.watchPool`. */
+export type PoolReading = {
+  /**
+   * The service behind the pool. A pool without one says nothing about the health of any service,
+   * but its servers wait for it whenever they drain.
+   */
+  readonly service?: string | undefined;
+} & (
+  | { readonly state: 'up'; readonly servers: readonly PoolServer[] }
+  | { readonly state: 'down' | 'unknown'; readonly reason: string }
+);
+
+/** Reads a pool from its balancer. If it throws or takes five seconds, the state is `unknown`. */
+export type PoolReader = (signal: AbortSignal) => PoolReading | Promise<PoolReading>;
+
+interface PoolHeader {
+  readonly name: string;
+  readonly service?: string | undefined;
+  readonly state: PoolReading['state'];
+  readonly reason?: string | undefined;
+}
+
+/** What a pool says to one member. It has no `server` if it doesn't select that member. */
+export interface PoolAnswer extends PoolHeader {
+  readonly server?: PoolServer | undefined;
+}
+
+/** A pool in its node's inventory entry. */
+export interface PublishedPool extends PoolHeader {
+  /** The servers that have been unused for a while, although their tags say that they serve. */
+  readonly unused: readonly {
+    readonly node: string;
+    readonly state: 'excluded' | 'rejected';
+    readonly reason?: string | undefined;
+  }[];
+  /** Whether there are more of them than an entry may list. */
+  readonly isTruncated: boolean;
+}
+
+/** `pools` and `unused` are totals for one node. */
+export const poolLimits = { pools: 100, unused: 100, reasonLength: 200 };
+
+/** Whether a pool may send requests to a service. */
+export function mayRoute(pool: Pick<PoolHeader, 'service'>, service: string): boolean {
+  return pool.service === undefined || pool.service === service;
+}

@@ -1,0 +1,70 @@
+import { isIP } from 'node:net';
+import { defineProtocol } from '@tserf/client';
+import { printable } from '@tserf/core/internal';
+import { z } from 'zod';
+import { agentPlugin } from '../../node/declared-queries.js';
+import { serviceNamePattern } from '../../node/tags/down-tag.js';
+import { type PoolReading, poolLimits, poolStates, serverStates } from './pool.js';
+
+const name = z.string().regex(serviceNamePattern);
+const node = z.string().min(1).max(512);
+const reason = z.string().overwrite((text) => printable(text).slice(0, poolLimits.reasonLength));
+const service = name.optional();
+const header = { name, service, state: z.enum(poolStates), reason: reason.optional() };
+
+const serverSchema = z.object({
+  node,
+  state: z.enum(serverStates),
+  reason: reason.optional(),
+  address: z
+    .object({ host: z.string().max(64).refine(isIP), port: z.int().min(1).max(65_535) })
+    .optional(),
+  requests: z.int().nonnegative().optional(),
+  isRestoredOnStop: z.boolean().optional(),
+});
+
+const readingSchema = z.discriminatedUnion('state', [
+  z.object({ service, state: z.literal('up'), servers: z.array(serverSchema) }),
+  z.object({ service, state: z.enum(['down', 'unknown']), reason }),
+]);
+
+/**
+ * Validates and copies what a plugin has read, so that it cannot invalidate this node's entry.
+ *
+ * @throws {TypeError} For an invalid reading.
+ */
+export function checkedReading(reading: PoolReading): PoolReading {
+  const { data, error } = readingSchema.safeParse(reading);
+  if (error === undefined) return data;
+  const [issue] = error.issues;
+  throw new TypeError(`invalid pool reading at '${issue?.path.join('.')}': ${issue?.message}`);
+}
+
+const unusedSchema = z.object({
+  node,
+  state: z.enum(['excluded', 'rejected']),
+  reason: reason.optional(),
+});
+
+/** The `PublishedPool`s of one node. */
+export const publishedPoolsSchema = z
+  .array(
+    z.object({ ...header, unused: z.array(unusedSchema).readonly(), isTruncated: z.boolean() }),
+  )
+  .max(poolLimits.pools)
+  .refine((pools) => pools.flatMap(({ unused }) => unused).length <= poolLimits.unused)
+  .readonly();
+
+/** Asks a balancer's agent what its pools for a service do with the sender right now. */
+export const poolsQuery = defineProtocol({
+  plugin: agentPlugin,
+  queries: {
+    pools: {
+      permission: 'member',
+      input: z.object({ service: name }),
+      output: z
+        .array(z.object({ ...header, server: serverSchema.optional() }))
+        .max(poolLimits.pools),
+    },
+  },
+}).queries.pools;

@@ -1,0 +1,116 @@
+// What the pools' answers mean for a server. See docs/internals/protocol/pools.md, "Routing".
+
+import type { Tags } from '@tserf/core';
+import { downServices } from '../../node/tags/down-tag.js';
+import { drainedServices, isDrained } from '../../node/tags/drain-tag.js';
+import type { PoolAnswer, PoolServer } from './pool.js';
+
+/** What the load balancers do with one of this node's services. */
+export type Routing = {
+  /** Whether every pool confirms that it has taken the node out, and has no request left on it. */
+  readonly isIdle: boolean;
+  /** Whether every pool confirms that it sends the node no new requests. */
+  readonly isUnused: boolean;
+} & RoutingVerdict;
+
+type RoutingVerdict =
+  /** Every pool uses the node, or none objects but some cannot tell. With no pool, it's `unknown`. */
+  | { readonly state: 'used' | 'unknown'; readonly reason?: undefined }
+  /**
+   * - `unreachable`: the service doesn't listen on the address that a pool connects to.
+   * - `rejected`: a pool doesn't use the node, although it should.
+   * - `pending`: a pool has yet to take the node back, or to finish checking it.
+   * - `stranded`: a balancer took the node out, and hasn't been heard from since.
+   * - `restored`: the same, but its agent shut down in good order, and so has put the node back.
+   * - `excluded`: a pool leaves the node out on purpose.
+   */
+  | {
+      readonly state: 'unreachable' | 'rejected' | 'pending' | 'stranded' | 'restored' | 'excluded';
+      readonly reason: string;
+    };
+
+/** One pool's answer. A balancer that doesn't answer has pools in the state `unknown`. */
+export interface PoolView extends PoolAnswer {
+  readonly balancer: string;
+  /** Whether the service accepts connections on loopback, but not on the server's address. */
+  readonly isLoopbackOnly?: boolean;
+  /** For a pool that is `unknown`, what became of the node if the balancer had taken it out. */
+  readonly removal?: 'stranded' | 'restored' | undefined;
+}
+
+/**
+ * Combines the answers of all pools that may route a service.
+ *
+ * @param tags The tags that this node announces.
+ */
+export function routingOf(service: string, tags: Tags, all: readonly PoolView[]): Routing {
+  const views = all.filter(({ state, server }) => state !== 'up' || server !== undefined);
+  const own = views.filter((view) => view.service === service);
+  const isOut = ({ server }: PoolView) => isIn(server, 'removed', 'excluded');
+  const sendsNothing = (view: PoolView) =>
+    view.state === 'down' || view.isLoopbackOnly || isOut(view) || isIn(view.server, 'rejected');
+  const verdicts = own.map((view) => verdictOf(view, isWithdrawn(tags, service)));
+  const [worst = { state: 'unknown' }] = verdicts.sort(
+    (one, other) => worstFirst.indexOf(one.state) - worstFirst.indexOf(other.state),
+  );
+  return {
+    ...worst,
+    isIdle: own.length > 0 && views.every((view) => isOut(view) && view.server?.requests === 0),
+    isUnused: own.length > 0 && views.every(sendsNothing),
+  };
+}
+
+/** Whether a member's tags ask pools to leave out a service, or any service if none is named. */
+export function isWithdrawn(tags: Tags, service: string | undefined): boolean {
+  if (service !== undefined)
+    return isDrained(tags, service) || downServices(tags).includes(service);
+  const drained = drainedServices(tags);
+  return drained === 'all' || drained.length > 0 || downServices(tags).length > 0;
+}
+
+const worstFirst: readonly Routing['state'][] = [
+  'unreachable',
+  'rejected',
+  'pending',
+  'stranded',
+  'excluded',
+  'restored',
+  'unknown',
+  'used',
+];
+
+function verdictOf(view: PoolView, isWithdrawn: boolean): RoutingVerdict {
+  const { balancer, server, removal } = view;
+  const pool = `${view.name} on ${balancer}`;
+  if (removal === 'restored')
+    return { state: removal, reason: `${pool} may not have finished checking it` };
+  if (removal === 'stranded') {
+    const remedy = `start the agent on ${balancer}, or run "tserf force-leave ${balancer}" if it is gone for good`;
+    return { state: removal, reason: `${pool} took it out and then went silent: ${remedy}` };
+  }
+  if (server === undefined) return { state: 'unknown' };
+  if (view.isLoopbackOnly) {
+    const problem = `${pool} cannot connect to port ${server.address?.port} of ${server.address?.host}`;
+    const hint =
+      'the service listens only on localhost (127.0.0.1). Make it listen on all addresses (0.0.0.0)';
+    return { state: 'unreachable', reason: `${problem}: ${hint}` };
+  }
+  const detail = server.reason === undefined ? '' : `: ${server.reason}`;
+  switch (server.state) {
+    case 'used':
+      return { state: 'used' };
+    case 'checking':
+      return { state: 'pending', reason: `${pool} is still checking it` };
+    case 'removed':
+      if (isWithdrawn) return { state: 'excluded', reason: `${pool} has taken it out` };
+      return { state: 'pending', reason: `${pool} has not put it back` };
+    case 'excluded':
+      return { state: 'excluded', reason: `${pool} leaves it out${detail}` };
+    case 'rejected':
+      return { state: 'rejected', reason: `${pool} rejects it${detail}` };
+  }
+}
+
+function isIn(server: PoolServer | undefined, ...states: PoolServer['state'][]): boolean {
+  return server !== undefined && states.includes(server.state);
+}

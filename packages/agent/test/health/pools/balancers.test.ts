@@ -1,0 +1,151 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { Balancers } from '../../../src/health/pools/balancers.js';
+import { isLoopbackOnly } from '../../../src/health/pools/loopback.js';
+import type { PoolServer } from '../../../src/health/pools/pool.js';
+import { serviceReport } from '../../../src/health/service-report.js';
+
+/** What one balancer says. `dns` has no service, and `other` doesn't select this node. */
+type Said = Omit<PoolServer, 'node'> | 'dead' | 'silent' | 'stopped' | 'dns' | 'other';
+
+const used = { state: 'used' } as const;
+const rejected = { state: 'rejected' } as const;
+const excluded = { state: 'excluded' } as const;
+const idle = { state: 'removed', requests: 0 } as const;
+
+let said: readonly Said[];
+let balancers: Balancers;
+
+function poolOf(each: Said) {
+  const server = each === 'dns' ? used : each;
+  return {
+    name: 'proxy',
+    service: each === 'dns' ? undefined : 'shop',
+    state: each === 'dead' ? ('down' as const) : ('up' as const),
+    server: typeof server === 'object' ? { node: 'web-1', ...server } : undefined,
+  };
+}
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  balancers = new Balancers({
+    log: () => {},
+    balancers: () =>
+      said.map((each, index) => ({
+        name: `lb-${index}`,
+        isAlive: each !== 'stopped',
+        hasShutDown: each === 'stopped',
+        pools: [{ ...poolOf(each), unused: [], isTruncated: false }],
+      })),
+    async *ask() {
+      for (const [index, each] of said.entries())
+        if (each !== 'silent' && each !== 'stopped')
+          yield { from: `lb-${index}`, status: 'ok', output: [poolOf(each)] } as never;
+    },
+  });
+});
+
+afterEach(() => {
+  balancers.stop();
+  vi.useRealTimers();
+});
+
+async function availability(afterMs = 0) {
+  await vi.advanceTimersByTimeAsync(afterMs);
+  await balancers.ask('shop');
+  return serviceReport({
+    name: 'shop',
+    condition: 'ready',
+    health: 'up',
+    reason: undefined,
+    announcedDownBy: undefined,
+    isAnnouncedDrained: false,
+    sinceReturnMs: 60_000,
+    fresh: { status: 'passed' },
+    routing: balancers.recent('shop'),
+  }).availability;
+}
+
+async function drainAndReturn(during: Said, afterward: Said): Promise<void> {
+  said = [during];
+  balancers.tagsAnnounced({ drain: 'shop' }, ['shop']);
+  await balancers.ask('shop');
+  said = [afterward];
+  balancers.tagsAnnounced({}, ['shop']);
+  await balancers.ask('shop');
+}
+
+test.each<[Said[], string]>([
+  [[], 'serving'],
+  [[used], 'serving'],
+  [['dead'], 'serving'],
+  [['silent'], 'serving'],
+  [[{ state: 'checking' }], 'pending'],
+  [[rejected], 'down'],
+  [[rejected, 'dead', 'other'], 'down'],
+  [[rejected, used], 'rejected'],
+  [[rejected, 'silent'], 'rejected'],
+  [[rejected, 'dns'], 'rejected'],
+  [[excluded], 'drained'],
+  [[excluded, used], 'unrouted'],
+])('with the answers %j, a healthy service is %s', async (answers, expected) => {
+  said = answers;
+  expect(await availability()).toBe(expected);
+});
+
+test.each<[Said[], boolean]>([
+  [[idle, idle, 'other'], true],
+  [[], false],
+  [['other'], false],
+  [[{ ...used, requests: 0 }], false],
+  [[idle, { ...idle, requests: 1 }], false],
+  [[idle, { state: 'removed' }], false],
+  [[idle, 'silent'], false],
+  [[idle, 'dns'], false],
+])('with the answers %j, whether a drain is over is %s', async (answers, isIdle) => {
+  said = answers;
+  expect(await balancers.ask('shop')).toMatchObject({ isIdle });
+});
+
+describe('after a drain', () => {
+  test.each<[Said, Said, string, string]>([
+    [idle, rejected, 'pending', 'down'],
+    [idle, 'silent', 'pending', 'unrouted'],
+    [used, 'silent', 'pending', 'unrouted'],
+    [idle, 'stopped', 'pending', 'unrouted'],
+    [{ ...idle, isRestoredOnStop: true }, 'silent', 'pending', 'unrouted'],
+    [{ ...idle, isRestoredOnStop: true }, 'stopped', 'pending', 'serving'],
+    ['silent', 'silent', 'serving', 'serving'],
+    [idle, 'dead', 'serving', 'serving'],
+  ])('%j and then %j makes a service %s, and later %s', async (during, afterward, ...expected) => {
+    await drainAndReturn(during, afterward);
+    expect([await availability(), await availability(31_000)]).toEqual(expected);
+  });
+
+  test('a node finds out by itself that it is back, so that later silence means nothing', async () => {
+    await drainAndReturn(idle, idle);
+    said = [used];
+    await vi.advanceTimersByTimeAsync(1_000);
+    await vi.waitFor(() => expect(balancers.recent('shop')?.state).toBe('used'));
+    said = ['silent'];
+    expect(await availability()).toBe('serving');
+  });
+
+  test('removing the silent balancer frees a stranded node', async () => {
+    await drainAndReturn(idle, 'silent');
+    expect(balancers.recent('shop')?.reason).toContain('tserf force-leave lb-0');
+    said = [];
+    expect(await availability()).toBe('serving');
+  });
+});
+
+test.runIf(process.platform === 'linux')('detects a listener on 127.0.0.1 only', async () => {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const hosts = ['127.0.0.2', '127.0.0.1'];
+  expect(await Promise.all(hosts.map((host) => isLoopbackOnly(host, port)))).toEqual([true, false]);
+  await once(server.close(), 'close');
+  expect(await isLoopbackOnly('127.0.0.2', port)).toBe(false);
+});

@@ -1,0 +1,70 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { NodePools } from '../../../src/health/pools/node-pools.js';
+import type { PoolReader, PoolReading } from '../../../src/health/pools/pool.js';
+import { publishedPoolsSchema } from '../../../src/health/pools/protocol.js';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
+afterEach(() => vi.useRealTimers());
+
+const names = Array.from({ length: 150 }, (_, index) => `web-${index}`);
+
+async function watch(read: PoolReader, tags = {}) {
+  const members = () => names.map((name) => ({ name, status: 'alive' as const, tags }));
+  const host = { members, changed: vi.fn(), warnOfPools: vi.fn() };
+  const pools = new NodePools(host);
+  pools.watch(host, 'proxy', read);
+  await vi.advanceTimersByTimeAsync(0);
+  host.changed.mockClear();
+  return { pools, ...host };
+}
+
+const rejecting = (count: number): PoolReading => ({
+  service: 'shop',
+  state: 'up',
+  servers: names
+    .slice(0, count)
+    .map((node) => ({ node, state: 'rejected', reason: `at ${performance.now()}` })),
+});
+
+test('a rejection is published once it has lasted, and only once', async () => {
+  const { pools, changed } = await watch(() => rejecting(1));
+  await vi.advanceTimersByTimeAsync(4_000);
+  expect(changed).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(changed).toHaveBeenCalledOnce();
+  expect(pools.list()).toMatchObject([{ unused: [{ node: 'web-0' }], isTruncated: false }]);
+});
+
+test('the rejection of a drained server is not published', async () => {
+  const { changed } = await watch(() => rejecting(1), { drain: 'shop' });
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(changed).not.toHaveBeenCalled();
+});
+
+test('the list is cut to what peers accept', async () => {
+  const { pools } = await watch(() => rejecting(150));
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(publishedPoolsSchema.parse(pools.list())).toMatchObject([{ isTruncated: true }]);
+});
+
+test('a pool without a service warns of its rejections', async () => {
+  const { warnOfPools } = await watch(() => ({ ...rejecting(1), service: undefined }));
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(warnOfPools).toHaveBeenLastCalledWith(expect.stringContaining('proxy rejects web-0'));
+});
+
+test('a reader that hangs makes its pool unknown', async () => {
+  const read = vi.fn<PoolReader>(() => new Promise(() => {})).mockReturnValueOnce(rejecting(0));
+  const { pools } = await watch(read);
+  await vi.advanceTimersByTimeAsync(7_000);
+  expect(pools.list()).toMatchObject([{ service: 'shop', state: 'unknown' }]);
+});
+
+test('servers that ask together share one new reading', async () => {
+  const read = vi.fn(() => rejecting(150));
+  const { pools } = await watch(read);
+  const answers = Promise.all(names.map((name) => pools.answer('shop', name)));
+  await vi.advanceTimersByTimeAsync(500);
+  expect((await answers).map(([pool]) => pool?.server?.node)).toEqual(names);
+  expect(read).toHaveBeenCalledTimes(2);
+});

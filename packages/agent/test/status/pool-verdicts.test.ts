@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import type { PublishedPool } from '../../src/health/pools/pool.js';
+import { clusterStatus } from '../../src/status/cluster-status.js';
+import type { StatusFacts } from '../../src/status/facts.js';
+
+type Pool = Partial<PublishedPool> & { readonly status?: string };
+
+const webs = ['web-1', 'web-2'];
+const healthy: PublishedPool = {
+  name: 'proxy',
+  service: 'shop',
+  state: 'up',
+  unused: [],
+  isTruncated: false,
+};
+const dead: Pool = { state: 'down' };
+const rejects = (...nodes: string[]): Pool => ({
+  unused: nodes.map((node) => ({ node, state: 'rejected' })),
+});
+
+function statusOf(pools: readonly Pool[], facts: Partial<StatusFacts> = {}) {
+  return clusterStatus({
+    nowMs: 0,
+    graceMs: 300_000,
+    members: [
+      ...webs.map((name) => ({ name, status: 'alive', tags: {} })),
+      ...pools.map(({ status = 'alive' }, at) => ({ name: `lb-${at}`, status, tags: {} })),
+    ],
+    inventory: [
+      ...webs.map((node) => ({ node, services: [{ name: 'shop', condition: 'ready' } as const] })),
+      ...pools.map((pool, at) => ({
+        node: `lb-${at}`,
+        services: [],
+        pools: [{ ...healthy, ...pool }],
+      })),
+    ],
+    records: [],
+    ...facts,
+  });
+}
+
+test.each<[string, Pool[], string, string]>([
+  ['uses all servers', [{}], 'ok', 'ok'],
+  ['rejects one server', [rejects('web-1')], 'degraded', 'warning'],
+  ['rejects all servers', [rejects(...webs)], 'outage', 'critical'],
+  ['excludes one server', [{ unused: [{ node: 'web-1', state: 'excluded' }] }], 'ok', 'ok'],
+  ['cannot list all rejections', [{ isTruncated: true }], 'unknown', 'warning'],
+  ['is dead', [dead], 'outage', 'critical'],
+  ['is dead beside a live one', [dead, {}], 'ok', 'warning'],
+  ['is dead beside a silent one', [dead, { status: 'failed' }], 'unknown', 'warning'],
+  ['of another service is dead', [{ ...dead, service: 'blog' }], 'ok', 'ok'],
+  ['cannot be read', [{ state: 'unknown' }], 'unknown', 'warning'],
+  ['has gone silent', [{ ...rejects(...webs), status: 'left' }], 'unknown', 'warning'],
+])('when a balancer %s', (_, pools, state, level) => {
+  expect(statusOf(pools)).toMatchObject({ headline: { level }, services: [{ state }] });
+});
+
+test('a rejection has a grace period for restarts, but a dead balancer has none', () => {
+  const previous = statusOf([rejects(...webs)]);
+  const later = statusOf([rejects(...webs)], { previous, nowMs: 30_000 });
+  const all = [previous, later, statusOf([dead])];
+  expect(all.map(({ services }) => services[0]?.isInGrace)).toEqual([true, false, false]);
+});

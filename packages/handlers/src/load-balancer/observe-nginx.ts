@@ -1,0 +1,42 @@
+import { readFile } from 'node:fs/promises';
+import { TserfError } from '@tserf/agent/plugin';
+import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
+import type { PoolTarget } from '../shared/pool/pool-keeper.js';
+import { unlessMissing } from '../shared/unless-missing.js';
+import { isRunning } from './is-running.js';
+
+const usualPidFile = '/run/nginx.pid';
+
+/** Adds the little that is known about nginx: whether it runs, and which servers it was given. */
+export function observeNginx(target: PoolTarget, pidFile: string | undefined): PoolTarget {
+  const path = pidFile ?? usualPidFile;
+  // The lack of the usual file proves nothing, because nginx may keep its own elsewhere.
+  let isPathKnown = pidFile !== undefined;
+  /** Undefined after a failed update. */
+  let loaded: readonly BackEnd[] | undefined = [];
+
+  async function isAlive(): Promise<boolean> {
+    return isRunning(Number(await unlessMissing(readFile(path, 'utf8'))));
+  }
+
+  return {
+    ...target,
+    async apply(backEnds, signal) {
+      try {
+        const hasChanged = await target.apply(backEnds, signal);
+        loaded = backEnds;
+        return hasChanged;
+      } catch (error) {
+        loaded = undefined;
+        throw error;
+      }
+    },
+    async read() {
+      if (!isPathKnown) isPathKnown = await isAlive().catch(() => false);
+      else if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
+      if (loaded === undefined) throw new TserfError('FAILED', 'the last update failed');
+      const servers = new Map(loaded.map((each) => [addressOf(each), { state: 'used' } as const]));
+      return { state: 'up', servers };
+    },
+  };
+}

@@ -1,0 +1,77 @@
+import { errorText, type InventoryNode, type PoolServer } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
+
+/** What a load balancer does with one address. */
+export interface ServerUse extends Pick<PoolServer, 'state' | 'reason' | 'requests'> {
+  /** Whether `PoolTarget.restore` would put it back. */
+  readonly isRestorable?: boolean;
+}
+
+interface RunningPool {
+  readonly state: 'up';
+  /** By `addressOf`. */
+  readonly servers: ReadonlyMap<string, ServerUse>;
+  /** Why the balancer can take no more servers, if it can't. */
+  readonly whyFull?: string | undefined;
+}
+
+/** What a load balancer says about a pool. */
+export type PoolContents = RunningPool | { readonly state: 'down'; readonly reason: string };
+
+interface PoolFacts {
+  readonly options: BackEndOptions;
+  /** The members that match `select`. */
+  readonly members: readonly SerfMember[];
+  /** The servers that the balancer was last told to use. */
+  readonly wanted: readonly BackEnd[];
+  /** The servers that are drained only for a change. */
+  readonly temporary: readonly BackEnd[];
+}
+
+/** Says for each selected member whether the balancer uses it, and why not. */
+export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts): PoolServer[] {
+  const wanted = new Set(facts.wanted.map(addressOf));
+  const temporary = new Set(facts.temporary.map(addressOf));
+  return facts.members.map((member): PoolServer => {
+    const node = member.name;
+    let backEnd: BackEnd | undefined;
+    let omission: PoolServer = { node, state: 'excluded', reason: 'its weight is 0' };
+    try {
+      backEnd = backEndOf(member, facts.options);
+    } catch (error) {
+      omission = { node, state: 'rejected', reason: errorText(error) };
+    }
+    // A pool keeps its last servers, whatever their tags say.
+    backEnd ??= facts.wanted.find(({ name }) => name === node);
+    if (backEnd === undefined) return omission;
+
+    const key = addressOf(backEnd);
+    const missing: ServerUse =
+      whyFull && wanted.has(key) ? { state: 'rejected', reason: whyFull } : { state: 'removed' };
+    const { isRestorable, ...use } = servers.get(key) ?? missing;
+    return {
+      node,
+      address: { host: backEnd.host, port: backEnd.port },
+      ...use,
+      ...(isRestorable && temporary.has(key) && { isRestoredOnStop: true }),
+    };
+  });
+}
+
+/**
+ * Finds the service behind a pool that names none: the only app that its members have, or else the
+ * service that is named after their role. Any other guess could blame one app for another's fault.
+ */
+export function serviceBehind(
+  { select }: Pick<BackEndOptions, 'select'>,
+  members: readonly SerfMember[],
+  inventory: readonly InventoryNode[],
+): string | undefined {
+  const names = new Set(members.map(({ name }) => name));
+  const services = inventory.flatMap((node) => (names.has(node.name) ? node.services : []));
+  const released = services.filter(({ version }) => version !== undefined);
+  const apps = released.length > 0 ? released : services.filter((it) => it.condition === 'empty');
+  if (new Set(apps.map(({ name }) => name)).size === 1) return apps[0]?.name;
+  return services.find(({ name }) => name === select['role'])?.name;
+}

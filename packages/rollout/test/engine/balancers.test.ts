@@ -1,0 +1,54 @@
+// @module-tag slow
+import type { Routing } from '@tserf/agent/plugin';
+import { expect, test } from 'vitest';
+import { minute } from './world/clock.js';
+import { runningCluster } from './world/cluster.js';
+
+const used = { state: 'used', isIdle: false, isUnused: false } as const;
+const rejected = { ...used, state: 'rejected', reason: 'lb rejects it' } as const;
+const stranded = { ...used, state: 'stranded', reason: 'lb went silent' } as const;
+
+/** Deploys version 2, while the balancers' answer depends on the version that a node runs. */
+async function deploy(size: number, byVersion: Record<string, Routing>, drainMs?: number) {
+  const { world, web, client } = await runningCluster(size);
+  const machines = web.slice(0, size);
+  for (const machine of machines) {
+    machine.routing = () => byVersion[machine.service().started.at(-1) ?? ''] ?? used;
+    if (drainMs) Object.assign(machine.engine().parts.host.resource('shop') ?? {}, { drainMs });
+  }
+  const rollout = await world.finish(client.update('shop', '2'));
+  const { end } = await world.finish(client.follow(rollout), 5 * minute);
+  return { ...end, started: machines.map((machine) => machine.service().started.join()) };
+}
+
+test('a drain ends when the balancers have no requests left', async () => {
+  const end = await deploy(2, { 1: { ...used, isIdle: true } }, 60 * minute);
+  expect(end.result).toBe('succeeded');
+});
+
+test('a release that a balancer rejects fails at the canary', async () => {
+  expect(await deploy(2, { 2: rejected })).toMatchObject({
+    reason: expect.stringContaining('lb rejects it (rolled back to 1)'),
+    started: ['1,2,1', '1'],
+  });
+});
+
+test('nodes that one of several balancers rejects are fixed in turn', async () => {
+  expect(await deploy(3, { 1: rejected })).toMatchObject({ result: 'succeeded' });
+});
+
+test('a stranded node is no witness', async () => {
+  expect(await deploy(2, { 2: stranded })).toMatchObject({
+    code: 'last-serving-node',
+    reason: expect.stringContaining('lb went silent'),
+    started: ['1,2,1', '1'],
+  });
+});
+
+test('stranded nodes do not wait for each other', async () => {
+  expect(await deploy(2, { 1: stranded })).toMatchObject({ code: 'last-serving-node' });
+});
+
+test("a silent balancer does not roll back a service's only node", async () => {
+  expect(await deploy(1, { 2: stranded })).toMatchObject({ result: 'succeeded' });
+});
