@@ -68,7 +68,12 @@ export class BusySite extends Site {
         health: { command: check, timeout: '5m' },
       };
       const shop = { drain: '3s', health_timeout: '15s', healthy_for: '2s' };
-      const handlers = name === balancer ? [this.haproxy.plugin] : [];
+      // A pool that cannot count requests makes each drain last long enough to be interrupted.
+      const list = {
+        use: '@tserf/handlers/cache-pool',
+        with: { select: { role: 'web' }, port: 'http', json: join(this.dir, 'servers.json') },
+      };
+      const handlers = name === balancer ? [this.haproxy.plugin, list] : [];
       await this.start([name], { shop, commands, handlers, ...settingsOf(name) });
     };
     for (const name of webs) await this.ports(name);
