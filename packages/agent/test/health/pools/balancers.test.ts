@@ -61,6 +61,8 @@ async function availability(afterMs = 0) {
     reason: undefined,
     announcedDownBy: undefined,
     isAnnouncedDrained: false,
+    isDrainedByAgent: false,
+    declarations: [],
     sinceReturnMs: 60_000,
     fresh: { status: 'passed' },
     routing: balancers.recent('shop'),
