@@ -1,4 +1,4 @@
-import type { Routing } from './pools/routing.js';
+import type { ObservedRouting } from './pools/routing.js';
 import type { SettingDigests } from './setting-digests.js';
 import type {
   Doubt,
@@ -73,14 +73,6 @@ export type FreshCheck =
   | { readonly status: 'running'; readonly consecutiveFailures: number }
   | { readonly status: 'passed' }
   | { readonly status: 'failed'; readonly consecutiveFailures: number; readonly problem: string };
-
-/** What the load balancers last said about a service. */
-export type ObservedRouting = Routing & {
-  /** How long the node has been waiting for them to use it. */
-  readonly forMs: number;
-  /** Time since this node's tags last withdrew the service. Infinity if they never did. */
-  readonly sinceReturnMs: number;
-};
 
 /** Everything that the availability of a service depends on. */
 export interface ServiceFacts {

@@ -1,10 +1,15 @@
 import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
 import { after, errorText, type Timer } from '@tserf/core/internal';
-import type { ObservedRouting } from '../service-report.js';
 import { isLoopbackOnly } from './loopback.js';
 import { mayRoute, type PoolAnswer, type PublishedPool } from './pool.js';
-import { isWithdrawn, type PoolView, type Routing, routingOf } from './routing.js';
+import {
+  isWithdrawn,
+  type ObservedRouting,
+  type PoolView,
+  type Routing,
+  routingOf,
+} from './routing.js';
 
 /** A node whose inventory entry lists pools. */
 export interface Balancer {

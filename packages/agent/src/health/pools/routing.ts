@@ -13,6 +13,14 @@ export type Routing = {
   readonly isUnused: boolean;
 } & RoutingVerdict;
 
+/** What the load balancers last said about a service. */
+export type ObservedRouting = Routing & {
+  /** How long the node has been waiting for them to use it. */
+  readonly forMs: number;
+  /** Time since this node's tags last withdrew the service. Infinity if they never did. */
+  readonly sinceReturnMs: number;
+};
+
 type RoutingVerdict =
   /** Every pool uses the node, or none objects but some cannot tell. With no pool, it's `unknown`. */
   | { readonly state: 'used' | 'unknown'; readonly reason?: undefined }
