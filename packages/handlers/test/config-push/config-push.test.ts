@@ -72,7 +72,7 @@ test('files with the same name have their own checks, and only a service appears
 });
 
 test('a first push that fails leaves neither its file nor a `drain` tag behind', async () => {
-  const rule = { path: '/a', service: 'shop', reload: 'false', health: 'true', drain: '1ms' };
+  const rule = { path: '/a', service: 'shop', reload: 'false', health: 'false', drain: '1ms' };
   await using handler = await TestHandler.start(configPush, {
     options: { root, unsigned: true, files: [{ ...rule, health_timeout: '1ms' }] },
   });
@@ -80,7 +80,7 @@ test('a first push that fails leaves neither its file nor a `drain` tag behind',
   expect(await push(handler, '/a', 'text')).toMatchObject({ result: 'failed' });
 
   expect(readdirSync(root)).toEqual([]);
-  await expect.poll(() => handler.member('self').tags, limits).toEqual({});
+  expect(handler.member('self').tags).toEqual({});
 });
 
 test('a service is checked before the first push, if its file exists', async () => {

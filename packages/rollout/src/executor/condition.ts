@@ -176,7 +176,19 @@ export class Condition {
     const resource = this.#resource;
     const { actual, problem } = this.#journal;
     const isInstalled = actual?.content !== undefined || problem !== undefined;
-    return isInstalled || resource?.service !== undefined ? resource?.health : undefined;
+    return isInstalled || (resource?.service !== undefined && this.#isUnmanaged)
+      ? resource?.health
+      : undefined;
+  }
+
+  /**
+   * Whether the resource exists without a spec, because it was adopted or forgotten. The check of
+   * a file that has never existed says nothing about its service.
+   */
+  get #isUnmanaged(): boolean {
+    const desired = this.#parts.store.desiredFor(this.#host.self, this.#name);
+    const isForgotten = desired !== undefined && desired.content === undefined;
+    return isForgotten || this.#host.resources().includes(this.#name);
   }
 
   async #check(): Promise<string | undefined> {

@@ -87,7 +87,7 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   resource(name: string, context: RolloutContext<Options>): Resource<C> | undefined;
   /**
    * Lists the resources in this node's configuration, so that they appear in `status` and are
-   * drained before their first rollout.
+   * drained or checked before their first rollout.
    */
   resourceNames?(context: RolloutContext<Options>): readonly string[];
   /**
