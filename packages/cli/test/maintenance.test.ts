@@ -87,7 +87,7 @@ test('maintenance drains a node across restarts, does not count as downtime, and
     live: true,
     drained: false,
     behind: [],
-    not_serving: [],
+    not_serving: ['shop'],
     stored_on: 2,
     problems: [],
     unreached: [],
