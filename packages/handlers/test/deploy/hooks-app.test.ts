@@ -27,8 +27,8 @@ import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import { restartMarkersIn } from '../../../rollout/src/resource/restart-markers.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
+import { restartMarkersIn } from '../../../rollout/src/resource/restart-markers.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { kind } from '../../src/deploy/protocol.js';
