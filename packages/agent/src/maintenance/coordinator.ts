@@ -12,6 +12,7 @@ import {
   type StoreReply,
   type SubmitReply,
 } from './protocol.js';
+import { isPostdated } from './record-table.js';
 import { auditEntry, type Judgment, judge, recordOf } from './verifier.js';
 
 const { describe, store } = maintenanceProtocol.queries;
@@ -83,8 +84,10 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
   const refusal = await intentRefusal(host, intent);
   if (refusal !== undefined) return refused(refusal);
   const { table } = host.store;
-  const earlier = [table.get('maintenance', node), table.get('retire', node)];
-  const earlierMs = Math.max(...earlier.map((record) => record?.command.atMs ?? 0));
+  const earlier = [table.get('maintenance', node), table.get('retire', node)]
+    .flatMap((record) => record?.command ?? [])
+    .filter((command) => command.verb === 'retire' || !isPostdated(command, host.clock.clockMs()));
+  const earlierMs = Math.max(0, ...earlier.map(({ atMs }) => atMs));
   if (!liveNames(host).includes(node))
     return { status: 'ready', afterMs: earlierMs, isLive: false };
 

@@ -1,6 +1,7 @@
 // See docs/guides/maintenance.md, "How it works".
 
 import { byCodePoint } from '@tserf/core/internal';
+import { commandLifetimeMs } from '@tserf/signing';
 import type { NodeRecord } from '../node/node-record.js';
 import { actionOf, maintenanceLimits, type NodeCommand } from './command.js';
 
@@ -46,7 +47,9 @@ export class RecordTable {
     if (stored?.command.id === command.id) return 'known';
     const isFull = slots.size >= maintenanceLimits.records;
     const rival = stored ?? (isFull ? oldestOf(slots) : undefined);
-    const isOutranked = rival !== undefined && byRank(command, rival.command) < 0;
+    // A retirement's date says which machine it means, so an earlier one never replaces it.
+    const givesWay = stored && command.verb !== 'retire' && isPostdated(stored.command, nowMs);
+    const isOutranked = rival !== undefined && !givesWay && byRank(command, rival.command) < 0;
     return isOutranked || isObsolete(command, nowMs) ? 'outdated' : 'new';
   }
 
@@ -84,6 +87,14 @@ export class RecordTable {
     const nodes = new Set(this.all.map(({ command }) => command.node));
     return [...nodes].sort(byCodePoint).flatMap((node) => this.effectOn(node, nowMs) ?? []);
   }
+}
+
+/**
+ * Whether a command is dated so far ahead that it would outrank those that follow it. A node refuses
+ * such a command. Maintenance that it stored while its clock was wrong gives way to the next command.
+ */
+export function isPostdated({ atMs }: NodeCommand, nowMs: number): boolean {
+  return atMs - nowMs > commandLifetimeMs;
 }
 
 /**

@@ -1,9 +1,9 @@
 // See docs/guides/maintenance.md, "Permissions".
 
-import { type AuditEntry, commandLifetimeMs, type Verdict } from '@tserf/signing';
+import type { AuditEntry, Verdict } from '@tserf/signing';
 import { actionOf, type NodeCommand } from './command.js';
 import type { MaintenanceHost } from './host.js';
-import type { StoredRecord } from './record-table.js';
+import { isPostdated, type StoredRecord } from './record-table.js';
 
 /** A node's decision on a command. */
 export interface Judgment {
@@ -18,8 +18,7 @@ export interface Judgment {
  * members, as it does for `force-leave`.
  */
 export async function judge(host: MaintenanceHost, command: NodeCommand): Promise<Judgment> {
-  // Refuse a future-dated command, which would outrank every command signed before that date.
-  if (command.atMs - host.clock.clockMs() > commandLifetimeMs) {
+  if (isPostdated(command, host.clock.clockMs())) {
     const reason =
       'the command is dated over five minutes in the future (check the clocks of this node and of the signer)';
     return { result: 'refused', reason, verdict: {} };

@@ -16,6 +16,18 @@ describe('maintenance', () => {
     expect(cluster.nodes.flatMap(({ records }) => records)).toEqual([]);
   });
 
+  test('can be ended after it was started while all clocks were a day ahead', async () => {
+    const cluster = await VirtualCluster.start(2);
+    vi.setSystemTime(Date.now() + 24 * hour);
+    await cluster.web(1).submit(command('start', 'web-2'));
+    vi.setSystemTime(Date.now() - 24 * hour);
+    expect(cluster.web(2).isDrained).toBe(true);
+
+    expect(await cluster.web(1).submit(command('end', 'web-2'))).toMatchObject({ status: 'done' });
+
+    expect(cluster.web(2).isDrained).toBe(false);
+  });
+
   test('survives a restart of all nodes', async () => {
     const cluster = await VirtualCluster.start(2);
     await cluster.web(1).submit(command('start', 'web-2'));
