@@ -8,6 +8,7 @@
 #   seal                            takes the inventory, and syncs the release to disk
 #   restore                         puts back what `copy` moved aside
 #   link LINK_PROGRAM
+#   touch TOUCH_PROGRAM             runs a program that sets the modification times in the current directory
 #   verify                          prints the number of damaged files, and describes the first three
 #   delete
 set -eu
@@ -89,6 +90,10 @@ case $action in
     cd "$release"
     linked=$(sh -c "$1")
     [ -z "$linked" ] || seal
+    ;;
+  touch)
+    cd "$release"
+    sh -c "$1"
     ;;
   verify) verify ;;
   delete) delete "$draft" "$aside" "$release" "$inventory" ;;

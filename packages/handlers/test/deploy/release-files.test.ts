@@ -81,6 +81,27 @@ test("a release and its parent directories are readable regardless of umask, and
   expect(fs.statSync(current('app.js'))).toMatchObject({ mode: 0o100644, mtimeMs: 1e12 });
 });
 
+test('a release that comes back looks new to caches, but shared files do not', async () => {
+  const app = open({ shared: ['uploads'], build: 'echo > built.css' });
+  const first = specFor('1');
+  const second = specFor('2');
+  const modifiedMs = (path: string) => fs.statSync(current(path)).mtimeMs;
+  await app.deploy(first);
+  fs.writeFileSync(current('uploads/a'), '');
+  const uploadedMs = modifiedMs('uploads/a');
+  await app.deploy(second);
+
+  await app.deploy({ ...first, id: 'rollback', atMs: 1.5e12 });
+  expect(['lib/a.js', 'built.css', 'uploads/a'].map(modifiedMs)).toEqual([
+    1.5e12,
+    1.5e12,
+    uploadedMs,
+  ]);
+
+  await app.activate(second, { ...step, isRollingBack: true });
+  expect(modifiedMs('lib/a.js')).toBeGreaterThan(1.5e12);
+});
+
 test.for([
   ['run', { runtime: 'systemd' }],
   ['image', { runtime: 'container', image: 'shop' }],

@@ -25,3 +25,13 @@ export function describeDamage(
   if (count === 0) return undefined;
   return `the release is damaged: ${firstItems(findings, 3, count).join(', ')}`;
 }
+
+/**
+ * Returns a script that sets the modification time of the files in its working directory, without
+ * following links. Python sources are left alone, because their bytecode would become invalid.
+ */
+export function touchScript(modifiedMs: number): string {
+  const digits = new Date(modifiedMs).toISOString().replace(/\D/g, '');
+  const time = `${digits.slice(0, 12)}.${digits.slice(12, 14)}`;
+  return `TZ=UTC0 find . -type f ! -name '*.py' -exec touch -c -m -t ${time} {} +`;
+}

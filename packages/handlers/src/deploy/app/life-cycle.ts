@@ -141,6 +141,8 @@ export class App implements Resource {
     const state = this.#list.find(settings)?.state;
     if (state === 'prepared') await runtime.beforeFirstStart?.(settings, step);
     if (state !== 'good') await this.#list.put(settings, 'tried');
+    if (state !== 'prepared')
+      await this.#touch(settings, step.isReconciling ? Date.now() : spec.atMs, step);
     await runtime.select(settings, step);
   }
 
@@ -329,7 +331,19 @@ export class App implements Resource {
     }
     if (settings === undefined) return this.#settings.clear().catch(warn);
     await this.#settings.restore(settings);
+    await this.#touch(settings, Date.now(), step);
     await runtime?.select(settings, step);
+  }
+
+  /**
+   * Makes a release that is coming back look new. Otherwise, a web server would answer
+   * `If-Modified-Since` with 304, and browsers would keep the files of the undone release.
+   */
+  async #touch(release: Release, modifiedMs: number, { signal }: StepContext): Promise<void> {
+    if (await this.#isCurrent(release)) return;
+    await this.#runtimeAt(release.location)
+      .touch?.(release, modifiedMs, signal)
+      .catch((error) => this.#warn('caches may not notice the change of release', error));
   }
 
   /** Deletes those releases that are not in use. One that fails is tried again the next time. */

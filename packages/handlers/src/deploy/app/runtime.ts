@@ -44,6 +44,8 @@ export interface Runtime {
 
   /** Runs the `before` hook. */
   beforeFirstStart?(settings: Settings, step: StepContext): Promise<void>;
+  /** Sets the modification time of a release's files, including those that its build made. */
+  touch?(release: Release, modifiedMs: number, signal: AbortSignal): Promise<void>;
   /** Chooses what the next `start` runs. */
   select(settings: Settings, step: StepContext): Promise<void>;
   /**

@@ -12,7 +12,7 @@ import {
   sha256Schema,
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
-import { changesSince } from '../app/file-release.js';
+import { changesSince, touchScript } from '../app/file-release.js';
 import { versionProblem } from '../app/options.js';
 import { type Current, isSameRelease, type Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
@@ -179,6 +179,12 @@ export class HooksRuntime implements Runtime {
     if (command === undefined) return;
     await this.#linkShared(settings, step);
     await this.#runInRelease({ name: 'before', command }, settings, step);
+  }
+
+  async touch({ version }: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
+    const dir = this.#dirs.pathOf(version);
+    const timeoutMs = this.#context.options.command_timeout;
+    await runCommand(touchScript(modifiedMs), { name: 'touch', dir, signal, timeoutMs });
   }
 
   async select(settings: Settings, step: StepContext): Promise<void> {

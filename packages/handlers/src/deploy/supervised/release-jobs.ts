@@ -2,7 +2,7 @@ import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeDir, runCommand } from '@tserf/agent/plugin';
 import type { Spec, StepContext } from '@tserf/rollout';
-import { describeDamage } from '../app/file-release.js';
+import { describeDamage, touchScript } from '../app/file-release.js';
 import { linkSharedScript } from '../app/shared-dirs.js';
 import { readProgram, withArguments } from '../app/shell-program.js';
 import type { AppUnits } from './units.js';
@@ -78,6 +78,10 @@ export class ReleaseJobs {
     const output = await this.#run('verifying the release', version, ['verify'], signal);
     const [count, ...findings] = output.trimEnd().split('\n');
     return describeDamage(findings, Number(count));
+  }
+
+  async touch(version: string, modifiedMs: number, signal: AbortSignal): Promise<void> {
+    await this.#run('touch', version, ['touch', touchScript(modifiedMs)], signal);
   }
 
   async delete(version: string): Promise<void> {

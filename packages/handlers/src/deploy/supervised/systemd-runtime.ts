@@ -139,6 +139,10 @@ export class SystemdRuntime implements Runtime {
       .catch((error) => this.#context.log.warn(`${this.#context.name}: ${reasonOf(error)}`));
   }
 
+  touch({ version }: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
+    return this.#jobs.touch(version, modifiedMs, signal);
+  }
+
   async select(settings: Settings, { signal }: StepContext): Promise<void> {
     const { version, shared, run } = settings;
     if (run === undefined)
