@@ -22,7 +22,12 @@ export type { Auxiliaries } from './protocol/auxiliary.js';
 export { sha256Schema } from './protocol/content.js';
 export type { ControlVerb } from './protocol/control.js';
 export type { DryRun } from './protocol/dry-run.js';
-export { type HistoryEntry, historyEntrySchema, isInEffect } from './protocol/history.js';
+export {
+  type HistoryEntry,
+  historyEntrySchema,
+  isInEffect,
+  withoutCorrected,
+} from './protocol/history.js';
 export {
   type Content,
   defineRolloutKind,
@@ -37,6 +42,7 @@ export { type NodeState, type Progress, progressSchema } from './protocol/progre
 export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
 export { type RollbackProposal, RollbackRefusedError } from './protocol/rollback.js';
 export {
+  compare as compareSpecs,
   type Plan,
   readSpec,
   type Signed,

@@ -232,14 +232,15 @@ export class FileResource implements Resource {
 
   /**
    * Rejects if manual edits would be lost. `-overwrite` applies only during the rollout itself, not
-   * when the node reconciles later.
+   * when the node reconciles later, or in a rollback to that version.
    */
   async #refuseToLoseEdits(
     spec: Spec | undefined,
     writes: readonly FileWrite[],
     step: StepContext,
   ) {
-    if (spec !== undefined && contentOf(spec).overwrites && !step.isReconciling) return;
+    const isPush = spec !== undefined && !spec.isRollback && !step.isReconciling;
+    if (isPush && contentOf(spec).overwrites) return;
     const removals = this.#files.removals(writes);
     for (const { path, isDeleted } of await this.#files.manualEdits()) {
       const write = writes.find((each) => each.path === path);

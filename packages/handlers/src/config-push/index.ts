@@ -105,7 +105,7 @@ function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts
   if (wasSecret && data.secretFor === undefined && params['isPlain'] !== true)
     throw new TserfError(
       'CONFLICT',
-      `${resource} was previously a secret: specify -secret or -secret=false`,
+      `${resource} was previously a secret: push it with -secret or -secret=false`,
     );
   return data;
 }

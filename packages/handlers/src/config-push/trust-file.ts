@@ -80,7 +80,7 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
 export async function stampTrustFile(
   file: string,
   pushed: Buffer,
-  { atMs, isKept }: Spec,
+  { atMs, isKept, overrides = [] }: Spec,
   context: Context,
 ): Promise<Buffer> {
   // Refuse rollbacks. The operator who signs a rollback does not see the content, so the
@@ -93,7 +93,12 @@ export async function stampTrustFile(
   const next = withStamp(`${pushed}`, 'signed', atMs);
   const existing = await unlessMissing(readFile(file, 'utf8'));
   if (existing === undefined || existing === next) return Buffer.from(next);
-  if ((await changedMs(file, existing, context)) >= atMs)
+  const existingMs = await changedMs(file, existing, context);
+  // An agent supplies `overrides`, so this node's clock must agree that the file is postdated.
+  const isOverridden =
+    existingMs > Date.now() + commandLifetimeMs &&
+    overrides.some((each) => each.atMs === existingMs);
+  if (existingMs >= atMs && !isOverridden)
     throw new TserfError(
       'CONFLICT',
       'the file on this node is newer than the pushed one (to replace it, push again)',

@@ -187,6 +187,8 @@ test('replaces a file that was changed by hand only if the spec says so', async 
 
   await expect(resource.prepare(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
   await expect(resource.activate(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
+  const rollback = { ...spec('two', { overwrites: true }), isRollback: true };
+  await expect(resource.prepare(rollback, step)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await read()).toBe('by hand');
   await apply(resource, spec('two', { overwrites: true }));
 
@@ -258,10 +260,11 @@ test('refuses secrets where specs need no signature', async () => {
 test('the operators file is never rolled back, and an older spec cannot replace a copy of it', async () => {
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
-  const push = async (text: string, atMs: number) => {
+  const push = async (text: string, atMs: number, overrides?: { id: string; atMs: number }[]) => {
     const fields = {
       ...spec(`ada namespaces="*@tserf" ${ada.line}\n${text}`),
       atMs,
+      overrides,
       envelope: undefined,
     };
     const signed = ada.sign({ ...fields, action: 'admin' }, 'admin@tserf');
@@ -282,6 +285,13 @@ test('the operators file is never rolled back, and an older spec cannot replace 
   });
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z \w+\n$/);
+
+  const tomorrowMs = Date.now() + 86_400_000;
+  const naming = (atMs: number) => [{ id: 'f'.repeat(40), atMs }];
+  await expect(push('# old', 1_000, naming(3_000))).rejects.toMatchObject({ code: 'CONFLICT' });
+  await push('# postdated', tomorrowMs);
+  await expect(push('# old', 1_000)).rejects.toMatchObject({ code: 'CONFLICT' });
+  await push('# corrected', Date.now(), naming(tomorrowMs));
 });
 
 test('reconciliation never replaces a file that was changed by hand, whatever the spec says', async () => {
@@ -321,4 +331,16 @@ test('without `health`, a change waits for the other checks of its service, if t
   await expect(failing?.check(signal)).rejects.toThrow('shop: connection refused');
   await expect((await started({}))?.check(signal)).resolves.toBeUndefined();
   expect(await started(undefined)).toBeUndefined();
+});
+
+test('a file that comes back looks new to caches', async () => {
+  const resource = await open();
+  const one = spec('one');
+  await apply(resource, one);
+  await fs.utimes(join(root, one.resource), 1, 1);
+  await apply(resource, spec('two'));
+
+  await resource.activate(one, back);
+
+  expect((await fs.stat(join(root, one.resource))).mtimeMs).toBeGreaterThan(1_000);
 });

@@ -1,7 +1,8 @@
+import { CommandError } from '@tserf/command';
 import { recordIo } from '@tserf/command/testing';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { command } from '../../src/deploy/commands/index.js';
-import { agentWith } from './fake-coordinator.js';
+import { agentWith, progress } from './fake-coordinator.js';
 import { run } from './run.js';
 
 const proposal = { version: '1.1', to: {}, replaces: ['1.2'], nodes: { count: 1, names: ['a.b'] } };
@@ -28,5 +29,18 @@ test('a refusal prints commands that can be pasted into a shell', async () => {
   expect(await run(['deploy', 'rollback', 'shop', '1'], agent)).toMatchObject({
     code: 1,
     stdout: expect.stringContaining("\n  tserf deploy rollback shop 1.1 -to 'name=a\\.b|c'\n"),
+  });
+});
+
+test('a rollback that loses its coordinator says what the nodes will run', async () => {
+  const running = progress([], { action: 'rollback', version: '1.1', replaces: ['1.2'] });
+  const agent = agentWith({ progress: [running, new CommandError('ops is not responding')] });
+  let nowMs = Date.now();
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => (nowMs += 60_000));
+  onTestFinished(() => clock.mockRestore());
+
+  expect(await run(['deploy', 'rollback', 'shop', '1.1'], agent)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('the nodes keep or return to 1.2'),
   });
 });

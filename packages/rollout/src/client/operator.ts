@@ -215,6 +215,7 @@ export class Operator {
       by,
       plan,
       atMs: await this.#timeFrom(draft.earliestMs, options),
+      overrides: draft.overrides,
       rolloutKey: key.publicKey,
     });
     const commit = key.prove(specIdOf(spec), { type: 'commit' });
@@ -239,6 +240,7 @@ export class Operator {
       by: this.#options.by,
       plan,
       atMs: await this.#timeFrom(draft.earliestMs, options),
+      overrides: draft.overrides,
       rolloutKey: key.publicKey,
     };
     const whole = { ...draft.evidence, spec: await this.#sign(fields) };
@@ -271,7 +273,12 @@ export class Operator {
       return Math.max(earliestMs, Math.floor(environment.clockMs()));
     const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
     const problem = `the latest spec is dated ${ahead} in the future (check the clocks of this machine and of the signer)`;
-    if (aheadMs > commandLifetimeMs) throw new TserfError('MISCONFIGURED', problem);
+    // The agent would have listed the spec in `overrides` if its clock agreed with this one.
+    if (aheadMs > commandLifetimeMs)
+      throw new TserfError(
+        'MISCONFIGURED',
+        `the latest spec is dated ${ahead} in the future by this machine's clock, but not by the agent's: correct the wrong one (on Linux, "timedatectl set-ntp true"), and repeat the command`,
+      );
     if (aheadMs > 1_000) options.onClockSkew?.(problem);
     while (environment.clockMs() < earliestMs)
       await environment.pause(earliestMs - environment.clockMs());

@@ -16,6 +16,7 @@ import { rolloutJson } from './json.js';
 import {
   cancelText,
   countInState,
+  fallbackText,
   openRolloutView,
   pauseText,
   resultText,
@@ -67,6 +68,7 @@ export async function watchRollout(
   const ignoreSignal = io.onSignal('SIGINT', () => stopping.abort());
   let agent = client;
   let heardMs = Date.now();
+  let fallback = 'the change does not take effect';
   let migration: Progress['migration'];
   /**
    * Returns a note about the running migration, to append to errors that leave the rollout's result
@@ -88,7 +90,7 @@ export async function watchRollout(
     } catch (error) {
       if (Date.now() - heardMs > leaseTtlMs)
         throw new CommandError(
-          `${failureText(error)}. If the coordinator is down, changed nodes roll back automatically: see "${commandFor('status')}" on any agent, or repeat the command there${migrationNote()}`,
+          `${failureText(error)}. If the coordinator went down before it finished, ${fallback}: see "${commandFor('status')}" on any agent, or repeat the command there${migrationNote()}`,
         );
       await agent.close();
       agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
@@ -100,6 +102,7 @@ export async function watchRollout(
       );
     heardMs = Date.now();
     migration = progress.migration;
+    fallback = fallbackText(progress);
     return progress;
   }
 

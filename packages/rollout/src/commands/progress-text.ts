@@ -32,6 +32,14 @@ const stateLabels: Readonly<Record<NodeState, string>> = {
   rejected: 'rejected',
 };
 
+/** In a rollback, "rolled back" would suggest the opposite of what has happened to the node. */
+const rollbackLabels: typeof stateLabels = {
+  ...stateLabels,
+  undoing: 'reverting the rollback',
+  undone: 'rollback reverted',
+  'undo-failed': 'cannot revert the rollback',
+};
+
 const activeStates: ReadonlySet<NodeState> = new Set([
   'queued',
   'preparing',
@@ -82,7 +90,7 @@ export function openRolloutView({
       printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
       for (const line of migrated) printChange('migration', line);
       for (const node of nodes) {
-        const text = isActive(node) ? node.phase : stateLabels[node.state];
+        const text = isActive(node) ? node.phase : labelOf(node.state, progress);
         if (text !== undefined)
           printChange(`node ${node.name}`, showValue(`  ${node.name}: ${text}`));
       }
@@ -97,7 +105,7 @@ export function openRolloutView({
     const shown = nodes.length <= room ? nodes : changing;
     const title = `${titleOf(progress)}: ${countInState(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
-    const lines = [title, ...nodeLines(shown.slice(0, room)), ...footerLines];
+    const lines = [title, ...nodeLines(shown.slice(0, room), progress), ...footerLines];
     const next = lines.map((line) => `${line.slice(0, width)}\n`).join('');
     if (next === drawn) return;
     const up = drawn.split('\n').length - 1;
@@ -142,7 +150,7 @@ export function resultText(progress: Progress): string {
   const problems = all
     .toSorted((a, b) => Number(a.state === 'skipped') - Number(b.state === 'skipped'))
     .slice(0, problemsLimit);
-  const details = nodeLines(problems).flatMap((line, index) => {
+  const details = nodeLines(problems, progress).flatMap((line, index) => {
     const { reason = '', output = '' } = problems[index] ?? {};
     return [`${line}: ${showValue(reason)}`, ...outputLines(output)];
   });
@@ -165,6 +173,15 @@ export function unknownNote({ action, end, unknown }: Progress): string | undefi
   const outlook =
     action === 'restart' ? 'not restarted' : 'will be updated later if they have the plugin';
   return `Not reached, and ${outlook}: ${showValue(sampleText(unknown))}`;
+}
+
+/** Says what the nodes will run if a rollout ends without a commit. */
+export function fallbackText({ action, spec, replaces = [] }: Progress): string {
+  if (action === 'restart') return 'no more nodes are restarted';
+  if (replaces.length > 0) return `the nodes keep or return to ${showValue(replaces.join(' or '))}`;
+  return action === 'update' && spec.before === undefined
+    ? 'the nodes keep their current state, because there is no earlier version'
+    : 'the nodes keep or return to the desired state';
 }
 
 /** Returns a function that prints a line if it differs from the last one with the same key. */
@@ -215,15 +232,21 @@ function effectOf({ nodes, action }: Progress): string {
   if (undone + kept === 0)
     return `no ${countInState(nodes, ...failedStates) === 0 ? '' : 'other '}node has changed`;
   if (action === 'restart') return `${countNodes(kept)} restarted`;
+  const verb = action === 'rollback' ? 'reverted' : 'rolled back';
   const parts = [
-    ...(undone > 0 ? [`${countNodes(undone)} rolled back`] : []),
-    ...(kept > 0 ? [`${countNodes(kept)} not rolled back`] : []),
+    ...(undone > 0 ? [`${countNodes(undone)} ${verb}`] : []),
+    ...(kept > 0 ? [`${countNodes(kept)} not ${verb}`] : []),
   ];
   return parts.join(', ');
 }
 
 /** Describes what will happen next if the user does nothing. */
-function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
+function outlookOf(progress: Progress): readonly string[] {
+  const { nodes, end, version, action, spec } = progress;
+  if (action === 'rollback' && !isInEffect(end?.result))
+    return [
+      `The rollback has not taken effect: ${fallbackText(progress)}. To retry it, run "rollback" again.`,
+    ];
   if (end?.code === 'migration-interrupted') return [];
   if (action === 'restart')
     return end?.result === 'interrupted'
@@ -297,10 +320,14 @@ function titleOf({ resource, version, action }: Progress): string {
   return showValue(titles[action]);
 }
 
-function nodeLines(nodes: readonly NodeProgress[]): readonly string[] {
+function labelOf(state: NodeState, { action }: Progress): string {
+  return (action === 'rollback' ? rollbackLabels : stateLabels)[state];
+}
+
+function nodeLines(nodes: readonly NodeProgress[], progress: Progress): readonly string[] {
   const rows = nodes.map(({ name, state, phase }) => [
     `  ${showValue(name)}`,
-    showValue(phase ?? stateLabels[state]),
+    showValue(phase ?? labelOf(state, progress)),
   ]);
   return rows.length === 0 ? [] : alignColumns(rows).split('\n');
 }

@@ -44,6 +44,8 @@ export interface Census extends Classification {
    * come first.
    */
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
+  /** The specs that are dated in the future, according to the targets. */
+  readonly postdated: Spec['overrides'];
   /** Whether any live target has a version. */
   readonly hasRelease: boolean;
   /** The live targets that have a migration, with the state of their last one. */
@@ -151,6 +153,7 @@ export class CensusTaker {
       nodes,
       unknown,
       ahead: [...aheadOf('holder'), ...aheadOf('waiter')],
+      postdated: [...targets.values()].flatMap(({ postdated }) => postdated ?? []),
       hasRelease: [...targets.values()].some(({ release }) => release === 'installed'),
       migrators: new Map(
         [...targets].flatMap(([name, { migration }]) => (migration ? [[name, migration]] : [])),

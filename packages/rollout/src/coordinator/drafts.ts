@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assignmentsBefore, placeSpecs, selectedNames } from '../desired-state/placement.js';
+import { signingOrder } from '../desired-state/signing-order.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type Member, type RolloutHost } from '../host/host.js';
@@ -8,6 +9,7 @@ import { migratedLimit } from '../protocol/migration.js';
 import type { Change, Draft } from '../protocol/requests.js';
 import { RollbackRefusedError } from '../protocol/rollback.js';
 import {
+  compare,
   currentVersion,
   isSame,
   readSpec,
@@ -39,9 +41,9 @@ export class Drafts {
   /** @param census For a rollback, a census of all nodes, whatever its `to`. */
   async draft(change: Change, census: Census): Promise<Draft> {
     const { resource } = change;
-    const earliestMs = (this.#store.newest(resource)?.atMs ?? 0) + 1;
+    const order = signingOrder(this.#host, this.#store, resource, census.postdated);
     if (change.type === 'restart')
-      return { ...currentVersion, to: change.to, earliestMs, evidence: {} };
+      return { ...currentVersion, to: change.to, ...order, evidence: {} };
     const subject =
       change.type === 'rollback'
         ? await this.#rollbackSubject(change, census)
@@ -51,7 +53,7 @@ export class Drafts {
     const before = await this.#before({ ...subject, resource, isRollback }, census);
     const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
     const evidence = { ...subject.evidence, previous };
-    return { ...subject, before, migrated, earliestMs, evidence };
+    return { ...subject, before, migrated, ...order, evidence };
   }
 
   /**
@@ -72,7 +74,7 @@ export class Drafts {
   /** Whether another rollout has succeeded since this spec was drafted. */
   async isOutdated(spec: Spec, census: Census): Promise<boolean> {
     const newest = this.#store.newest(spec.resource);
-    if (newest !== undefined && newest.atMs >= spec.atMs) return true;
+    if (newest !== undefined && compare(newest, spec) >= 0) return true;
     if (spec.isRestart) return false;
     if (!isDeepStrictEqual(spec.before, await this.#before(spec, census))) return true;
     if (!spec.isRollback) return false;

@@ -496,6 +496,11 @@ export class Participant implements PlanNode {
       case 'lost':
         if (step === 'revert') return this.#abandonRevert('it stopped responding');
         if (!end.wasStarted || step === 'prepare') return this.skip();
+        // A rollback tolerates failures, but must not go on to bring down one node after another.
+        if (step === 'apply' && this.#context.spec.isRollback) {
+          const reason = `${this.name} stopped responding during the change`;
+          this.#context.interrupt(new RolloutError('failed', 'node-failed', reason));
+        }
         // If a node dies in the middle of a change, count that as a failure, since the change may
         // have caused it.
         return this.#finish(step, {

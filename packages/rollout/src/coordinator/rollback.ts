@@ -5,8 +5,8 @@ import { sampleOf, sampleText } from '../protocol/limits.js';
 import type { RollbackProposal } from '../protocol/rollback.js';
 import { hasSameTargets, isForAll, isSame, type Spec, type Version } from '../protocol/spec.js';
 
-/** Maximum number of commands in a refusal, and of node names in one of them. */
-const limits = { choices: 8, names: 100 };
+/** Maximum number of commands in a refusal, and length of a pattern that nodes still compile. */
+const limits = { choices: 8, pattern: 4_000 };
 
 /** A resource's committed specs, oldest first, and the nodes that have it or may have it. */
 export interface Fleet {
@@ -175,8 +175,9 @@ function selectorFor(
   const used = allAssignments(specs)
     .filter((each) => !isForAll(each))
     .findLast(({ nodes }) => nodes.size === group.length && group.every((node) => nodes.has(node)));
-  if (used !== undefined || group.length > limits.names) return used?.to;
-  return { name: group.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|') };
+  if (used !== undefined) return used.to;
+  const name = group.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
+  return name.length > limits.pattern ? undefined : { name };
 }
 
 function includes(versions: readonly Version[], version: Version | undefined): boolean {

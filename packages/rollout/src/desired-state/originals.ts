@@ -30,6 +30,10 @@ export class Originals {
       .reverse();
   }
 
+  specs(resource: string): Spec[] {
+    return this.#all(resource).flatMap((spec) => readSpec({ spec }) ?? []);
+  }
+
   /** Stores the original from a verified spec. */
   async add({ resource, isKept, isRestart, envelope }: Spec): Promise<void> {
     const original = isKept ? envelope.original : envelope.spec;

@@ -299,9 +299,9 @@ export class SpecStore {
     return alike.length < resourcesLimit;
   }
 
-  async #noteIfExpired(spec: Spec, { message }: Rejection): Promise<void> {
+  async #noteIfExpired(spec: Spec, { code, message }: Rejection): Promise<void> {
     const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
-    if (!isAuthentic) return;
+    if (!isAuthentic || code === 'clock-skew') return;
     const specs = (await this.#isTarget(spec)) ? this.#expired : this.#expiredElsewhere;
     const other = specs.get(spec.resource)?.spec;
     if (other ? compare(spec, other) > 0 : specs.size < expiredLimit)

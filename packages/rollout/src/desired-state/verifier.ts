@@ -56,7 +56,8 @@ export class Verifier {
    * this node has already stored, because the owner of an expired key can backdate a new one.
    */
   async signatureRejection(spec: Spec): Promise<Rejection | undefined> {
-    return rejectionOf(await this.#judge(spec));
+    const verdict = await this.#verifyIfRequired(spec);
+    return verdict.isTooEarly ? undefined : rejectionOf(verdict);
   }
 
   /** Whether nodes will stop accepting a spec at some time, or already have. */
@@ -146,6 +147,10 @@ export class Verifier {
   async #judge(spec: Spec): Promise<Verdict> {
     if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
       return { refusal: 'the spec is over a year in the future', isTooEarly: true };
+    return this.#verifyIfRequired(spec);
+  }
+
+  async #verifyIfRequired(spec: Spec): Promise<Verdict> {
     return this.#host.operators?.policy.signatures === 'require' ? this.#verify(spec) : {};
   }
 
@@ -197,7 +202,8 @@ export class Verifier {
       const spec = signed && readSpec({ spec: signed });
       if (signed === undefined || spec?.resource !== resource) continue;
       if (spec.isRestart || !isWanted(spec)) continue;
-      if ((await this.#verdictOn(signed, spec)).refusal === undefined) return signed;
+      const { refusal, isTooEarly } = await this.#verdictOn(signed, spec);
+      if (refusal === undefined || isTooEarly) return signed;
     }
     return undefined;
   }

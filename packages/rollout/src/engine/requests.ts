@@ -1,4 +1,5 @@
 import { readJson, TserfError } from '@tserf/agent/plugin';
+import { signingOrder } from '../desired-state/signing-order.js';
 import { askAll, type NoReply, noReplyTexts } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
 import { isInEffect } from '../protocol/history.js';
@@ -43,7 +44,11 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       if (newest === undefined && mayBeUnknown) return null;
       if (newest === undefined) throw store.noVersionError(resource);
       if (store.of(resource).every(({ content }) => content === undefined)) return null;
-      return { version: newest.version, earliestMs: newest.atMs + 1 };
+      const { replies } = await askAll(host, 'inspect', { resource }, { tries: 1 });
+      const reported = [...replies.values()].flatMap((reply) =>
+        reply.status === 'target' ? (reply.postdated ?? []) : [],
+      );
+      return { version: newest.version, ...signingOrder(host, store, resource, reported) };
     },
     forget: ({ envelope }) => forget(parts, envelope),
     expiring: ({ resource }) => expiringSpecs(parts, resource),

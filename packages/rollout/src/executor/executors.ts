@@ -294,6 +294,8 @@ export class Executors {
     const { verifier } = this.#parts;
     const rejection = desired && (await verifier.rejection(desired));
     if (desired === undefined || rejection === undefined) return undefined;
+    if (rejection.code === 'clock-skew')
+      return `new nodes will not get it until it is rolled out again: ${rejection.message}`;
     const isOnlyExpired = (await verifier.signatureRejection(desired)) === undefined;
     const hint = isOnlyExpired ? this.#signHint(desired) : '';
     return `new nodes will not get it until it is signed again: ${rejection.message}${hint}`;

@@ -1,5 +1,6 @@
 import { createMutex, serviceKey } from '@tserf/agent/plugin';
 import { migratedIn } from '../desired-state/migrations.js';
+import { postdatedSpecs } from '../desired-state/signing-order.js';
 import { orTimeout } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
@@ -17,6 +18,7 @@ import type {
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
 import { readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import { recordIfAbandoned } from './abandoned-rollout.js';
 import type { Executor } from './executor.js';
 import type { NodeParts } from './executors.js';
 
@@ -58,6 +60,7 @@ export class Target {
       service,
       digest: store.digest,
       release: isInstalled ? 'installed' : isExpected ? 'expected' : 'none',
+      postdated: postdatedSpecs(host, store, name),
       ...this.#migrationsOf(name, resource, asked),
     };
   }
@@ -175,7 +178,11 @@ export class Target {
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
     const executor = this.#executorOf(control);
     // Without leases, there is no telling whether the service can spare this node.
-    await Promise.all([executor?.halt('halt-unless-serving'), executor?.finishRollout()]);
+    await Promise.all([
+      executor && recordIfAbandoned(this.#parts, executor),
+      executor?.halt('halt-unless-serving'),
+      executor?.finishRollout(),
+    ]);
     return wasLeased;
   }
 
@@ -231,6 +238,7 @@ export class Target {
     if (refusal !== undefined) return refusal;
     const executor = executors.open(spec.resource);
     await Promise.all([
+      recordIfAbandoned(this.#parts, executor),
       executor.admit(spec),
       executor.condition.update(),
       store.originals.add(spec),

@@ -1,5 +1,5 @@
 import { askAll, type RolloutHost } from '../host/host.js';
-import type { HistoryEntry } from '../protocol/history.js';
+import { type HistoryEntry, withoutCorrected } from '../protocol/history.js';
 import { type NodeSample, sampleOf } from '../protocol/limits.js';
 import { type AskForHistory, distinctLogs, fetchEntries } from './fetch-entries.js';
 
@@ -22,7 +22,7 @@ export async function collectHistory(
   const ask: AskForHistory = async (...request) => (await host.ask(...request)).reply;
   const { entries, failed } = await fetchEntries(ask, distinctLogs([...replies]), { sinceMs });
   const silent = new Set([...unknown, ...failed.flatMap(({ members }) => members)]);
-  const sorted = entries.sort((one, other) => one.endedMs - other.endedMs);
+  const sorted = withoutCorrected(entries).sort((one, other) => one.endedMs - other.endedMs);
   return {
     entries: sorted.slice(-resultLimit),
     omitted: Math.max(0, sorted.length - resultLimit),

@@ -97,7 +97,7 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   action?(name: string): string | undefined;
   /**
    * Runs on the coordinator before the rollout starts. Throw to reject the update with a message
-   * for the operator.
+   * for the operator. It also runs for a rollback, which has no `files` or `params`.
    */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**

@@ -56,7 +56,13 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
     async turn(input) {
       const manifest = input.change.type === 'update' ? manifestOf(input.change) : undefined;
       if (manifest !== undefined) await content.keepUpload(manifest);
-      return requests.turn(input);
+      const turn = await requests.turn(input);
+      if (input.change.type === 'rollback' && turn.status === 'ready') {
+        const { resource, version } = input.change;
+        const update = { resource, version, content: turn.draft.content ?? {}, params: {} };
+        await parts.functions.admit?.({ ...update, files: undefined });
+      }
+      return turn;
     },
     async status(input) {
       await awaitMembers(context, joinedByMs);

@@ -3,7 +3,7 @@ import type { Executor } from '../executor/executor.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { takeFitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
-import { batchSize, failureLimit, isSame, type Spec } from '../protocol/spec.js';
+import { batchSize, compare, failureLimit, isSame, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
@@ -23,7 +23,7 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
     const newest = store.newest(name);
     const progress = rollouts.findLast(({ resource }) => resource === name);
     const isForgotten = newest !== undefined && newest.content === undefined;
-    if (isForgotten && (progress?.spec.atMs ?? 0) < newest.atMs) return [];
+    if (isForgotten && (progress === undefined || compare(progress.spec, newest) < 0)) return [];
     const state = await executors.stateOf(name);
     const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
     const here = state && hereOf(state, executors.find(name));

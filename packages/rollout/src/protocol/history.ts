@@ -60,6 +60,17 @@ export function isInEffect(result: HistoryEntry['result'] | undefined): boolean 
   return result === 'succeeded' || result === 'incomplete';
 }
 
+/** Returns the ID of the entry that targets write for a rollout whose coordinator they have lost. */
+export function provisionalId(rollout: string): string {
+  return `${rollout}-provisional`;
+}
+
+/** Drops the provisional entries of rollouts whose coordinator has reported a result after all. */
+export function withoutCorrected(entries: readonly HistoryEntry[]): HistoryEntry[] {
+  const corrected = new Set(entries.map(({ id }) => provisionalId(id)));
+  return entries.filter(({ id }) => !corrected.has(id));
+}
+
 export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';
 }

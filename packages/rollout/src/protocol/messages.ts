@@ -35,7 +35,7 @@ import {
 } from './limits.js';
 import { migratedSchema, migratorStateSchema, versionKeySchema } from './migration.js';
 import { progressSchema } from './progress.js';
-import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec.js';
+import { envelopeSchema, proofSchema, signedSchema, specSchema, versionSchema } from './spec.js';
 import { resourceStateSchema } from './status.js';
 import { viewSchema } from './view.js';
 
@@ -180,6 +180,8 @@ export const engineMessages = {
         release: z.enum(['installed', 'expected', 'none']).optional(),
         /** Undefined if the resource has no migration on this member. */
         migration: migratorStateSchema.optional(),
+        /** The specs that the next one must override on this member. */
+        postdated: specSchema.shape.overrides,
         /**
          * The versions that the member has installed or knows to be migrated, except those listed
          * in its specs.

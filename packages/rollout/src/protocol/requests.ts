@@ -76,8 +76,9 @@ const draftSchema = versionSchema.extend({
   migrated,
   /** Set if a rollback leaves the undone version to other nodes: these, and new ones. */
   keepers: nodeSampleSchema.optional(),
-  /** The earliest `atMs` that makes the spec newer than all known specs. */
+  /** The earliest `atMs` that makes the spec newer than all known specs, apart from `overrides`. */
   earliestMs: z.number(),
+  overrides: specSchema.shape.overrides,
   /** The earlier specs to include in the envelope. */
   evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
 });
@@ -210,7 +211,7 @@ export const engineRequests = {
   managed: {
     permission: 'plugin',
     input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
-    output: draftSchema.pick({ version: true, earliestMs: true }).nullable(),
+    output: draftSchema.pick({ version: true, earliestMs: true, overrides: true }).nullable(),
   },
   /** Stores a committed spec without content, which marks a resource as unmanaged. */
   forget: {

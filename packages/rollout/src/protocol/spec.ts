@@ -81,10 +81,21 @@ export type Assignment = Readonly<z.output<typeof assignmentSchema>>;
 /** Maximum number of assignments in a spec's `before`. */
 export const beforeLimit = 16;
 
+/** Maximum number of postdated specs that one spec overrides. */
+export const overridesLimit = 30;
+
 /** The signed fields of a {@link Spec}. */
 export const specSchema = assignmentSchema.extend({
   /** The signing time, in milliseconds since the epoch. The latest spec wins. */
   atMs: z.int().positive(),
+  /**
+   * Specs that were signed before this one, although they are dated later. An ID is a hash, so no
+   * agent can list a spec that has yet to be signed.
+   */
+  overrides: z
+    .array(z.object({ id: z.string().regex(/^[\da-f]{40}$/), atMs: z.int().positive() }))
+    .max(overridesLimit)
+    .optional(),
   resource: resourceSchema,
   /** The claimed issuer, such as `ada@laptop`. */
   by: nameSchema,
@@ -225,8 +236,12 @@ export function actionOf(spec: Pick<Spec, 'isRestart' | 'isRollback'>): RolloutA
   return spec.isRollback ? 'rollback' : 'update';
 }
 
+type Dated = Pick<Spec, 'id' | 'atMs' | 'overrides'>;
+
 /** Compares two specs by age. The result is positive if `one` is newer. */
-export function compare(one: Spec, other: Spec): number {
+export function compare(one: Dated, other: Dated): number {
+  if (overrides(one, other)) return 1;
+  if (overrides(other, one)) return -1;
   return one.atMs - other.atMs || (one.id < other.id ? -1 : Number(one.id > other.id));
 }
 
@@ -242,14 +257,27 @@ export function isSame(one: Version | undefined, other: Version | undefined): bo
 export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
   if (specs.some((known) => known.id === spec.id || supersedes(known, spec))) return specs;
   const others = specs.filter((known) => !supersedes(spec, known));
-  const all = [...others, spec].sort(compare);
+  const all = oldestFirst([...others, spec]);
   // A spec for all nodes is never evicted, or those that it has superseded could come back.
   const evicted = all.length > specsLimit ? all.find((each) => !isForAll(each)) : undefined;
   return evicted === spec ? specs : all.filter((each) => each !== evicted);
 }
 
+/** A spec stays as long as it is needed to keep a postdated one from coming back. */
 function supersedes(one: Spec, other: Spec): boolean {
-  return (isForAll(one) || hasSameTargets(one, other)) && compare(one, other) > 0;
+  if (!isForAll(one) && !hasSameTargets(one, other)) return false;
+  return [other, ...(other.overrides ?? [])].every((each) => compare(one, each) > 0);
+}
+
+/** A postdated spec goes before the first one that overrides it, even if later ones don't list it. */
+function oldestFirst(specs: readonly Spec[]): Spec[] {
+  const signedByMs = (spec: Spec) =>
+    Math.min(spec.atMs, ...specs.flatMap((each) => (overrides(each, spec) ? each.atMs : [])));
+  return specs.toSorted((one, other) => signedByMs(one) - signedByMs(other) || compare(one, other));
+}
+
+function overrides(one: Dated, other: Dated): boolean {
+  return one.overrides?.some(({ id }) => id === other.id) ?? false;
 }
 
 export function isForAll({ to }: Pick<Spec, 'to'>): boolean {

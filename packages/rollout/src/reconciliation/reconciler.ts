@@ -2,6 +2,7 @@
 
 import { reasonOf } from '@tserf/agent/plugin';
 import { selectedNames } from '../desired-state/placement.js';
+import { recordIfAbandoned } from '../executor/abandoned-rollout.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
@@ -136,6 +137,7 @@ export class Reconciler {
     if (admission !== undefined && !admission.isFinished) {
       const isDecided = desired !== undefined && compare(desired, admission.spec) >= 0;
       if (!isDecided && !admission.isAbandoned()) return;
+      inBackground(this.#host, recordIfAbandoned(this.#parts, executor));
       inBackground(this.#host, executor.finishRollout());
     }
     if (executor.isRunning || this.#active.has(executor)) return;

@@ -1,4 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { resultText } from '../../src/commands/progress-text.js';
+import { collectHistory } from '../../src/history/collect-history.js';
+import { Client } from './world/client.js';
 import { minute } from './world/clock.js';
 import { emptyCluster, runningCluster } from './world/cluster.js';
 
@@ -156,4 +159,61 @@ test('a spec for all nodes supersedes the older ones, even on a node that was do
     expect(machine.engine().parts.store.all).toMatchObject([
       { version: '3', before: [{ version: '2' }] },
     ]);
+});
+
+describe('a rollback that is under way', () => {
+  async function underWay() {
+    const cluster = await clusterAfter('1, 2');
+    const { world, web, client, versions } = cluster;
+    const rollout = await world.finish(client.rollback('shop', '1'));
+    await world.until(() => versions()[0] === '1');
+    const results = async () => {
+      const { entries } = await world.finish(collectHistory(web[1].engine().parts.host, 0));
+      return entries.flatMap(({ action, result }) => (action === 'rollback' ? result : []));
+    };
+    return { ...cluster, rollout, results };
+  }
+
+  test('stops when a node disappears during its step', async () => {
+    const { world, web, client, rollout, versions } = await underWay();
+    web[0].crash();
+
+    const progress = await world.finish(client.follow(rollout));
+
+    expect(progress.end).toMatchObject({ result: 'failed', code: 'node-failed' });
+    expect(versions().slice(1)).toEqual(['2', '2']);
+  });
+
+  test.for(['cancel', 'unlock'] as const)('says what the nodes will run after %s', async (verb) => {
+    const { world, clock, client, rollout, versions, results } = await underWay();
+
+    await world.finish(client.operator.control(verb, 'shop', rollout));
+
+    expect(resultText(await world.finish(client.follow(rollout)))).toContain('keep or return to 2');
+    await clock.run(minute);
+    expect(versions()).toEqual(['2', '2', '2']);
+    expect(await results()).toHaveLength(1);
+  });
+
+  test('is in the history once if its coordinator dies, even if that comes back', async () => {
+    const { ops, clock, results } = await underWay();
+
+    ops.crash();
+    await clock.run(2 * minute);
+    expect(await results()).toEqual(['interrupted']);
+
+    ops.start();
+    await clock.run(minute);
+    expect(await results()).toEqual(['interrupted']);
+  });
+
+  test('is in the history if it is repeated right after its coordinator has died', async () => {
+    const { world, web, ops, results } = await underWay();
+    ops.crash();
+    const other = new Client(web[1]);
+
+    await world.finish(other.follow(other.rollback('shop', '1')));
+
+    expect(await results()).toEqual(['interrupted', 'succeeded']);
+  });
 });

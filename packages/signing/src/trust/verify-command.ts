@@ -22,8 +22,8 @@ export interface Verdict {
   /** Why the command must not be executed. Undefined if it is allowed. */
   readonly refusal?: string | undefined;
   /**
-   * Whether the command was refused because it is dated in the future, according to this node's
-   * clock.
+   * Whether the command was refused only because it is dated in the future, according to this
+   * node's clock.
    */
   readonly isTooEarly?: boolean;
   /** The parsed command. Like `signer`, it is present only if an operator really signed it. */

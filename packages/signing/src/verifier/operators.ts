@@ -80,12 +80,13 @@ export class Operators {
     const verdict = verifyCommand(text, trust, expected.alsoFor);
     const { command, refusal } = verdict;
     if (command === undefined || refusal !== undefined) return verdict;
+    const mismatch = await this.#mismatch(command, expected).catch(errorText);
     const aheadMs = command.atMs - this.#clockMs();
-    if (aheadMs > commandLifetimeMs) {
+    if (mismatch === undefined && aheadMs > commandLifetimeMs) {
       const refusal = `the command is dated ${timeText(aheadMs)} in the future${clockHint}`;
       return { ...verdict, refusal, isTooEarly: true };
     }
-    return { ...verdict, refusal: await this.#mismatch(command, expected).catch(errorText) };
+    return { ...verdict, refusal: mismatch };
   }
 
   /**

@@ -7,6 +7,7 @@ import {
   protocolVersion,
   type RolloutProtocol,
   type View,
+  withoutCorrected,
 } from '@tserf/rollout/protocol';
 import { askNode, type QueryHost } from './survey.js';
 
@@ -71,7 +72,7 @@ export class ReleaseHistory {
 
   /** Adds entries, keeping as many of the newest as the limits allow. */
   #add(added: readonly HistoryEntry[]): void {
-    const all = [...this.entries, ...added].sort((a, b) => a.endedMs - b.endedMs);
+    const all = withoutCorrected([...this.entries, ...added]).sort((a, b) => a.endedMs - b.endedMs);
     let characters = 0;
     const dropped = all.findLastIndex((entry, index) => {
       characters += JSON.stringify(entry).length;

@@ -1,5 +1,6 @@
 import { type HandlerContext, pause, type StateFile } from '@tserf/agent/plugin';
 import { manifestOf, type Rollouts, type Spec, type StepContext, StepError } from '@tserf/rollout';
+import { compareSpecs } from '@tserf/rollout/protocol';
 import { hasHint } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
 import type { AppSecrets } from '../app/app.js';
@@ -51,7 +52,9 @@ export class NodeSecrets implements AppSecrets {
     const { current } = (await this.#file()).value;
     const { desired } = this;
     if (current === undefined || desired === undefined) return current;
-    return desired.content === undefined && desired.atMs > current.atMs ? undefined : current;
+    return desired.content === undefined && compareSpecs(desired, current.spec) > 0
+      ? undefined
+      : current;
   }
 
   async missing(): Promise<string | undefined> {
@@ -59,7 +62,7 @@ export class NodeSecrets implements AppSecrets {
     if (desired?.content === undefined) return undefined;
     const current = await this.current();
     // A newer version also counts, because the node is ahead of the desired state during a rollout.
-    if (current !== undefined && current.atMs >= desired.atMs) return undefined;
+    if (current !== undefined && compareSpecs(current.spec, desired) >= 0) return undefined;
     return (await this.refusal(desired)) ?? `waiting for the secrets of ${this.app}`;
   }
 
@@ -145,7 +148,9 @@ export class NodeSecrets implements AppSecrets {
   async #isAhead(): Promise<boolean> {
     const current = await this.current();
     const { desired } = this;
-    return current !== undefined && desired !== undefined && current.atMs > desired.atMs;
+    return (
+      current !== undefined && desired !== undefined && compareSpecs(current.spec, desired) > 0
+    );
   }
 
   #isGranted(secret: Pick<Spec, 'atMs'>, key: string): Promise<boolean> {

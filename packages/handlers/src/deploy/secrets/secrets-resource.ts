@@ -98,7 +98,8 @@ export class SecretsResource implements Resource {
       throw new StepError(
         `the secrets of ${this.#secrets.app} are limited to ${totalLimitBytes / 1_024} KiB in total`,
       );
-    return { manifest, atMs: spec.atMs, keys, values };
+    const { id, atMs, overrides } = spec;
+    return { manifest, spec: { id, atMs, overrides }, keys, values };
   }
 
   async #obtainKey(secret: EncryptedSecret, signal: AbortSignal): Promise<FileKey> {

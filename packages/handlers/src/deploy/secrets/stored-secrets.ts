@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type StateFormat, z } from '@tserf/agent/plugin';
+import { specSchema } from '@tserf/rollout/protocol';
 
 const fileKeySchema = z.object({
   name: z.string(),
@@ -15,8 +16,8 @@ export type FileKey = Readonly<z.output<typeof fileKeySchema>>;
 const keysSchema = z.object({ manifest: z.string().optional(), keys: z.array(fileKeySchema) });
 
 const openedSchema = keysSchema.extend({
-  /** The timestamp of the spec. */
-  atMs: z.number(),
+  /** What `compareSpecs` needs of the spec. */
+  spec: specSchema.pick({ atMs: true, overrides: true }).extend({ id: z.string() }),
   values: z.record(z.string(), z.string()),
 });
 

@@ -447,3 +447,14 @@ test('a damaged key raises a warning at startup', async () => {
   await startSecrets(web, { warn });
   expect(warn).toHaveBeenLastCalledWith('secret-key', expect.stringContaining('is damaged'));
 });
+
+test('secrets that override postdated ones are not mistaken for older ones', async () => {
+  const node = new Node();
+  const { id, atMs } = await set({ TOKEN: 'old' }, [node]);
+  clockMs -= 86_400_000;
+  const next = { ...(await draft({ TOKEN: 'new' }, [node])), overrides: [{ id, atMs }] };
+
+  await node.apply(next);
+
+  expect(await node.secrets.missing()).toBeUndefined();
+});

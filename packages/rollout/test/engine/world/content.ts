@@ -61,7 +61,7 @@ export class Content {
   }
 
   #keysOf(spec: Spec): string[] {
-    return [spec, ...(spec.before ? [spec.before] : [])].map((version) => this.#key(version));
+    return [spec, ...(spec.before ?? [])].map((version) => this.#key(version));
   }
 
   #key({ version }: Version): string {

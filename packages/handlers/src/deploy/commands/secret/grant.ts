@@ -67,7 +67,7 @@ function checkGrant({ secrets }: Overview, nodeCount: number): void {
   const later = secrets.find(({ atMs }) => atMs >= Date.now());
   if (later !== undefined)
     throw new CommandError(
-      `${later.name} has a timestamp in the future (check the clocks of this machine and of the signer)`,
+      `${later.name} has a timestamp in the future: if this machine's clock is right, set it again with "tserf secret set"`,
     );
 }
 

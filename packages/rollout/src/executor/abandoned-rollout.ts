@@ -1,0 +1,33 @@
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
+import { provisionalId } from '../protocol/history.js';
+import { sampleOf } from '../protocol/limits.js';
+import { actionOf, compare } from '../protocol/spec.js';
+import type { Executor } from './executor.js';
+import type { NodeParts } from './executors.js';
+
+/**
+ * Adds the admitted rollout to the history, unless this node has heard how it ended. Call this before
+ * giving up on a rollout, because a coordinator that has died records nothing.
+ */
+export async function recordIfAbandoned(
+  { host, history, verifier }: NodeParts,
+  { admission, desired }: Executor,
+): Promise<void> {
+  if (admission === undefined || admission.isFinished) return;
+  const { spec } = admission;
+  if (desired !== undefined && compare(desired, spec) >= 0) return;
+  await history.add({
+    id: provisionalId(spec.id),
+    resource: spec.resource,
+    action: actionOf(spec),
+    version: spec.version,
+    title: auxiliaryTitle(host.kind, spec),
+    by: await verifier.signerOf(spec),
+    coordinator: 'unknown',
+    beganMs: spec.atMs,
+    endedMs: host.clockMs(),
+    result: 'interrupted',
+    reason: 'its coordinator reported no result',
+    nodes: sampleOf([]),
+  });
+}
