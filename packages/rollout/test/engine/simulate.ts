@@ -1,5 +1,6 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import { controlVerbs } from '../../src/protocol/control.js';
+import { RollbackRefusedError } from '../../src/protocol/rollback.js';
 import type { RolloutRef } from '../../src/protocol/status.js';
 import { StepError } from '../../src/resource/resource.js';
 import { Churn } from './world/churn.js';
@@ -10,6 +11,7 @@ import { Faults } from './world/faults.js';
 import { Lagging } from './world/lagging.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
+import { rollbackViolations, type Started } from './world/rollback-check.js';
 import { secretsOf } from './world/secrets.js';
 import { pluginOf, resourceOf } from './world/service.js';
 import { World } from './world/world.js';
@@ -46,6 +48,7 @@ class Simulation {
   readonly #services: readonly string[];
   /** These follow from the seed itself, so that any range of seeds has its share of each. */
   readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets', boolean>>;
+  readonly #updates: Started[] = [];
   #versions = 0;
   #isTroubled = true;
 
@@ -213,7 +216,9 @@ class Simulation {
 
   async #mustDeploy(resource: string, options: UpdateOptions): Promise<void> {
     const client = new Client(this.#world.machine('ops'), pluginOf(resource));
-    const started = client.update(resource, this.#newVersion(), {
+    const version = this.#newVersion();
+    this.#updates.push({ resource, version, to: options.to ?? { role: 'web' } });
+    const started = client.update(resource, version, {
       ...options,
       plan: { batch: '50%' },
     });
@@ -299,7 +304,7 @@ class Simulation {
     const world = this.#world;
     const { clock } = world;
     const isSecrets = resource === secretsOf(service);
-    if (!isSecrets && clock.chance(0.15)) return client.rollback(resource);
+    if (!isSecrets && clock.chance(0.25)) return this.#rollBack(client, service, resource);
     const isRestart = resource === service && clock.chance(0.2);
     const version = isRestart ? 'restart' : this.#someVersion(resource);
     const plan = {
@@ -308,7 +313,8 @@ class Simulation {
       allowDowntime: clock.chance(0.05),
       pauseMs: clock.chance(0.15) ? 30 * second : undefined,
     };
-    const to = clock.pick([{}, { role: 'web' }, { role: 'web' }, { role: 'web', zone: 'a' }]);
+    const to = this.#someSelector();
+    this.#updates.push({ resource, version, to });
     world.tell(`command: ${resource} ${version} ${JSON.stringify({ to, ...plan })}`);
     let hasWaited = false;
     const onWait = () => {
@@ -321,6 +327,52 @@ class Simulation {
     return isRestart
       ? client.restart(resource, options)
       : client.update(resource, version, options);
+  }
+
+  #someSelector(): Started['to'] {
+    const wide = [{}, {}, { role: 'web' }, { role: 'web' }];
+    const narrow = [{ role: 'web', zone: 'a' }, { zone: 'b' }, { name: 'web-1' }];
+    return this.#world.clock.pick([...wide, ...narrow]);
+  }
+
+  /** Confirms the proposed version or names any earlier one, and follows the advice in a refusal. */
+  async #rollBack(client: Client, service: string, resource: string): Promise<RolloutRef> {
+    const world = this.#world;
+    const { clock } = world;
+    const earlier = this.#updates.filter((update) => update.resource === resource);
+    const version = clock.chance(0.5) ? clock.pick(earlier.map((each) => each.version)) : undefined;
+    const to = clock.chance(0.3) ? this.#someSelector() : {};
+    const started = await client.rollback(resource, version, to).catch((error) => {
+      const choices = error instanceof RollbackRefusedError ? error.refusal.choices : [];
+      // Loading the library for regular expressions takes real time.
+      const choice = choices.find((each) => !each.to['name']?.includes('|'));
+      if (choice === undefined) throw error;
+      world.count('rollback chosen from a refusal', JSON.stringify(choice));
+      return client.rollback(resource, choice.version, choice.to);
+    });
+    // Only apps have a version on every server from the start. A node without an earlier version
+    // may go back along with the others.
+    if (resource === service && !started.isAttached) this.#checkRollback(started);
+    return started;
+  }
+
+  #checkRollback({ rollout, coordinator }: RolloutRef): void {
+    const world = this.#world;
+    const { parts } = world.machine(coordinator).engine();
+    const running = parts.coordinator.progress(rollout);
+    if (running === undefined) return;
+    const { spec } = running;
+    // Machines that come and go may have been unknown to an earlier coordinator.
+    const machines = world.remaining.filter(
+      ({ name, plugins, services }) =>
+        (name === 'web-1' || (/^web-\d$/.test(name) && !this.#features.moves)) &&
+        parts.host.member(name) !== undefined &&
+        plugins.includes('deploy') &&
+        services.has(spec.resource),
+    );
+    const facts = { updates: this.#updates, desired: parts.store.of(spec.resource), machines };
+    world.count('rollback checked');
+    for (const violation of rollbackViolations(spec, facts)) world.violate(...violation);
   }
 
   /**

@@ -32,6 +32,8 @@ const minimums = {
   'update canceled': 1,
   'update interrupted': 1,
   'rollback succeeded': 1,
+  'rollback checked': 3,
+  'rollback chosen from a refusal': 1,
   'restart succeeded': 2,
   'secrets succeeded': 5,
   'secrets failed': 3,
