@@ -122,8 +122,7 @@ async function test(sender: Sender, node: string) {
   };
   const channel = sender.channelName;
   try {
-    await sender.test(report);
-    return { channel };
+    return { channel, problem: await sender.test(report) };
   } catch (error) {
     return { channel, problem: reasonOf(error) };
   }

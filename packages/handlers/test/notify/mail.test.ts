@@ -66,7 +66,7 @@ async function mailServer(options: SMTPServerOptions = {}) {
   return { seen, address: `localhost:${(server.server.address() as AddressInfo).port}` };
 }
 
-function send(options: object): Promise<void> {
+function send(options: object) {
   const channel = mail(mailOptions.parse({ ...addresses, ...options }), 'self');
   return channel.send(
     { lines: ['web-1 failed'], incidents: [] },
@@ -144,4 +144,15 @@ describe('a server on another machine', () => {
 
     expect(seen).toEqual([]);
   });
+});
+
+test('a recipient that the server rejects is reported, although the others get the mail', async () => {
+  const { address, seen } = await mailServer({
+    onRcptTo: (to, _, done) => done(to.address.startsWith('ops') ? null : new Error('unknown')),
+  });
+
+  const problem = await send({ server: `smtp://${address}`, to: [addresses.to, 'x@example.com'] });
+
+  expect(problem).toBe('the server rejected x@example.com');
+  expect(seen).toHaveLength(1);
 });

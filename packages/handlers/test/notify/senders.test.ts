@@ -2,6 +2,7 @@
 
 import { TserfError } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';
+import { RetryLaterError } from '../../src/notify/channels/channel.js';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
 
 const dbDown = 'db is down: 0 of 1 serving (refused)';
@@ -24,6 +25,18 @@ test('when many nodes share a channel, only one sends each alert and event', asy
     'event deploy: v1',
   ]);
   expect(new Set(sendersOf(cluster))).toEqual(new Set(['db-1']));
+});
+
+test('a sender waits as long as the service has asked', async () => {
+  const cluster = await VirtualCluster.start(undefined, { 'db-1': ['db'] });
+  cluster.node('db-1').routeError = new RetryLaterError('HTTP 429', 120_000);
+  cluster.setTags('db-1', { down: 'db' });
+  await seconds(15);
+  cluster.node('db-1').routeError = undefined;
+  await seconds(110);
+  expect(cluster.takeMessages()).toEqual([]);
+  await seconds(20);
+  expect(cluster.takeMessages()).toEqual([dbDown]);
 });
 
 test('nodes with different channels each send their own', async () => {

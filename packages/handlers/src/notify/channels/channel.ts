@@ -1,3 +1,5 @@
+import { TserfError } from '@tserf/agent/plugin';
+
 /** The content of one delivery. */
 export interface Report {
   /** Human-readable lines, most important first. */
@@ -30,8 +32,23 @@ export interface Channel {
   /**
    * Sends a report. Rejects with the code `DENIED` if retrying the same message is pointless,
    * although a short version may still succeed.
+   *
+   * @returns The problem, if the report has reached only some of the channel's recipients.
    */
-  send(report: Report, how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
+  send(
+    report: Report,
+    how: { isShort?: boolean; signal: AbortSignal },
+  ): Promise<string | undefined>;
+}
+
+/** Thrown when a service says how long to wait before the next attempt. */
+export class RetryLaterError extends TserfError {
+  readonly waitMs: number;
+
+  constructor(reason: string, waitMs: number) {
+    super('FAILED', `${reason} (asked to wait ${Math.ceil(waitMs / 1_000)} s)`);
+    this.waitMs = waitMs;
+  }
 }
 
 /** The size of a short message, which every service accepts. */

@@ -91,13 +91,14 @@ export function mail(options: MailOptions, node: string): Channel {
       const socket = await connectTcp({ host, port }, { signal });
       try {
         const transport = createTransport(await transportOptions(socket, options));
-        await transport.sendMail({
+        const { rejected } = await transport.sendMail({
           from,
           to,
           subject: String(render(subject, { ...message, node })),
           text: `${message.text}\n\nSent by tserf on ${node}.\n`,
           signal,
         });
+        return rejected.length > 0 ? `the server rejected ${rejected.join(', ')}` : undefined;
       } catch (error) {
         const { responseCode = 0 } = error as { responseCode?: number };
         // Strip the hint that newer versions of Node.js append, because the flag it suggests has no

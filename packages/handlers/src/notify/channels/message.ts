@@ -36,5 +36,7 @@ export function messageOf(
 }
 
 function cut(text: string, length: number): string {
-  return text.length <= length ? text : `${text.slice(0, length)}…`;
+  if (text.length <= length) return text;
+  // Half of a surrogate pair would make the message invalid Unicode.
+  return `${text.slice(0, length).replace(/\p{Surrogate}$/u, '')}…`;
 }

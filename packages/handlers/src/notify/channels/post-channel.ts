@@ -1,11 +1,15 @@
 import { unescape as percentDecode } from 'node:querystring';
-import { httpRequest, printable, reasonOf, TserfError, within } from '@tserf/agent/plugin';
-import { type Channel, type IncidentChange, shortBytes } from './channel.js';
+import { httpRequest, pause, printable, reasonOf, TserfError, within } from '@tserf/agent/plugin';
+import { type Channel, type IncidentChange, RetryLaterError, shortBytes } from './channel.js';
 import { type Message, messageOf } from './message.js';
+import { verdictOf } from './reply.js';
 import type { Post } from './webhooks.js';
 
-/** How long to wait for the body of an error response. */
+/** How long to wait for the body of a response. */
 const textLimitMs = 2_000;
+
+/** A pause up to this long is taken within the delivery, instead of failing it. */
+const shortWaitMs = 5_000;
 
 /**
  * Words in a URL that are shorter than this are not redacted, since they are unlikely to be
@@ -26,7 +30,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
   const withoutSecrets = (text: string) =>
     printable(secrets.reduce((rest, word) => rest.replaceAll(word, '…'), text).slice(0, 300));
 
-  const send = async (message: Message, signal: AbortSignal, incident?: IncidentChange) => {
+  const attempt = async (message: Message, signal: AbortSignal, incident?: IncidentChange) => {
     const content = post.body({ ...message, node }, incident);
     const isText = typeof content === 'string';
     const response = await httpRequest(url, {
@@ -39,13 +43,27 @@ export function webhook(type: string, post: Post, node: string): Channel {
     }).catch((error) => {
       throw new TserfError('UNREACHABLE', withoutSecrets(reasonOf(error)));
     });
-    if (response.status >= 200 && response.status < 300) return response.close();
     // Limit the wait for the body. It may never finish, and the status code matters more.
     const text = await within(textLimitMs, readStart(response.body), '').catch(() => '');
     response.close();
-    const reason = withoutSecrets(`HTTP ${response.status} ${text}`.trim());
-    const isFinal = response.status < 500 && response.status !== 408 && response.status !== 429;
-    throw new TserfError(isFinal ? 'DENIED' : 'FAILED', reason);
+    const reply = { status: response.status, headers: response.headers, text };
+    return verdictOf(reply, type === 'webhook', Date.now());
+  };
+  const send = async (
+    message: Message,
+    signal: AbortSignal,
+    incident?: IncidentChange,
+  ): Promise<undefined> => {
+    let verdict = await attempt(message, signal, incident);
+    if (verdict.type === 'retry' && verdict.waitMs !== undefined && verdict.waitMs <= shortWaitMs) {
+      await pause(verdict.waitMs, signal);
+      verdict = await attempt(message, signal, incident);
+    }
+    if (verdict.type === 'accepted') return;
+    const reason = withoutSecrets(verdict.reason);
+    if (verdict.type === 'refused') throw new TserfError('DENIED', reason);
+    if (verdict.waitMs === undefined) throw new TserfError('FAILED', reason);
+    throw new RetryLaterError(reason, verdict.waitMs);
   };
   return {
     type,

@@ -15,7 +15,7 @@ import type { Now, Periods } from '../alerts/periods.js';
 import { Stopwatches } from '../alerts/stopwatches.js';
 import { keyOf } from '../alerts/subject.js';
 import { alertLines, recoveryLines } from '../alerts/wording.js';
-import { type Channel, type Report, sendLimitMs } from '../channels/channel.js';
+import { type Channel, type Report, RetryLaterError, sendLimitMs } from '../channels/channel.js';
 import { ChannelPeers, peerLimit } from './peers.js';
 import { askReasons } from './reasons.js';
 import type { SavedLedger } from './saved-ledger.js';
@@ -118,12 +118,14 @@ export class Sender {
 
   /**
    * Sends a test message from this node right away. If the channel accepts it, this node no longer
-   * counts as failing.
+   * counts as failing. Resolves to the problem, if some recipients did not get it.
    */
-  async test(report: Report): Promise<void> {
-    await withSignal([], sendLimitMs, (signal) => this.#channel.send(report, { signal }));
-    this.#isFailing = false;
-    this.#host.delivered('sent');
+  async test(report: Report): Promise<string | undefined> {
+    const problem = await withSignal([], sendLimitMs, (signal) =>
+      this.#channel.send(report, { signal }),
+    );
+    this.#markSent(problem);
+    return problem;
   }
 
   /**
@@ -218,7 +220,6 @@ export class Sender {
       await this.#ledger.saved();
     } else {
       this.#alerter.deliveryFailed(changes, this.#ledger);
-      this.#retryAtMs = performance.now() + retryMs;
     }
   }
 
@@ -241,14 +242,13 @@ export class Sender {
   async #deliver(report: Report, limitMs: number): Promise<boolean> {
     const channel = this.#channel;
     try {
-      await withSignal([], limitMs, (signal) =>
+      const problem = await withSignal([], limitMs, (signal) =>
         channel.send(report, { signal }).catch((error) => {
           if (errorCode(error) !== 'DENIED') throw error;
           return channel.send(report, { isShort: true, signal });
         }),
       );
-      this.#isFailing = false;
-      this.#host.delivered('sent');
+      this.#markSent(problem);
       return true;
     } catch (error) {
       // The refusal may come from this node's own proxy or mail relay, so let the other nodes try
@@ -259,8 +259,16 @@ export class Sender {
       this.#isFailing = true;
       if (isDropped) this.#host.delivered('dropped', `${problem}; the message was dropped`);
       else this.#host.delivered('failed', problem);
+      const askedMs = error instanceof RetryLaterError ? error.waitMs : 0;
+      if (!isDropped) this.#retryAtMs = performance.now() + Math.max(retryMs, askedMs);
       return isDropped;
     }
+  }
+
+  #markSent(problem: string | undefined): void {
+    this.#isFailing = false;
+    this.#retryAtMs = 0;
+    this.#host.delivered('sent', problem && `${this.#channel.name}: ${problem}`);
   }
 }
 
