@@ -134,6 +134,12 @@ class YamlReader {
     const { anchor, tag } = (node ?? {}) as { anchor?: string; tag?: string };
     const isSign = isAlias(node) || anchor !== undefined || tag !== undefined;
     if (!isSign) return;
+    if (anchor !== undefined && (!isScalar(node) || this.#text.includes(`*${anchor}`))) {
+      throw new SourceSyntaxError(
+        'YAML anchors and aliases are not supported: remove the anchor, and repeat its value in place of each alias',
+        this.#at(this.#text.lastIndexOf(`&${anchor}`, offset)),
+      );
+    }
     // The library's range starts after the anchor or tag.
     const before = isAlias(node) ? offset : this.#text.slice(0, offset).search(/[&!]\S*\s*$/);
     const sign = this.#text[before] ?? '';

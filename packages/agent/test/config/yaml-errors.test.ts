@@ -101,6 +101,14 @@ test.each([
   expect(problemOf(text)).toMatch(message);
 });
 
+test.each([
+  ['tags: &common # for all\n  role: web', '1:7'],
+  ['start_join: &seeds [a]\nretry_join: *seeds', '1:13'],
+  ['bind: &own 10.0.0.5\nadvertise: *own', '1:7'],
+])('a real anchor is not mistaken for missing quotes: %j', (text, position) => {
+  expect(problemOf(text)).toMatch(`${position} YAML anchors and aliases are not supported`);
+});
+
 test('no message quotes a secret', () => {
   const sign = fc.constantFrom(...' \t"\'`:,-?!&*#|>%@[]{}=\\0s'.split(''));
   const secret = fc
