@@ -29,10 +29,14 @@ export function normalForm({ code, stdout, stderr }: Finished, form: Form): Fini
   return { code, stdout: normal(stdout), stderr: normal(stderr) };
 }
 
-/** Replaces help texts, version lines and random keys. */
+/**
+ * Replaces help texts, version lines and random keys. For an unknown command, tserf only points to
+ * the help.
+ */
 function withoutVariableText(output: string): string {
   return output
     .replace(/(^|\n)(==> )?Usage: (serf|tserf)[\s\S]*$/, '$1$2(help)\n')
+    .replace(/^Unknown command .*\n$/, '(help)\n')
     .replace(/^\S+(?=\nAgent Protocol: )/, '(version)')
     .replace(/^[A-Za-z\d+/]{43}=\n$/, '(key)\n');
 }

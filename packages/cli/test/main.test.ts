@@ -58,7 +58,7 @@ describe('the list of commands', () => {
       const { code, stderr } = await run(args);
 
       expect(code).toBe(127);
-      expect(stderr.endsWith('\n\nUnknown command "nosuch"\n')).toBe(true);
+      expect(stderr).toBe('Unknown command "nosuch". Run "tserf -h" to list the commands.\n');
     },
   );
 });

@@ -111,7 +111,7 @@ function versionLine(argv: readonly string[]): readonly string[] {
   return ['version', ...beforeDoubleDash(argv).filter(isHelpFlag)];
 }
 
-/** Handles a missing or unknown command by printing the command list and the reason. */
+/** Prints the list of commands if none was given, and a single line for an unknown one. */
 function explainCommands(
   catalog: Catalog,
   { name, wantsHelp }: CommandLine,
@@ -125,8 +125,7 @@ function explainCommands(
     return wantsHelp ? 0 : NO_COMMAND;
   }
   const names = commands.map((entry) => entry.name);
-  const guess = didYouMean(name, names);
-  if (guess === '') stderr.write(list);
+  const guess = didYouMean(name, names) || '. Run "tserf -h" to list the commands.';
   printLine(stderr, `${warnings}Unknown command ${JSON.stringify(name)}${guess}`);
   return NO_COMMAND;
 }
