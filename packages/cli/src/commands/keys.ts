@@ -5,6 +5,7 @@ import {
   agentFlags,
   bool,
   commandTable,
+  countNodes,
   defineCommand,
   defineCommandGroup,
   type FlagTable,
@@ -108,6 +109,12 @@ async function runOperation(
   const { start, success, failure } = serfOutput[name];
   printText(context, `==> ${start}`);
 
+  const lacking = name === 'use' ? await countLacking(client, flags.use) : 0;
+  if (lacking > 0) {
+    const reason = `the key is missing on ${countNodes(lacking)}, which would be cut off (repeat -install first)`;
+    return printFailure(io, failure, reason);
+  }
+
   let report: KeyReport;
   try {
     report = await (name === 'list' ? client.listKeys() : client[`${name}Key`](flags[name]));
@@ -127,6 +134,17 @@ async function runOperation(
   // Print the list even if it is empty.
   if (name === 'list') report = { ...report, keys: report.keys ?? {} };
   return { text: successText(success, report), json: reportJson(report) };
+}
+
+/** Counts the members that are known to lack a key that others have. */
+async function countLacking(client: RpcClient, key: string): Promise<number> {
+  const { keys, numResponses, messages } = await client.listKeys().catch((error) => {
+    if (error instanceof KeyError) return error.report;
+    throw error;
+  });
+  const holders = keys?.[key];
+  // A member with a message may have truncated its list.
+  return holders === undefined ? 0 : numResponses - Object.keys(messages).length - holders;
 }
 
 async function warnOfRisks(client: RpcClient, { io }: KeysContext): Promise<void> {

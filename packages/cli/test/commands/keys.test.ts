@@ -22,8 +22,20 @@ test.each([
     code: 0,
     stdout: `==> ${start}\n==> ${success}\n`,
     stderr: '',
-    calls: [[request, 'K']],
+    calls: [...(request === 'useKey' ? [['listKeys']] : []), [request, 'K']],
   });
+});
+
+test('-use changes nothing if that would cut off a member', async () => {
+  const keyReport = { numNodes: 3, numResponses: 3, keys: { K: 2 } };
+  const truncated = { ...keyReport, messages: { n1: 'truncated key list response' } };
+
+  expect(await keys(['-use=K'], { keyReport })).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('the key is missing on 1 node'),
+    calls: [['listKeys']],
+  });
+  expect((await keys(['-use=K'], { keyReport: truncated })).code).toBe(0);
 });
 
 describe('-list', () => {
