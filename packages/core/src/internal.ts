@@ -74,13 +74,21 @@ export { compileCost } from './go/compile-cost.js';
 export { DurationError, formatGoDuration, parseGoDuration } from './go/go-duration.js';
 export { goEscape, goQuote } from './go/go-quote.js';
 export { GoRegexError } from './go/go-regex-error.js';
+export { privateAddresses } from './net/advertise.js';
 export {
   type BindAddress,
   interfaceBindAddress,
   parseBindAddress,
   resolveBindAddress,
 } from './net/bind-address.js';
-export { interfaceExists, networkInterfaces } from './net/interfaces.js';
+export {
+  defaultInterface,
+  interfaceExists,
+  type NetworkAddress,
+  networkAddresses,
+  networkInterfaces,
+  sourceTowards,
+} from './net/interfaces.js';
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';

@@ -28,7 +28,7 @@ import { firstOperators } from '../init/first-operators.js';
 import { grantsOf, grantText } from '../init/grants.js';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
 import { primaryKey, writeKeyring } from '../init/keyring.js';
-import { ownAddress } from '../init/own-address.js';
+import { type OwnAddress, ownAddress } from '../init/own-address.js';
 import { asUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
 import { isPackaged, textOf, writeSetup } from '../init/write-setup.js';
@@ -134,12 +134,17 @@ async function setUp(
 
   const { bind } = context.flags;
   const invitation = invited ?? (await newCluster(context, dir));
-  const own = bind ? { address: bind } : await ownAddress(invitation.join[0]);
+  const own: OwnAddress = bind ? { address: bind } : await ownAddress(invitation.join[0]);
   // Both calls throw on invalid input, before anything is written.
   const { text } = describe(invitation);
   await resolveConfig({ bind: own.address }, () => {});
   if (invited) printText(context, `${text}\n`);
-  return writeSetup(dir, invitation, own, before);
+  const written = await writeSetup(dir, invitation, own, before);
+  if (own.note !== undefined) {
+    const remedy = `replace the '${own.name ? 'interface' : 'bind'}' line of agent.yaml with "bind: ADDRESS"${invited ? '' : ', and run "tserf init" again'}`;
+    printLine(context.io.stderr, `Note: ${own.note}. For another address, ${remedy}.`);
+  }
+  return written;
 }
 
 /** Describes what a machine will trust if it accepts the invitation. */
@@ -227,7 +232,7 @@ function print(
   const lines = [
     written.length > 0
       ? `Wrote ${written.join(', ')}${written.every(isAbsolute) ? '' : ` in ${dir}`}`
-      : `${dir} is already set up; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
+      : `${dir} is already set up; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}${context.flags.operator.length > 0 ? ' (for another operator, run "tserf operators add")' : ''}`,
     `  Cluster:  ${showValue(about.name)}`,
     `  Address:  ${about.join[0]}`,
     ...(isDescribed ? [] : operators.map((grant) => `  Operator: ${grantText(grant)}`)),

@@ -79,7 +79,7 @@ test('creating an invitation warns if the operators differ from the last signed 
     return (await init('signed')).stderr;
   };
   await init('signed');
-  expect((await init('signed')).stderr).toBe('');
+  expect((await init('signed')).stderr).not.toContain('Warning');
   const signed = withStamp(read('signed/operators'), 'signed', Date.UTC(2020, 0));
   const planted = `bob namespaces="*@tserf" ${bob.line}\n`;
 

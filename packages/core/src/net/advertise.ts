@@ -106,21 +106,45 @@ const noPrivateAddress =
  * Returns the private addresses that other members can reach, best first (protocol/agent §6.4).
  * Unlike in Serf, the address of a container's host name takes precedence over the default route,
  * because on an overlay network that route goes through a bridge that carries no traffic between
- * containers.
+ * containers. So does a network card that is dedicated to a private network.
  */
-function privateAddresses(input: AdvertiseInput): NetworkAddress[] {
+export function privateAddresses(
+  input: Pick<AdvertiseInput, 'addresses' | 'defaultInterface' | 'containerAddresses'>,
+): NetworkAddress[] {
   const { addresses, defaultInterface, containerAddresses = [] } = input;
+  const preferred = privateNetworkCard(addresses, defaultInterface) ?? defaultInterface;
   const rank = (a: NetworkAddress): number[] => [
     containerAddresses.includes(a.address) ? 0 : 1,
-    a.interface === defaultInterface ? 0 : 1,
+    a.interface === preferred ? 0 : 1,
     a.address.includes(':') ? 1 : 0,
     a.prefixBits,
   ];
   return addresses
-    .filter(({ address }) => !nonForwardable.includes(address) && specialPurpose.includes(address))
+    .filter(isPrivate)
     .map((address) => ({ address, rank: rank(address) }))
     .sort((a, b) => compareRanks(a.rank, b.rank))
     .map(({ address }) => address);
+}
+
+function isPrivate({ address }: NetworkAddress): boolean {
+  return !nonForwardable.includes(address) && specialPurpose.includes(address);
+}
+
+/**
+ * Returns a second network card with a private address, if the default one has both a public and a
+ * private address. On DigitalOcean, the latter only connects the machine to its provider.
+ */
+function privateNetworkCard(
+  addresses: readonly NetworkAddress[],
+  defaultInterface: string | undefined,
+): string | undefined {
+  const ipv4 = addresses.filter(({ address }) => !address.includes(':'));
+  const onDefault = ipv4.filter((each) => each.interface === defaultInterface);
+  const hasPublic = onDefault.some(({ address }) => !specialPurpose.includes(address));
+  if (!hasPublic || !onDefault.some(isPrivate)) return undefined;
+  // A name with a colon, such as eth0:1, is only a label for another address of the same card.
+  const names = ipv4.filter(isPrivate).map((each) => each.interface);
+  return names.find((name) => name !== defaultInterface && /^(eth|en)\w+$/.test(name));
 }
 
 function compareRanks(a: readonly number[], b: readonly number[]): number {

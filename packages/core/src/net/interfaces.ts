@@ -68,7 +68,8 @@ export async function defaultInterface(
   return undefined;
 }
 
-function sourceTowards(type: 'udp4' | 'udp6', host: string): Promise<string | undefined> {
+/** Returns the local address that routes to `host`, or `undefined`. */
+export function sourceTowards(type: 'udp4' | 'udp6', host: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket(type);
     const settle = (source: string | undefined): void => {

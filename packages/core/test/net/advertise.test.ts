@@ -31,6 +31,15 @@ describe('bound to all interfaces', () => {
     );
   });
 
+  test('a card for the private network beats a private address beside the public one', () => {
+    const eth0 = [on('eth0', '164.90.0.5', 20), on('eth0', '10.19.0.5', 16)];
+    const eth1 = on('eth1', '10.114.0.2', 20);
+
+    expect(choose([...eth0, eth1], 'eth0').host).toBe('10.114.0.2');
+    expect(choose([...eth0, on('docker0', '172.17.0.1', 16)], 'eth0').host).toBe('10.19.0.5');
+    expect(choose([...eth0.slice(1), eth1], 'eth0').host).toBe('10.19.0.5');
+  });
+
   test('the logged reason lists some alternatives', () => {
     const bridges = Array.from({ length: 9 }, (_, index) =>
       on(`br${index}`, `172.17.${index}.1`, 24),
