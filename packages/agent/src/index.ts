@@ -27,6 +27,7 @@ export {
   checkConfigFiles,
   type FileReport,
 } from './main/config/check-files.js';
+export { secretsIn } from './main/config/exposed-secrets.js';
 export type { AgentFlags } from './main/config/flags.js';
 export { readConfig, readSettings, resolveConfig } from './main/config/resolve-config.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';

@@ -32,6 +32,7 @@ test('the script contains the configuration, but the printed version does not', 
   expect(userData?.script).toContain('rpc_auth: hush');
   expect(userData?.script).toContain('provider=aws tag_key=tserf:cluster tag_value=lab');
   expect(userData?.shown).not.toContain('hush');
+  expect(userData?.notices).toEqual([expect.stringMatching(/user data.* can read 'rpc_auth'/)]);
 });
 
 test.each([

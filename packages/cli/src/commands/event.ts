@@ -15,7 +15,7 @@ import {
   withAgent,
 } from '@tserf/command';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
-import { payloadFlag, readPayload } from './payload.js';
+import { mayExceedPacket, payloadFlag, readPayload } from './payload.js';
 import { streamUpdates } from './query-updates.js';
 import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
@@ -72,7 +72,10 @@ export const command = defineCommand({
       const { coalesce } = flags;
       await client.event(name, payload, { coalesce });
       const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
-      return { text, json: { name, coalesce } };
+      const note = mayExceedPacket(name, payload)
+        ? 'Warning: the event may not fit in a gossip packet, and then takes minutes to reach the other members.'
+        : undefined;
+      return { text, json: { name, coalesce }, note };
     });
   },
 });

@@ -6,12 +6,20 @@ import { errorText } from '@tserf/core/internal';
 /** Well above any agent's limit. Keeps an endless pipe from exhausting memory. */
 const PAYLOAD_LIMIT_BYTES = 1024 * 1024;
 
+/** Roughly what a gossip packet has room for, beside its headers. */
+const PACKET_ROOM_BYTES = 1_300;
+
 export const payloadFlag = {
   'payload-file': text(
     'FILE',
     'Read the payload from a file instead of the command line; "-" is standard input.',
   ),
 } satisfies FlagTable;
+
+/** Whether gossip may be unable to carry a message, which an agent with a raised limit accepts. */
+export function mayExceedPacket(name: string, payload: Uint8Array | undefined): boolean {
+  return Buffer.byteLength(name) + (payload?.length ?? 0) > PACKET_ROOM_BYTES;
+}
 
 /**
  * Reads an event or query payload from an argument or a file. A missing payload is distinct from an

@@ -19,7 +19,7 @@ import {
 } from '@tserf/command';
 import { onlyTserf } from '@tserf/core/internal';
 import { goText } from '../format/go-text.js';
-import { payloadFlag, readPayload } from './payload.js';
+import { mayExceedPacket, payloadFlag, readPayload } from './payload.js';
 import { streamUpdates } from './query-updates.js';
 import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
@@ -111,7 +111,13 @@ export const command = defineCommand({
           relayFactor,
           early: flags.early,
         });
-      return printUpdates(ask, client, context);
+      const outcome = await printUpdates(ask, client, context);
+      if (!isSigned(flags) && mayExceedPacket(name, payload))
+        printLine(
+          io.stderr,
+          'Warning: the query may not fit in a gossip packet, and then reaches no other member.',
+        );
+      return outcome;
     });
   },
 });

@@ -274,3 +274,12 @@ describe('-wait', () => {
 function plain(call: unknown[] | undefined): unknown[] | undefined {
   return call?.map((value) => (value instanceof Uint8Array ? Uint8Array.from(value) : value));
 }
+
+test.for(['event', 'query'])('%s warns about a payload that gossip cannot carry', async (name) => {
+  const { connect, updates } = fakeAgent();
+  updates.end();
+
+  const { stderr } = await run([name, 'a', 'x'.repeat(2_000)], { connect });
+
+  expect(stderr).toContain('may not fit in a gossip packet');
+});

@@ -4,6 +4,9 @@ import { optionsSchema } from './options.js';
 import { protocol } from './protocol.js';
 import { execTask } from './task.js';
 
+const unrestrictedNote =
+  "exec has no 'allow' list, so the role exec@tserf is a shell as the agent's user, who can read the gossip key and the node's secrets";
+
 /**
  * Runs `tserf exec` commands on this node, provided that an operator with the role `exec@tserf`
  * signed them. At most 32 commands run at a time.
@@ -22,6 +25,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   privileged: true,
   takesSignedCommands: { roles: ['exec'] },
   options: optionsSchema,
+  review: ({ allow }) => ({ notes: allow === undefined ? [unrestrictedNote] : [] }),
   protocol,
   setup(context) {
     const sessions = new Sessions(context);

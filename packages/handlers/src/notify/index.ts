@@ -33,6 +33,9 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'notify',
   on: ['user:deploy-succeeded', 'user:deploy-failed', 'user:push-failed', 'user:secret-failed'],
   options: optionsSchema,
+  review: (options) => ({
+    notes: channelsOf(options, '').flatMap((channel) => unsharedNote(channel, options) ?? []),
+  }),
   protocol,
   async setup(context) {
     const { options, self } = context;
@@ -71,6 +74,12 @@ function channelsOf(options: Options, node: string): Channel[] {
   return options.mail === undefined ? webhooks : [...webhooks, mail(options.mail, node)];
 }
 
+/** Returns a note if nodes cannot tell which others have the same channel. */
+function unsharedNote({ name, publicId }: Channel, options: Options): string | undefined {
+  if ((publicId ?? options.shared_as) !== undefined) return undefined;
+  return `every node with ${name} sends its own copy: set 'shared_as' to take turns`;
+}
+
 async function startSender(
   channel: Channel,
   context: HandlerContext<Options>,
@@ -83,9 +92,8 @@ async function startSender(
     return undefined;
   });
   const ledger = new SavedLedger(file);
-  const isShared = (channel.publicId ?? options.shared_as) !== undefined;
-  if (!isShared)
-    log.info(`every node with ${channel.name} sends its own copy: set 'shared_as' to take turns`);
+  const note = unsharedNote(channel, options);
+  if (note !== undefined) log.info(note);
   const identity = JSON.stringify([channel.name, channel.publicId, options.shared_as]);
   const id = createHash('sha256').update(identity).digest('hex').slice(0, 16);
   return new Sender(channel, ledger, {
@@ -93,7 +101,7 @@ async function startSender(
     node: context.self.name,
     // Include the directory name, which identifies the handler, because a node may run several.
     requestName: `notify/${file === undefined ? 'notify' : basename(context.dir)}/${id}`,
-    isShared,
+    isShared: note === undefined,
     periods: {
       groupWaitMs: options.group_wait,
       failedForMs: options.failed_for,

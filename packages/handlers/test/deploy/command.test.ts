@@ -143,6 +143,14 @@ test("says which of an archive's files and modes are not deployed", async () => 
   expect(output).toContain('Dropped the setuid and setgid bits of su\n');
 });
 
+test('forget warns that secrets, unlike a release, are deleted', async () => {
+  const answers = { managed: [{ version: '1', earliestMs: 0 }], forget: [null] };
+  const forget = (resource: string) => run(['deploy', 'forget', resource], agentWith(answers));
+
+  expect((await forget('shop/secrets')).stderr).toContain('the nodes delete the secrets of shop');
+  expect((await forget('shop')).stderr).not.toContain('Warning');
+});
+
 test('shows no part of a password whose slash was not escaped', async () => {
   const result = await deploy('1', 'http://ci:p@hunter/two#x@127.0.0.1:1/a.tgz');
 

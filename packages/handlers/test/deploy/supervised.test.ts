@@ -22,6 +22,12 @@ test("without systemd, 'run' is refused with a pointer to hooks, unless the file
   expect(reviewApps(apps, { isForOtherHost: true }, false).problems).toEqual([]);
 });
 
+test("a note says that the service of an app with `dir` doesn't get its `env`", () => {
+  const apps = appsOf({ site: { dir: '/srv/site', env: { A: 'b' } } });
+
+  expect(reviewApps(apps, here, true).notes).toEqual([expect.stringContaining("its 'env'")]);
+});
+
 test("a note lists the apps that get the agent's permissions", () => {
   const apps = appsOf({
     supervised: { run: './x', build: 'make' },

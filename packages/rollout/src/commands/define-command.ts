@@ -251,7 +251,9 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
       const [resource = ''] = context.args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       await submitter.forget();
-      return { text: `${showValue(resource)} is no longer managed`, json: { resource } };
+      const warning = definition.forgetWarning?.(resource);
+      const note = warning && showValue(`Warning: ${warning}`);
+      return { text: `${showValue(resource)} is no longer managed`, json: { resource }, note };
     },
   });
 }

@@ -24,7 +24,8 @@ export async function exposedSecrets(file: string, settings: Settings): Promise<
   return warnings;
 }
 
-function secretsIn(settings: Settings): string[] {
+/** Returns the quoted names of the settings that probably hold secrets. */
+export function secretsIn(settings: Settings): string[] {
   const { start_join = [], retry_join = [], handlers = [] } = settings;
   return [
     ...settingRows.flatMap(([key, { isSecret }]) => (isSecret && settings[key] ? [key] : [])),

@@ -56,12 +56,17 @@ export async function userDataOf(
       { remedy: 'remove it; the nodes are then named after their instances' },
     );
   }
-  const { checkConfigFiles } = await import('@tserf/agent');
+  const { checkConfigFiles, readSettings, secretsIn } = await import('@tserf/agent');
   const reports = await checkConfigFiles([agent], { isForOtherHost: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
   const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });
   const notices = reports.flatMap(({ warnings, unchecked }) => [...warnings, ...unchecked]);
+  const secrets = secretsIn(await readSettings({ configPaths: [agent] }));
+  if (secrets.length > 0)
+    notices.push(
+      `Warning: ${agent} is stored in the user data, where every process on the instances, and anyone in the account who may view their attributes, can read ${secrets.join(', ')}.`,
+    );
   return { script: make(config), shown: make(`# (the content of ${agent})`), notices };
 }
 

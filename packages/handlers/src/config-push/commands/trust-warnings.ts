@@ -21,7 +21,7 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
       .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
       .map(
         ({ principals }) =>
-          `a key for ${principals} is being removed, so new nodes will not receive releases or files last signed with it (deploy or push them again)`,
+          `a key for ${principals} is being removed, so new nodes will not receive releases, files or secrets last signed with it (deploy, push or set them again)`,
       );
     return [...roleProblems(after, pluginRoles), ...new Set(removed)];
   } catch {

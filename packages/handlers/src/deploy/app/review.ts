@@ -19,7 +19,9 @@ export function reviewApps(
       message:
         "needs systemd, which is not running here. Use 'dir' instead, and restart the app in the 'after' hook",
     })),
-    notes: entries.flatMap(([name, app]) => permissionsNote(name, app) ?? []),
+    notes: entries.flatMap(([name, app]) =>
+      [permissionsNote(name, app) ?? [], envNote(name, app) ?? []].flat(),
+    ),
   };
 }
 
@@ -33,4 +35,9 @@ function permissionsNote(name: string, app: AppOptions): string | undefined {
   )
     return undefined;
   return `the commands of ${name} run as the agent's user. If they execute files from a release, anyone who can deploy ${name} can control this agent. Use 'run' to give the app its own user`;
+}
+
+function envNote(name: string, { dir, env = {} }: AppOptions): string | undefined {
+  if (dir === undefined || Object.keys(env).length === 0) return undefined;
+  return `only the commands of ${name} receive its 'env', not a web server or a service that they restart`;
 }

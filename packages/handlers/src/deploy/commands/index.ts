@@ -4,6 +4,7 @@ import type { Content } from '@tserf/rollout/protocol';
 import { subcommands } from '../app/options.js';
 import { imageContentSchema } from '../app/release.js';
 import { kind } from '../protocol.js';
+import { appOf, secretsResourceOf } from '../secrets/names.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
@@ -45,6 +46,11 @@ export const command = defineRolloutCommand(kind, {
   },
   canMigrate: true,
   exampleResource: 'shop',
+  forgetWarning(resource) {
+    const app = appOf(resource);
+    if (resource !== secretsResourceOf(app)) return undefined;
+    return `the nodes delete the secrets of ${app}. The running app keeps its values, so set them again before the next deploy or restart`;
+  },
   commands: commandTable({
     remove: [
       'Stops an app everywhere, and deletes its releases',
