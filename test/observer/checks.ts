@@ -172,11 +172,14 @@ function notUpdated(exit: Exit, node: string): string | undefined {
 }
 
 /** Only the balancer can tell that a release is unreachable, and a dead one blocks no deploy. */
-function isHiddenFromTserf({ episode, before }: Exit, node: string): boolean {
+function isHiddenFromTserf({ episode, before, output }: Exit, node: string): boolean {
   const after = modelAfter(before, episode);
   const isUnreachable = after.releases.get(desiredOn(after, node) ?? '')?.flaw === 'loopback-only';
   const isOutOfPool = before.inMaintenance.includes(node);
-  return isUnreachable && (isOutOfPool || episode.fault?.nodes.includes(balancerNode) === true);
+  const { fault } = episode;
+  const isSilent =
+    fault?.nodes.includes(balancerNode) && output.endMs < fault.endMs + statusDelayMs;
+  return isUnreachable && (isOutOfPool || isSilent === true);
 }
 
 /** Judges a server after a rollout that was refused, has failed or was canceled. */

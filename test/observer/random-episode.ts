@@ -26,7 +26,7 @@ export function randomEpisode(random: RandomSource, model: Model, version: strin
       4,
       () => ({ via, command: rollout(), disturbance: randomFault(random, servers), when: when() }),
     ],
-    [1, () => ({ via, command: rollout(), disturbance: randomFault(random, servers) })],
+    [1, () => ({ command: rollout(), ...faultBeforehand(random, servers) })],
     [3, () => ({ via, command: rollout(), ...interruptedHook(random, servers) })],
     [1, () => randomOutage(random, servers)],
     [
@@ -93,6 +93,12 @@ function randomFault(random: RandomSource, servers: readonly string[]): Fault {
     { type: 'kill-app', nodes: random.sample(servers, random.pick([1, 1, 2, 3])).sort(), forMs },
     { type: 'kill-balancer', nodes: [balancerNode], forMs },
   ]);
+}
+
+function faultBeforehand(random: RandomSource, servers: readonly string[]): Episode {
+  const disturbance = randomFault(random, servers);
+  const spared = [balancerNode, ...servers].filter((node) => !disturbance.nodes.includes(node));
+  return { disturbance, via: random.pick(spared) };
 }
 
 function interruptedHook(random: RandomSource, servers: readonly string[]): Episode {
