@@ -243,7 +243,7 @@ test('the services of an agent that hangs are unknown', { tags: ['nightly'] }, a
   await start('web-1', { handlers: [{ use: plugin, on: 'user' }] });
   await shows(monitor, /^notes is up/, 0);
 
-  await run(monitor, 'event', 'block');
+  await call(tserf, 'event', `-rpc-addr=${monitor.rpc}`, 'block');
   await shows(monitor, /^notes is in an unknown state.*its agent hangs/s, 1);
 
   writeFileSync(released, '');
