@@ -83,7 +83,13 @@ export {
   differingSettings,
   type SettingDigests,
 } from './health/setting-digests.js';
-export { downServices, downTag, mayBeDown, serviceNamePattern } from './node/tags/down-tag.js';
+export {
+  downServices,
+  downTag,
+  hasUnlistedDown,
+  mayBeDown,
+  serviceNamePattern,
+} from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
 
 // Load balancers.

@@ -5,6 +5,9 @@ import { serviceNamePattern } from '../node/tags/down-tag.js';
 /** Maximum number of services per plugin, and per node in a reply. */
 export const serviceLimit = 1_000;
 
+/** Maximum length of the name of a service or a warning, as in `serviceNamePattern`. */
+export const nameLimit = 64;
+
 /** Maximum length of the reason for a failure. */
 export const reasonLimit = 500;
 

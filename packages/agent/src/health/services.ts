@@ -8,7 +8,13 @@ import type { NodeServices } from './node-services.js';
 import type { PoolReader } from './pools/pool.js';
 import { checkedReading } from './pools/protocol.js';
 import type { Routing } from './pools/routing.js';
-import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
+import {
+  nameLimit,
+  reasonLimit,
+  type ServiceStatus,
+  serviceLimit,
+  type Warning,
+} from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
 import { areValidDigests } from './setting-digests.js';
 import { serviceConditions } from './vocabulary.js';
@@ -143,9 +149,6 @@ export interface Services {
  * slowly.
  */
 const measureMs = 60_000;
-
-/** Maximum length of a name in `serviceNamePattern`. */
-const nameLimit = 64;
 
 const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2 };
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { byCodePoint, printable, shortList } from '@tserf/core/internal';
-import { reasonLimit } from '../health/protocol.js';
+import { nameLimit, reasonLimit } from '../health/protocol.js';
 import { redactUrl } from '../http-client/urls.js';
 import type { NodeWarning } from './facts.js';
 import { warningLimit } from './inventory/protocol.js';
@@ -25,7 +25,7 @@ export function publishedWarnings(
   nowMs: number,
 ): PublishedWarnings {
   const names = namesOf(before.warnings);
-  const warnings = bounded(merged(current), new Set(names))
+  const warnings = bounded(withUniqueNames(current), new Set(names))
     .map(({ name, message }) => ({ name, message: shareable(message) }))
     .sort((one, other) => byCodePoint(one.name, other.name));
   if (isDeepStrictEqual(warnings, before.warnings)) return before;
@@ -33,12 +33,15 @@ export function publishedWarnings(
   return nowMs - before.atMs < pauseMs[changed] ? before : { warnings, atMs: nowMs };
 }
 
-/** Several plugins may use the same name. */
-function merged(warnings: readonly NodeWarning[]): NodeWarning[] {
-  const byName = new Map<string, Set<string>>();
-  for (const { name, message } of warnings)
-    byName.set(name, (byName.get(name) ?? new Set<string>()).add(message));
-  return [...byName].map(([name, messages]) => ({ name, message: [...messages].join('; ') }));
+/** Several plugins may use the same name. Joining their messages could cut off the worst one. */
+function withUniqueNames(warnings: readonly NodeWarning[]): NodeWarning[] {
+  const byName = new Map<string, NodeWarning>();
+  for (const { name: given, message } of warnings) {
+    let name = given;
+    for (let count = 2; byName.has(name); count += 1) name = `${given}.${count}`.slice(-nameLimit);
+    byName.set(name, { name, message });
+  }
+  return [...byName.values()];
 }
 
 function bounded(warnings: readonly NodeWarning[], published: ReadonlySet<string>) {

@@ -27,10 +27,11 @@ test('warnings beyond the limit are summarized, and displace no earlier one', ()
   ]);
 });
 
-test('warnings with the same name are merged, without the secrets in their URLs', () => {
+test('warnings with the same name are numbered, without the secrets in their URLs', () => {
   const current = [disk('no "postgres://ada:p/w@db/app"'), disk('https://s3/a?key=abc: 403')];
 
   expect(publishedWarnings(none, current, 0).warnings).toEqual([
-    disk('no "postgres://db/app"; https://s3/a?key=…: 403'),
+    disk('no "postgres://db/app"'),
+    { name: 'disk.2', message: 'https://s3/a?key=…: 403' },
   ]);
 });

@@ -26,7 +26,7 @@ export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
   degraded: { mark: 'problem', word: 'degraded', color: 'problem' },
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
-  unchecked: { mark: 'hollow', word: 'not checked', color: 'quiet' },
+  unchecked: { mark: 'hollow', word: 'unchecked', color: 'quiet' },
   undeployed: { mark: 'hollow', word: 'not deployed', color: 'quiet' },
   ok: { mark: 'up', word: 'up', color: 'quiet' },
 };
@@ -40,7 +40,7 @@ export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
   drained: { mark: 'paused', word: 'drained', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
   empty: { mark: 'hollow', word: 'no release', color: 'quiet' },
-  unchecked: { mark: 'hollow', word: 'not checked', color: 'quiet' },
+  unchecked: { mark: 'hollow', word: 'unchecked', color: 'quiet' },
   serving: { mark: 'up', word: 'serving', color: 'quiet' },
 };
 

@@ -31,7 +31,7 @@ export function NodeList() {
   const keys = tagKeys.value;
   // Skip the tags that agents set themselves, which would regroup the nodes whenever something goes
   // wrong.
-  const firstKey = keys.find((key) => !['down', 'drain', 'maintenance', 'warn'].includes(key));
+  const firstKey = keys.find((key) => !['down', 'drain', 'maintenance', 'hung'].includes(key));
   const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
   );

@@ -1,4 +1,4 @@
-import { byCodePoint, downServices } from '@tserf/agent/plugin';
+import { byCodePoint, downServices, hasUnlistedDown } from '@tserf/agent/plugin';
 import type { MemberRecord } from '@tserf/client';
 import { formatTags, showDuration, showValue } from '@tserf/command';
 
@@ -47,7 +47,9 @@ const statusOrder = ['failed', serviceDown, 'leaving', 'left', 'alive'];
 
 /** A member's status, distinguishing live members that have a service down. */
 export function healthOf({ status, tags }: MemberRecord): string {
-  return status === 'alive' && downServices(tags).length > 0 ? serviceDown : status;
+  return status === 'alive' && (downServices(tags).length > 0 || hasUnlistedDown(tags))
+    ? serviceDown
+    : status;
 }
 
 /** Filters rows by name, status or tags, and sorts them. Members without a value come last. */
@@ -80,7 +82,9 @@ export function textsOf(row: TopRow): readonly string[] {
     share === undefined ? '-' : `${Math.round(share * 100)} %`;
   return [
     showValue(member.name),
-    healthOf(member) === serviceDown ? `${downServices(member.tags)} down` : member.status,
+    healthOf(member) === serviceDown
+      ? `${downServices(member.tags).join() || 'services'} down`
+      : member.status,
     machine === undefined ? '-' : `${machine.load.toFixed(2)} of ${machine.cores}`,
     percent(figures.memory(row)),
     percent(figures.disk(row)),
