@@ -11,6 +11,7 @@ const problems = [];
 
 /** Number of native timers allowed in each file. All of them have fixed delays. */
 const fixedTimers = new Map([
+  ['packages/agent/src/state/state-file.ts', 1],
   ['packages/agent/src/system/processes/run-job.ts', 1],
   ['packages/agent/src/node/tags/local-tags.ts', 2],
   ['packages/cli/src/dev/session.ts', 1],

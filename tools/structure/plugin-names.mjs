@@ -3,9 +3,9 @@
 const hosts =
   /^packages\/((core|client|signing|agent|command|rollout)\/src|dashboard\/src\/server|cli\/src\/(main|discovery))\//;
 
-/** False positives from Node.js APIs and the Domain Name System. */
+/** False positives from Node.js APIs, systemd and the Domain Name System. */
 const homonyms = [
-  { plugin: 'exec', identifier: /^exec(File|FileSync|Path|Argv)?$/ },
+  { plugin: 'exec', identifier: /^exec(File|FileSync|Path|Argv)?$/, string: /^SYSTEMD_EXEC_PID$/ },
   { plugin: 'uptime', identifier: /^uptime$/ },
   { plugin: 'notify', identifier: /^notify/ },
   { plugin: 'dns', identifier: /./, string: /^(node:dns|dns-packet)/ },
