@@ -36,6 +36,9 @@ const abortLimitMs = 1_000;
 /** How long `stop` may take in a thread. */
 const stopLimitMs = 10_000;
 
+/** How long to wait for the error of a thread that has exited. */
+const exitReasonMs = 1_000;
+
 /** How often threads receive the member list between events. */
 const updateMs = 1_000;
 
@@ -274,6 +277,8 @@ export class PluginThreads {
       this.#threads.delete(thread);
       void thread.$rejectPendingCalls();
       for (const query of queries.values()) query.close();
+      // The pool says nothing about an idle thread that exits without an error.
+      if (this.#reason === undefined) after(exitReasonMs, () => this.#end('no reason was given'));
     });
   }
 }

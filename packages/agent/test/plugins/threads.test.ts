@@ -221,3 +221,12 @@ test('a plugin in a thread saves its state, and reports an unreadable record', a
     10_000,
   );
 });
+
+test('a thread that exits while it is idle raises a warning', async () => {
+  await configure({
+    quitter: 'setup() { setTimeout(() => process.reallyExit(3), 500); }, onUser() {}',
+  });
+
+  const warning = { name: 'handler.quitter', message: expect.stringContaining('thread exited') };
+  await vi.waitFor(() => expect(cluster.handlers.warnings()).toMatchObject([warning]), 120_000);
+});
