@@ -89,6 +89,7 @@ export async function simulatedTarget(
     prefetch: nothing,
     announce: ignore,
     report: ignore,
+    warn: ignore,
     supervise: nothing,
     clockMs: Date.now,
     nowMs: () => performance.now(),

@@ -8,7 +8,7 @@ import type {
   ServiceHealth,
 } from './vocabulary.js';
 
-export type Standing = 'behind' | 'unconfirmed';
+type Standing = 'behind' | 'unconfirmed';
 
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {

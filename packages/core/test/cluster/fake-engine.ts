@@ -32,7 +32,7 @@ export class FakeHost implements EngineHost {
     if (!this.answers) return;
     if (command.type === 'start') this.notify(...startNotices);
     else if (command.type === 'join') this.done(command.request, joinFailed);
-    else if (command.type !== 'received') this.done(command.request, { type: 'ok' });
+    else if ('request' in command) this.done(command.request, { type: 'ok' });
   }
 
   stop(): Promise<void> {

@@ -4,7 +4,7 @@ import type { TestHandler } from '@tserf/agent/testing';
 import type { RolloutKind, Spec } from '@tserf/rollout';
 import { type Change, Operator, readProgress, requestsOf } from '@tserf/rollout/protocol';
 
-export const plan = { canary: 1, batch: '1', maxFailures: 0 };
+const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 /** Builds an unsigned spec in the form that a resource receives. */
 export function testSpec(given: Pick<Spec, 'resource' | 'version'> & Partial<Spec>): Spec {

@@ -22,7 +22,7 @@ import {
 import { Wakeup } from '../host/wakeup.js';
 
 /** What decides whether a node that is behind stays out of rotation. */
-export interface StandbyFacts {
+interface StandbyFacts {
   readonly lag: Lag;
   /** Whether this node gets no requests at the moment, for any reason. */
   readonly isOut: boolean;
@@ -44,12 +44,7 @@ interface PeerReport {
  * Returns the up-to-date node that serves in place of one that is behind. Without a substitute, the
  * node that is behind has to serve.
  */
-export function substituteFor({
-  lag,
-  isOut,
-  isReliedOn,
-  others,
-}: StandbyFacts): string | undefined {
+function substituteFor({ lag, isOut, isReliedOn, others }: StandbyFacts): string | undefined {
   if (!isOut && (isReliedOn || lag === 'diverged')) return undefined;
   const current = others.filter((other) => !other.isBehind && other.availability === 'serving');
   // Changing the tags of many nodes must not put all the load on a few.
