@@ -48,6 +48,7 @@ export async function startHandlers(
     balancers,
     warnOfPools: (message) => void status.warn('pool', message),
     members: () => agent.members(),
+    nodesWith: (service) => status.nodesWith(service),
     setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
     flushTags: () => agent.flushTags(),
     changed: () => status.servicesChanged(),

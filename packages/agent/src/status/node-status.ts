@@ -65,6 +65,13 @@ export class NodeStatus {
     return inventoryNodes(this.#facts());
   }
 
+  /** The names of the nodes whose entry lists a service, as far as they are known by now. */
+  nodesWith(service: string): string[] {
+    return (this.#inventory?.nodes() ?? [])
+      .filter(({ services }) => services.some(({ name }) => name === service))
+      .map(({ node }) => node);
+  }
+
   /** The nodes that maintain pools, and are alive or expected back. */
   balancers(): Balancer[] {
     return this.#inventory?.hasPools ? balancerNodes(this.#facts()) : [];

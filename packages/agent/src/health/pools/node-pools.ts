@@ -22,6 +22,8 @@ import { isWithdrawn } from './routing.js';
 
 export interface NodePoolsHost {
   members(): readonly Pick<SerfMember, 'name' | 'tags' | 'status'>[];
+  /** The names of the nodes that run a service. */
+  nodesWith?(service: string): readonly string[];
   /** Called when the result of `list` may have changed. */
   changed?(): void;
   /** Raises the warning about pools without a service, or resolves it. */
@@ -209,16 +211,25 @@ class WatchedPool {
   /** The unused servers that every member would take for serving, going by their tags. */
   #unexplained(reading: PoolReading): PublishedPool['unused'] {
     if (reading.state !== 'up') return [];
-    const unused = reading.servers.flatMap(({ node, state, reason }) =>
+    const { service, servers } = reading;
+    const serving = new Set(
+      this.#host
+        .members()
+        .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, service))
+        .map(({ name }) => name),
+    );
+    const candidates = servers.filter(({ node }) => serving.has(node));
+    const unused = candidates.flatMap(({ node, state, reason }) =>
       state === 'rejected' || state === 'excluded'
         ? { node, state, ...(reason && { reason }) }
         : [],
     );
-    if (unused.length === 0) return [];
-    const serving = this.#host
-      .members()
-      .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, reading.service));
-    const names = new Set(serving.map(({ name }) => name));
-    return unused.filter(({ node }) => names.has(node));
+    if (service === undefined || unused.length < candidates.length) return unused;
+    // Nodes that the pool doesn't select are only worth listing while they would hide an outage.
+    const selected = new Set(servers.map(({ node }) => node));
+    const others = (this.#host.nodesWith?.(service) ?? [])
+      .filter((node) => serving.has(node) && !selected.has(node))
+      .map((node) => ({ node, state: 'excluded' as const, reason: 'it is not in the pool' }));
+    return [...unused, ...others];
   }
 }

@@ -30,7 +30,7 @@ type RoutingVerdict =
    * - `pending`: a pool has yet to take the node back, or to finish checking it.
    * - `stranded`: a balancer took the node out, and hasn't been heard from since.
    * - `restored`: the same, but its agent shut down in good order, and so has put the node back.
-   * - `excluded`: a pool leaves the node out on purpose.
+   * - `excluded`: a pool leaves the node out on purpose, or none of the service's pools selects it.
    */
   | {
       readonly state: 'unreachable' | 'rejected' | 'pending' | 'stranded' | 'restored' | 'excluded';
@@ -54,6 +54,9 @@ export interface PoolView extends PoolAnswer {
 export function routingOf(service: string, tags: Tags, all: readonly PoolView[]): Routing {
   const views = all.filter(({ state, server }) => state !== 'up' || server !== undefined);
   const own = views.filter((view) => view.service === service);
+  // Its visitors may come by another way, so the node is neither idle nor unused.
+  if (own.length === 0 && all.some((view) => view.service === service))
+    return { state: 'excluded', reason: 'no pool selects it', isIdle: false, isUnused: false };
   const isOut = ({ server }: PoolView) => isIn(server, 'removed', 'excluded');
   const sendsNothing = (view: PoolView) =>
     view.state === 'down' || view.isLoopbackOnly || isOut(view) || isIn(view.server, 'rejected');

@@ -91,6 +91,9 @@ test.each<[Said[], string]>([
   [[rejected, 'dns'], 'rejected'],
   [[excluded], 'drained'],
   [[excluded, used], 'unrouted'],
+  [['other'], 'unrouted'],
+  [['other', used], 'serving'],
+  [['other', 'silent'], 'serving'],
 ])('with the answers %j, a healthy service is %s', async (answers, expected) => {
   said = answers;
   expect(await availability()).toBe(expected);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodePools } from '../../../src/health/pools/node-pools.js';
-import type { PoolReader, PoolReading } from '../../../src/health/pools/pool.js';
+import type { PoolReader, PoolReading, PoolServer } from '../../../src/health/pools/pool.js';
 import { publishedPoolsSchema } from '../../../src/health/pools/protocol.js';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
@@ -8,9 +8,9 @@ afterEach(() => vi.useRealTimers());
 
 const names = Array.from({ length: 150 }, (_, index) => `web-${index}`);
 
-async function watch(read: PoolReader, tags = {}) {
+async function watch(read: PoolReader, tags = {}, running: readonly string[] = []) {
   const members = () => names.map((name) => ({ name, status: 'alive' as const, tags }));
-  const host = { members, changed: vi.fn(), warnOfPools: vi.fn() };
+  const host = { members, nodesWith: () => running, changed: vi.fn(), warnOfPools: vi.fn() };
   const pools = new NodePools(host);
   pools.watch(host, 'proxy', read);
   await vi.advanceTimersByTimeAsync(0);
@@ -39,6 +39,16 @@ test('the rejection of a drained server is not published', async () => {
   const { changed } = await watch(() => rejecting(1), { drain: 'shop' });
   await vi.advanceTimersByTimeAsync(60_000);
   expect(changed).not.toHaveBeenCalled();
+});
+
+test.each<[PoolServer['state'], string[]]>([
+  ['used', []],
+  ['rejected', ['web-0', 'web-1']],
+])('while the only selected server is %s, the unused nodes are %j', async (state, unused) => {
+  const reading = { service: 'shop', state: 'up', servers: [{ node: 'web-0', state }] } as const;
+  const { pools } = await watch(() => reading, {}, ['web-0', 'web-1']);
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(pools.list()?.[0]?.unused.map(({ node }) => node)).toEqual(unused);
 });
 
 test('the list is cut to what peers accept', async () => {
