@@ -36,9 +36,6 @@ const abortLimitMs = 1_000;
 /** How long `stop` may take in a thread. */
 const stopLimitMs = 10_000;
 
-/** How long to wait for the error of a thread that has exited. */
-const exitReasonMs = 1_000;
-
 /** How often threads receive the member list between events. */
 const updateMs = 1_000;
 
@@ -113,6 +110,9 @@ export class PluginThreads {
     this.#pool = pool;
     pool.on('message', (port: MessagePort) => this.#connect(port));
     pool.on('error', (error) => this.#end(endReason(error)));
+    // This is the only sign of an idle thread that exits without an error. If there is an error, the
+    // pool reports it right after this event.
+    pool.on('workerDestroy', () => setImmediate(() => this.#end('no reason was given')));
     this.#update = setInterval(() => this.#sendSnapshot(), updateMs).unref();
   }
 
@@ -277,8 +277,6 @@ export class PluginThreads {
       this.#threads.delete(thread);
       void thread.$rejectPendingCalls();
       for (const query of queries.values()) query.close();
-      // The pool says nothing about an idle thread that exits without an error.
-      if (this.#reason === undefined) after(exitReasonMs, () => this.#end('no reason was given'));
     });
   }
 }
