@@ -162,6 +162,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     reserveSpace: async () => undefined,
     withReservedSpace: (work: () => Promise<void>) => work(),
     restartMarkers: (name: string) => restartMarkersIn(root, name),
+    routing: async () => ({ state: 'unknown', isIdle: false, isUnused: false }) as const,
   };
   const files = new StateFiles({ warn() {}, logError() {} });
   const journal = new ChangeJournal(

@@ -156,7 +156,9 @@ export class ResourceChanger {
     await change.setSwitching(true);
     if (phase !== 'check') await awaitDrain(this.#host, resource, change);
     if (phase === 'activate') {
-      await markers.clear();
+      // A rollback that cannot be recorded starts over after each restart. Only its markers keep it
+      // from restarting the agent forever.
+      if (!(isRollingBack && this.#journal.isOutdated)) await markers.clear();
       await this.#countAttempt(pending, change);
       await this.#write(pending, change, () => resource.activate(version, step));
     }
@@ -165,7 +167,9 @@ export class ResourceChanger {
         { ...pending, phase: 'start', times: phase === 'start' ? times : 0 },
         change,
       );
-      await this.#start(version, { ...step, restartMarkerOf: markers.pathOf });
+      const restartMarkerOf = (command: string) =>
+        markers.pathOf(`${isRollingBack ? 'back' : 'forward'} ${command}`);
+      await this.#start(version, { ...step, restartMarkerOf });
     }
     await this.#requireSpace(pending);
     await this.#record({ ...pending, phase: 'check', times: 0 }, change);

@@ -48,3 +48,17 @@ test('a commit that cannot be saved is unconfirmed, and is saved once there is r
   await world.clock.run(10 * second);
   expect(await versionAfterRestart()).toBe('2');
 });
+
+test('a rollback that cannot be recorded runs a command that restarts the agent once', async () => {
+  const { world, clock, web, begin } = await runningCluster(2);
+  const service = web[0].service();
+  service.restartsAgent = true;
+  const rollout = begin('shop', 'bad');
+  await world.until(() => service.started.includes('bad'));
+  web[0].exhaustDisk();
+
+  await world.finish(rollout);
+  await clock.run(30 * second);
+
+  expect(service.started).toEqual(['1', 'bad', '1']);
+});

@@ -211,11 +211,17 @@ export class Agent {
         return undefined;
       },
       withReservedSpace: (work) => work(),
-      restartMarkers: (resource) => ({
-        pathOf: () => resource,
-        count: async () => Number(machine.disk.restartMarkers.has(resource)),
-        clear: async () => void machine.disk.restartMarkers.delete(resource),
-      }),
+      restartMarkers(resource) {
+        const all = machine.disk.restartMarkers;
+        const own = () => [...all].filter((path) => path.startsWith(`${resource} `));
+        return {
+          pathOf: (command) => `${resource} ${command}`,
+          count: async () => own().length,
+          async clear() {
+            for (const path of own()) all.delete(path);
+          },
+        };
+      },
       stateFile: (path, format) => stateFiles.open(path, format),
       stateDirectory: (path, format) => stateFiles.openDirectory(path, format),
     };

@@ -30,7 +30,7 @@ class Disk {
   readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
   /** When each version arrived. */
   readonly content = new Map<string, number>();
-  /** The resources whose command has announced that it restarts the agent. */
+  /** The files with which commands have announced that they restart the agent. */
   readonly restartMarkers = new Set<string>();
   readonly usedCommands = new Set<string>();
   readonly audit: AuditEntry[] = [];

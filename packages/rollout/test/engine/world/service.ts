@@ -153,16 +153,16 @@ export class Service {
         if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
         this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
       },
-      start: async (spec, { signal, enter }) => {
+      start: async (spec, { signal, enter, restartMarkerOf }) => {
         const { restartMarkers } = machine.disk;
-        const name = resourceOf(plugin, this.name);
-        if (restartMarkers.has(name)) return;
+        const marker = restartMarkerOf?.('start') ?? '';
+        if (restartMarkers.has(marker)) return;
         enter('starting');
         const startMs = clock.between(0.3, 3) * second;
         this.started.push(spec?.version);
         this.#restart(startMs);
         if (this.restartsAgent) {
-          restartMarkers.add(name);
+          restartMarkers.add(marker);
           this.unstarted.delete(plugin);
           machine.shutDown(second);
         }
