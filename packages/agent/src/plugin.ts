@@ -135,6 +135,7 @@ export {
   isFaulty,
   isOutOfService,
   isUnsettled,
+  lastNodeRemedy,
   mayGoDown,
   type OtherNode,
   type Takedown,

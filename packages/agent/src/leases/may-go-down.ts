@@ -99,6 +99,19 @@ export function describeOtherNodes(others: readonly OtherNode[]): string {
   );
 }
 
+/** Says how to get past a refusal, with the command for a node that won't come back by itself. */
+export function lastNodeRemedy(others: readonly OtherNode[]): string {
+  const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
+  const resting = others.find(({ recordType }) => recordType === 'maintenance');
+  if (resting !== undefined)
+    return `${remedy}. To bring ${resting.name} back, run "tserf maintenance end ${resting.name}"`;
+  const gone = others.find(
+    ({ availability, recordType }) => availability === 'gone' && !recordType,
+  );
+  if (gone === undefined) return remedy;
+  return `${remedy}. If ${gone.name} is gone for good, run "tserf retire ${gone.name}"`;
+}
+
 const stateTexts: Record<ObservedAvailability | NodeRecord['type'], string> = {
   maintenance: 'is in maintenance',
   retired: 'is retired',

@@ -5,7 +5,12 @@ import type { ServiceReport } from '../health/service-report.js';
 import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
 import { leaseLimits } from '../leases/limits.js';
-import { describeOtherNodes, mayGoDown, type OtherNode } from '../leases/may-go-down.js';
+import {
+  describeOtherNodes,
+  lastNodeRemedy,
+  mayGoDown,
+  type OtherNode,
+} from '../leases/may-go-down.js';
 import { type LeaseHolder, leaseProtocol } from '../leases/protocol.js';
 import { nodesWithRelease } from '../status/find-nodes.js';
 import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
@@ -188,7 +193,8 @@ function lastServing(node: string, services: readonly ServiceNodes[]): Obstacle 
     ({ service, others }) =>
       `${service} (${describeOtherNodes(others) || 'no other live node runs it'})`,
   );
-  const reason = `${node} is the last node that serves ${shortList(described, 3)}. Bring another node up first, or repeat the command with -allow-downtime`;
+  const remedy = lastNodeRemedy(services.flatMap(({ others }) => others));
+  const reason = `${node} is the last node that serves ${shortList(described, 3)}. ${remedy}`;
   return { status: 'refused', reason };
 }
 

@@ -1,4 +1,4 @@
-import { describeOtherNodes, type LeaseHolder, type OtherNode } from '@tserf/agent/plugin';
+import { describeOtherNodes, type LeaseHolder, lastNodeRemedy } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
@@ -130,17 +130,5 @@ export function failureOf(
     tried && roster.inState('done').length === 0
       ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
       : '';
-  const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
-  return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}${wayBack(others)}`);
-}
-
-/** Names the command for a node that won't come back by itself. */
-function wayBack(others: readonly OtherNode[]): string {
-  const resting = others.find(({ recordType }) => recordType === 'maintenance');
-  if (resting !== undefined)
-    return `. To bring ${resting.name} back, run "tserf maintenance end ${resting.name}"`;
-  const gone = others.find(
-    ({ availability, recordType }) => availability === 'gone' && !recordType,
-  );
-  return gone ? `. If ${gone.name} is gone for good, run "tserf retire ${gone.name}"` : '';
+  return new RolloutError('failed', code, `${problem}${doubt}. ${lastNodeRemedy(others)}`);
 }
