@@ -282,8 +282,8 @@ describe('a damaged release', () => {
     fs.chmodSync(current('lib/b.js'), 0o666);
     const damaged = readTree(current());
 
-    expect(await app.verify?.(spec, signal)).toBe(
-      'the release is damaged: app.js was changed, lib/a.js is missing, lib/b.js has a different mode, and 1 more',
+    expect(await app.verify?.(spec, signal)).toContain(
+      'the release is damaged: app.js was changed, lib/a.js is missing, lib/b.js has a different mode, and 1 more (a repair keeps',
     );
     expect((await app.preview?.(spec, step))?.changes).toHaveLength(4);
     await app.prepare(spec, step);

@@ -134,6 +134,8 @@ export class Participant implements PlanNode {
   #phase: string | undefined;
   #reason: string | undefined;
   #output: string | undefined;
+  /** What was wrong with the version, if the node already had it. */
+  #damage: string | undefined;
   #lastHeardMs: number;
   /**
    * Whether this node has been seen alive. A freshly started coordinator considers all other
@@ -184,7 +186,9 @@ export class Participant implements PlanNode {
   /** Undefined for a bystander. */
   get progress(): NodeProgress | undefined {
     const { name, state } = this;
-    return state && { name, state, phase: this.#phase, reason: this.#reason, output: this.#output };
+    const repair = state === 'done' && this.#damage && `repaired, because ${this.#damage}`;
+    const reason = this.#reason ?? (repair ? clipReason(repair) : undefined);
+    return state && { name, state, phase: this.#phase, reason, output: this.#output };
   }
 
   /** The step that the node is currently running. */
@@ -317,6 +321,7 @@ export class Participant implements PlanNode {
       // because a rollout also repairs drift and restarts services that are down.
       if (reply.holds === 'intact' && !isFaulty(this.availability(this.service)))
         this.state = 'unchanged';
+      this.#damage = reply.damage;
     } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';

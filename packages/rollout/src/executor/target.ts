@@ -98,7 +98,8 @@ export class Target {
     // switching to another version.
     if (!executor.has(spec) || executor.condition.activity !== 'idle')
       return { status: 'admitted', holds: 'other' };
-    return { status: 'admitted', holds: damage === undefined ? 'intact' : 'damaged' };
+    if (damage === undefined) return { status: 'admitted', holds: 'intact' };
+    return { status: 'admitted', holds: 'damaged', damage: clipReason(damage) };
   }
 
   async step(message: MessageInput<'step'>): Promise<MessageReply<'step'>> {

@@ -209,6 +209,8 @@ export const engineMessages = {
          * - `nothing`: the node has no version to restart.
          */
         holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
+        /** What is wrong with a `damaged` version. */
+        damage: reasonSchema.optional(),
       }),
       /**
        * The node has admitted the spec, but is still checking its installed version. The

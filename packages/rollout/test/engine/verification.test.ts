@@ -124,6 +124,14 @@ test.each([0, 40 * second, 150 * second])(
   },
 );
 
+test('the result says what a rollout has repaired', async () => {
+  const { deploy } = await damagedCluster(0);
+
+  const { nodes } = await deploy('1');
+
+  expect(nodes.map(({ reason }) => reason)).toEqual([`repaired, because ${damage}`, undefined]);
+});
+
 test('a change does not wait for a verification, and invalidates its result even if it is undone', async () => {
   const { clock, victim, deploy, service, problems } = await damagedCluster(2 * minute);
   void victim.engine().messages.verify({ id: 'first' }, { from: 'ops' });

@@ -150,7 +150,9 @@ export class HooksRuntime implements Runtime {
   async verify(settings: Settings, step: StepContext): Promise<string | undefined> {
     if (!(await this.has(settings))) return this.#missing(settings);
     const files = await step.fetchFiles({ isListOnly: true });
-    return describeDrift(await findDrift(this.#installed(settings, files), step.signal));
+    const release = this.#installed(settings, files);
+    const damage = describeDrift(await findDrift(release, step.signal));
+    return damage && `${damage} (a repair keeps what it replaces in ${release.notesDir})`;
   }
 
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
