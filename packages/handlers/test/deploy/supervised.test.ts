@@ -28,10 +28,18 @@ test("a note says that the service of an app with `dir` doesn't get its `env`", 
   expect(reviewApps(apps, here, true).notes).toEqual([expect.stringContaining("its 'env'")]);
 });
 
+test('a note says that without `after`, the old release may pass the health check', () => {
+  const site = { dir: '/srv/site', health: 'http://127.0.0.1:8000/' };
+
+  expect(reviewApps(appsOf({ site }), here, true).notes).toEqual([
+    expect.stringContaining("no 'after' hook"),
+  ]);
+});
+
 test("a note lists the apps that get the agent's permissions", () => {
   const apps = appsOf({
     supervised: { run: './x', build: 'make' },
-    site: { dir: '/srv/site', health: 'http://127.0.0.1/' },
+    site: { dir: '/srv/site' },
     hooked: { dir: '/srv/hooked', before: './migrate' },
     boxed: { image: 'boxed' },
   });

@@ -5,9 +5,12 @@ import {
   defineAgentCommand,
   defineCommandGroup,
   type FlagTable,
+  isConfirmed,
+  printLine,
   showValue,
   signerFlags,
   toFlag,
+  yesFlag,
 } from '@tserf/command';
 import { NoReleaseError } from '../client/operator.js';
 import { ownerOf } from '../protocol/auxiliary.js';
@@ -141,7 +144,11 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       'Show the previous version, and ask to restore it.',
     ),
     failure: 'Error rolling back',
-    check: ({ flags }) => planProblem(rollbackPlan(flags.batch)),
+    check({ args: [resource = ''], flags }) {
+      if (ownerOf(kind, resource) === undefined) return planProblem(rollbackPlan(flags.batch));
+      const remedy = `change it with "tserf ${kind.auxiliaries?.command}"`;
+      return showValue(`${resource} cannot be rolled back: ${remedy}`);
+    },
     async run(context, client) {
       const { args, flags } = context;
       const [resource = ''] = args;
@@ -244,16 +251,20 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} forget [options] ${kind.noun}`,
     description: `Stops managing this ${kind.noun}. Nodes keep their installed version. Nodes that return or join later do not receive it.`,
-    flags: signerFlags,
+    flags: { ...(definition.forgetWarning && yesFlag), ...signerFlags },
     examples: example(kind, definition, 'forget', 'Stop managing it.'),
     failure: 'Error forgetting',
     async run(context, client) {
       const [resource = ''] = context.args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      await submitter.forget();
       const warning = definition.forgetWarning?.(resource);
-      const note = warning && showValue(`Warning: ${warning}`);
-      return { text: `${showValue(resource)} is no longer managed`, json: { resource }, note };
+      if (warning !== undefined) {
+        const { io, flags } = context as UpdateContext<typeof yesFlag>;
+        printLine(io.stderr, showValue(`Warning: ${warning}`));
+        if (!(await isConfirmed(io, `Forget ${showValue(resource)}?`, flags.yes))) return 1;
+      }
+      await submitter.forget();
+      return { text: `${showValue(resource)} is no longer managed`, json: { resource } };
     },
   });
 }

@@ -93,7 +93,10 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
    * toward `-max-failures`. The result is still `incomplete`.
    */
   allowsRejections?(context: UpdateContext<NoInfer<Flags>>): boolean;
-  /** Returns a warning for a resource that the nodes don't simply keep when it is forgotten. */
+  /**
+   * Returns a warning for a resource that the nodes don't simply keep when it is forgotten. The user
+   * then has to confirm.
+   */
   forgetWarning?(resource: string): string | undefined;
   /** Returns the resource's name. Default: the first argument. */
   resource?(context: UpdateContext<Flags>): string | Promise<string>;

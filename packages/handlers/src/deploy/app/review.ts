@@ -20,7 +20,7 @@ export function reviewApps(
         "needs systemd, which is not running here. Use 'dir' instead, and restart the app in the 'after' hook",
     })),
     notes: entries.flatMap(([name, app]) =>
-      [permissionsNote(name, app) ?? [], envNote(name, app) ?? []].flat(),
+      [permissionsNote, envNote, restartNote].flatMap((note) => note(name, app) ?? []),
     ),
   };
 }
@@ -40,4 +40,9 @@ function permissionsNote(name: string, app: AppOptions): string | undefined {
 function envNote(name: string, { dir, env = {} }: AppOptions): string | undefined {
   if (dir === undefined || Object.keys(env).length === 0) return undefined;
   return `only the commands of ${name} receive its 'env', not a web server or a service that they restart`;
+}
+
+function restartNote(name: string, { dir, health, after }: AppOptions): string | undefined {
+  if (dir === undefined || health === undefined || after !== undefined) return undefined;
+  return `${name} has no 'after' hook, so a deploy restarts nothing. A server that caches code or paths keeps running the old release, and passes the health check`;
 }

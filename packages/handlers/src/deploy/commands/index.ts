@@ -49,7 +49,7 @@ export const command = defineRolloutCommand(kind, {
   forgetWarning(resource) {
     const app = appOf(resource);
     if (resource !== secretsResourceOf(app)) return undefined;
-    return `the nodes delete the secrets of ${app}. The running app keeps its values, so set them again before the next deploy or restart`;
+    return `the nodes will delete the secrets of ${app}. The running app keeps its values, so set them again before the next deploy or restart`;
   },
   commands: commandTable({
     remove: [

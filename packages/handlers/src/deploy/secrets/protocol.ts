@@ -95,6 +95,8 @@ export const secretsProtocol = defineProtocol({
   },
   queries: {
     ...keys.queries,
+    /** Whether only the hooks of an app get its secrets on this node. */
+    isForHooks: { permission: 'plugin', input: z.object({ app: resource }), output: z.boolean() },
     /** See `confirmation.ts`. Returns null if this node knows a newer spec. */
     confirmSecrets: {
       permission: 'plugin',

@@ -48,6 +48,7 @@ export class Secrets {
 
   readonly queries: CallFunctions<typeof secretsProtocol.queries> = {
     claim: ({ resource }) => (this.#hasApp(resource) ? this.#recipient.claim('/') : null),
+    isForHooks: ({ app }) => this.#context.options.apps[app]?.dir !== undefined,
     confirmSecrets: async (request) => {
       await this.#host.rollouts.requireSpecs();
       const own = this.#host.rollouts.desired(secretsResourceOf(request.app));

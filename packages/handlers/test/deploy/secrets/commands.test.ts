@@ -203,7 +203,8 @@ test('an agent cannot make a command sign old, missing or other files', {
   const read = () =>
     cluster.node('balancer').call(secretsProtocol.requests.secrets, { app: 'lied' });
   const none = await read();
-  await secret(`set lied A ${accept}`, { input: 'leaked' });
+  const first = await secret(`set lied A ${accept}`, { input: 'leaked' });
+  expect(first.stderr).toContain('only the hooks of lied receive its secrets');
   const old = await read();
   await secret('set lied A', { input: 'rotated' });
   const newest = await read();
@@ -217,18 +218,19 @@ test('an agent cannot make a command sign old, missing or other files', {
     const relay: Relay = async (name, send) => (name === 'secrets' ? lie : send());
     expect(await secret('set lied B', { input: 'b' }, relay)).toMatchObject(exitsWith(1, message));
   }
-  const { stdout: advice } = await deploy('rollback', 'lied/secrets');
-  const previous = advice.trim().split(' ').at(-1) ?? '';
-  expect(await deploy('rollback', 'lied/secrets', previous)).toMatchObject(
-    exitsWith(1, 'secrets can only be changed with'),
-  );
+  expect(await deploy('rollback', 'lied/secrets')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('cannot be rolled back: change it with "tserf secret"'),
+  });
   expect(await deploy('restart', 'lied/secrets')).toMatchObject({ code: 1 });
   expect(await read()).toEqual(newest);
 
   const amnesic: Relay = async (name, send) => (name === 'secrets' ? none : send());
   expect(await secret('list lied', {}, amnesic)).toMatchObject(exitsWith(1, 'cannot tell'));
 
-  expect(await deploy('forget', 'lied/secrets')).toMatchObject({ code: 0 });
+  expect(await deploy('forget', 'lied/secrets')).toMatchObject(exitsWith(1, 'Add -yes'));
+  expect(await read()).toEqual(newest);
+  expect(await deploy('forget', 'lied/secrets', '-yes')).toMatchObject({ code: 0 });
   expect(await secret('set lied B', { input: 'b' })).toMatchObject({ code: 0 });
   expect(await namesOf('lied')).toEqual(['B']);
 });

@@ -330,6 +330,12 @@ test('a first version does not drop secrets whose spec the cluster has lost', as
   expect(await refusalOf({ A: 'a', B: 'b' })).toBeUndefined();
 });
 
+test('an earlier version cannot be brought back', async () => {
+  const web = new Node();
+  const spec = await draft({ A: 'a' }, [web]);
+  expect(await web.resource.refuses({ ...spec, isKept: true })).toContain('can only be changed');
+});
+
 test('a node shares a file key only under a valid grant that is newer than the value', async () => {
   const web = new Node();
   const added = new Node();

@@ -16,9 +16,10 @@ import { recipientNames, recipientsFlags } from '../../../shared/recipients/choo
 import { encryptSecret } from '../../../shared/secrets/encryption.js';
 import { digestOf } from '../../secrets/manifest.js';
 import { listNames, secretsResourceOf, valueLabel } from '../../secrets/names.js';
+import { secretsProtocol } from '../../secrets/protocol.js';
 import { askConfirmedBase } from './confirmed-base.js';
 import { type ChangedNames, keptNames, nextManifest } from './next-manifest.js';
-import { askOverview, refuseIfSilent } from './overview.js';
+import { askOverview, type Overview, refuseIfSilent } from './overview.js';
 import type { Values } from './read-values.js';
 import { confirmRecipients } from './recipients.js';
 import { allAtOnce, openSubmitter } from './submitter.js';
@@ -64,6 +65,11 @@ export async function commitChange(
   // Detect a wrong name before prompting for anything.
   keptNames(overview.base, change);
   const submitter = await openSubmitter(context, client, resource);
+  if (overview.secrets.length === 0 && (await isForHooks(client, overview)))
+    printLine(
+      io.stderr,
+      `Note: only the hooks of ${app} receive its secrets, not a web server or a service that they restart.`,
+    );
   const { all, live } = await confirmRecipients(context, client, overview);
   if (change.set.length > 0) printLine(io.stderr, `Encrypting for ${recipientNames(all)}`);
   const { encrypted, content } = await encrypt(
@@ -89,6 +95,13 @@ export async function commitChange(
   const rollout = await submitter.submit(update, { ...pace, rebase });
   const progress = await watchRollout(submitter, rollout);
   return progress === undefined ? 1 : resultOf(change, progress, overview.isReleased);
+}
+
+async function isForHooks(client: RpcClient, { app, nodes }: Overview): Promise<boolean> {
+  const options = { nodes: nodes.slice(0, 1), timeoutMs: 3_000 };
+  for await (const reply of client.ask(secretsProtocol.queries.isForHooks, { app }, options))
+    if (reply.status === 'ok') return reply.output;
+  return false;
 }
 
 async function encrypt({ app, unset, readValues }: SecretsChange, keys: readonly string[]) {
