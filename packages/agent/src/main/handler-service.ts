@@ -41,6 +41,7 @@ export async function startHandlers(
   const tokenFor = scriptTokens(agent.access);
   const balancers = new Balancers({
     ...askerOf((name, payload, options) => agent.query(name, payload, options)),
+    node: agent.config.node,
     balancers: () => status.balancers(),
     log: agent.log,
   });

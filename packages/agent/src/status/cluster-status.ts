@@ -70,10 +70,11 @@ export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
 export function balancerNodes(facts: StatusFacts): Balancer[] {
   return nodesOf(facts)
     .filter(({ isExempt, pools }) => !isExempt && pools.length > 0)
-    .map(({ name, absence, pools }) => ({
+    .map(({ name, absence, maintenance, pools }) => ({
       name,
       isAlive: absence === undefined,
       hasShutDown: absence?.cause === 'stopped',
+      isInMaintenance: maintenance !== undefined,
       pools,
     }));
 }

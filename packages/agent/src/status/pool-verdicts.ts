@@ -2,6 +2,7 @@
 
 import { shortList } from '@tserf/core/internal';
 import type { PublishedPool } from '../health/pools/pool.js';
+import { overrulingHint } from '../health/pools/routing.js';
 import type { ServiceInstance } from './protocol.js';
 
 /** A pool, and the node that maintains it. */
@@ -15,9 +16,10 @@ export interface PlacedPool extends PublishedPool {
 /** Returns the state to which a service's pools lower a node that seems to serve, if they do. */
 export function poolVerdict(
   node: string,
-  pools: readonly PlacedPool[],
+  all: readonly PlacedPool[],
 ): Pick<ServiceInstance, 'state' | 'reason'> | undefined {
-  if (pools.length === 0) return undefined;
+  if (all.length === 0) return undefined;
+  const pools = decidingPools(all);
   const running = pools.filter(isRunning);
   if (running.length === 0) {
     const reason = shortList(pools.map(troubleOf), 2);
@@ -28,12 +30,11 @@ export function poolVerdict(
   const objections = running.flatMap((pool) => {
     const server = pool.unused.find((each) => each.node === node);
     if (server === undefined) return [];
-    return { state: server.state, reason: `${titleOf(pool)}: ${server.reason ?? server.state}` };
+    const state = server.state === 'rejected' ? 'rejected' : 'drained';
+    return { state, reason: `${titleOf(pool)}: ${server.reason ?? server.state}` } as const;
   });
-  const rejection = objections.find(({ state }) => state === 'rejected');
-  if (rejection !== undefined) return { state: 'rejected', reason: rejection.reason };
   if (objections.length === running.length)
-    return { state: 'drained', reason: objections[0]?.reason };
+    return objections.find(({ state }) => state === 'rejected') ?? objections[0];
   const truncated = running.find(({ isTruncated }) => isTruncated);
   if (truncated === undefined) return undefined;
   return { state: 'unknown', reason: `${titleOf(truncated)} has too many unused servers to list` };
@@ -43,14 +44,38 @@ export function poolVerdict(
  * Warns of a balancer's trouble while another one keeps the service up. An absent balancer needs no
  * warning, because its node is reported already.
  */
-export function balancerWarning(pools: readonly PlacedPool[]): string | undefined {
-  const troubled = pools.filter((it) => it.state !== 'up' && !it.isAbsent && !it.isInMaintenance);
-  if (troubled.length === 0 || !pools.some(isRunning)) return undefined;
-  return shortList(troubled.map(troubleOf), 2);
+export function balancerWarning(all: readonly PlacedPool[]): string | undefined {
+  const pools = decidingPools(all).filter(({ isAbsent }) => !isAbsent);
+  const running = pools.filter(isRunning);
+  const problems = [
+    ...pools.filter((it) => !isRunning(it) && !it.isInMaintenance).map(troubleOf),
+    ...running.flatMap((pool) => disputeOf(pool, running) ?? []),
+  ];
+  return running.length > 0 && problems.length > 0 ? shortList(problems, 2) : undefined;
 }
 
 export function isRunning({ state, isAbsent }: PlacedPool): boolean {
   return state === 'up' && !isAbsent;
+}
+
+/** A balancer in maintenance has a say only if there is no other. */
+function decidingPools(pools: readonly PlacedPool[]): readonly PlacedPool[] {
+  const active = pools.filter(({ isInMaintenance }) => !isInMaintenance);
+  return active.length > 0 ? active : pools;
+}
+
+/** Describes the servers that a pool rejects although another one has nothing against them. */
+function disputeOf(pool: PlacedPool, running: readonly PlacedPool[]): string | undefined {
+  const isAccepted = (node: string) =>
+    running.some(({ unused }) => unused.every((server) => server.node !== node));
+  const disputed = pool.unused.filter(
+    ({ node, state }) => state === 'rejected' && isAccepted(node),
+  );
+  const [first] = disputed;
+  if (first === undefined) return undefined;
+  const nodes = disputed.map(({ node }) => node);
+  const detail = first.reason === undefined ? '' : `: ${first.reason}`;
+  return `${titleOf(pool)} rejects ${shortList(nodes, 3)}${detail}; ${overrulingHint(pool.balancer)}`;
 }
 
 function isDown({ state, isAbsent }: PlacedPool): boolean {

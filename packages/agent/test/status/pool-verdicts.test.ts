@@ -45,6 +45,13 @@ test.each<[string, Pool[], string, string]>([
   ['rejects all servers', [rejects(...webs)], 'outage', 'critical'],
   ['excludes one server', [{ unused: [{ node: 'web-1', state: 'excluded' }] }], 'ok', 'ok'],
   ['cannot list all rejections', [{ isTruncated: true }], 'unknown', 'warning'],
+  [
+    'rejects all servers, and so does another',
+    [rejects(...webs), rejects(...webs)],
+    'outage',
+    'critical',
+  ],
+  ['rejects all servers, but another does not', [rejects(...webs), {}], 'ok', 'warning'],
   ['is dead', [dead], 'outage', 'critical'],
   ['is dead beside a live one', [dead, {}], 'ok', 'warning'],
   ['is dead beside a silent one', [dead, { status: 'failed' }], 'unknown', 'warning'],
@@ -60,4 +67,13 @@ test('a rejection has a grace period for restarts, but a dead balancer has none'
   const later = statusOf([rejects(...webs)], { previous, nowMs: 30_000 });
   const all = [previous, later, statusOf([dead])];
   expect(all.map(({ services }) => services[0]?.isInGrace)).toEqual([true, false, false]);
+});
+
+test('a balancer in maintenance has no say while there is another', () => {
+  const records = [{ type: 'maintenance', node: 'lb-0', by: 'ada', atMs: 0, untilMs: 1 }] as const;
+
+  expect(statusOf([rejects(...webs), {}], { records }).services).toMatchObject([
+    { state: 'ok', warnings: [] },
+  ]);
+  expect(statusOf([{}, dead], { records }).services).toMatchObject([{ state: 'outage' }]);
 });

@@ -57,7 +57,7 @@ const options = z
           .min(1)
           .optional()
           .describe(
-            'The PID file of nginx, which shows whether nginx is running. If unset, `/run/nginx.pid` is used once it has named a running process.',
+            'The PID file of nginx, which shows whether nginx is running. If unset, `/run/nginx.pid` is used, and the state of nginx is unknown until that file has named a running process.',
           ),
         weight_interval: duration('1m').describe(
           'If only weights have changed, nginx is not reloaded until this much time has passed since the last reload.',

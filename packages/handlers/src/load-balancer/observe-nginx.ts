@@ -32,8 +32,10 @@ export function observeNginx(target: PoolTarget, pidFile: string | undefined): P
       }
     },
     async read() {
-      if (!isPathKnown) isPathKnown = await isAlive().catch(() => false);
-      else if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
+      isPathKnown ||= await isAlive().catch(() => false);
+      if (!isPathKnown)
+        throw new TserfError('FAILED', `${path} names no process (start nginx, or set 'pid')`);
+      if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
       if (loaded === undefined) throw new TserfError('FAILED', 'the last update failed');
       const servers = new Map(loaded.map((each) => [addressOf(each), { state: 'used' } as const]));
       return { state: 'up', servers };

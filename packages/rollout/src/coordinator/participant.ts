@@ -134,8 +134,8 @@ export class Participant implements PlanNode {
   #phase: string | undefined;
   #reason: string | undefined;
   #output: string | undefined;
-  /** What was wrong with the version, if the node already had it. */
-  #damage: string | undefined;
+  /** What the operator should know if the node ends up with the version. */
+  #note: string | undefined;
   #lastHeardMs: number;
   /**
    * Whether this node has been seen alive. A freshly started coordinator considers all other
@@ -186,8 +186,7 @@ export class Participant implements PlanNode {
   /** Undefined for a bystander. */
   get progress(): NodeProgress | undefined {
     const { name, state } = this;
-    const repair = state === 'done' && this.#damage && `repaired, because ${this.#damage}`;
-    const reason = this.#reason ?? (repair ? clipReason(repair) : undefined);
+    const reason = this.#reason ?? (this.#isSettled ? this.#note : undefined);
     return state && { name, state, phase: this.#phase, reason, output: this.#output };
   }
 
@@ -263,6 +262,8 @@ export class Participant implements PlanNode {
     if (this.isGone) this.skip();
     else if (trouble !== undefined)
       this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
+    else if (this.#report?.availability === 'unrouted')
+      this.#note = clipReason(this.#report.reason ?? 'a load balancer leaves it out');
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */
@@ -321,7 +322,7 @@ export class Participant implements PlanNode {
       // because a rollout also repairs drift and restarts services that are down.
       if (reply.holds === 'intact' && !isFaulty(this.availability(this.service)))
         this.state = 'unchanged';
-      this.#damage = reply.damage;
+      this.#note = reply.damage && clipReason(`repaired, because ${reply.damage}`);
     } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';

@@ -16,10 +16,14 @@ export interface Balancer {
   readonly name: string;
   readonly isAlive: boolean;
   readonly hasShutDown?: boolean | undefined;
+  /** Its pools then have no say, although they may still route requests. */
+  readonly isInMaintenance?: boolean | undefined;
   readonly pools: readonly PublishedPool[];
 }
 
 export interface BalancersHost extends Pick<Asker, 'ask'> {
+  /** The name of this node. */
+  readonly node: string;
   /** The balancers that are alive or expected back. */
   balancers(): readonly Balancer[];
   log(level: LogLevel, text: string): void;
@@ -49,6 +53,7 @@ interface Memory {
   /** When this node's tags last began or ceased to withdraw the service. */
   turnedMs: number;
   followUp?: Timer;
+  isRefreshing?: boolean;
 }
 
 /** Asks the load balancers about this node. See docs/internals/protocol/pools.md, "Routing". */
@@ -76,12 +81,24 @@ export class Balancers {
     }
   }
 
-  /** Returns the latest answer, if it is recent. */
+  /**
+   * Returns the latest answer, if it is recent. While there is a sign that a pool leaves this node
+   * out, it also asks again in the background, so that a caller who polls finds out.
+   */
   recent(service: string): ObservedRouting | undefined {
     const { latest, turnedMs = 0 } = this.#memories.get(service) ?? {};
     const nowMs = performance.now();
-    if (latest === undefined || nowMs - latest.atMs > reuseMs) return undefined;
-    return { ...latest.routing, forMs: nowMs - latest.sinceMs, sinceReturnMs: nowMs - turnedMs };
+    const ageMs = nowMs - (latest?.atMs ?? Number.NEGATIVE_INFINITY);
+    const wasLeftOut = latest !== undefined && isLeftOut(latest.routing);
+    if (ageMs > reuseMs && (wasLeftOut || this.#isListedAsUnused(service)))
+      void this.#refresh(service);
+    if (latest === undefined || ageMs > (wasLeftOut ? continuityMs : reuseMs)) return undefined;
+    return {
+      ...latest.routing,
+      isUnused: latest.routing.isUnused && ageMs <= reuseMs,
+      forMs: nowMs - latest.sinceMs,
+      sinceReturnMs: nowMs - turnedMs,
+    };
   }
 
   /** Asks the service's balancers now. Takes at most 1.5 s, and never rejects. */
@@ -117,6 +134,21 @@ export class Balancers {
     for (const { followUp } of this.#memories.values()) followUp?.cancel();
   }
 
+  #isListedAsUnused(service: string): boolean {
+    return this.#host
+      .balancers()
+      .flatMap(({ pools }) => pools.filter((pool) => pool.service === service))
+      .some(({ unused }) => unused.some(({ node }) => node === this.#host.node));
+  }
+
+  async #refresh(service: string): Promise<void> {
+    const memory = this.#memoryOf(service);
+    if (memory.isRefreshing) return;
+    memory.isRefreshing = true;
+    await this.ask(service);
+    memory.isRefreshing = false;
+  }
+
   #memoryOf(service: string): Memory {
     const memory = this.#memories.get(service) ?? {
       removedBy: new Map(),
@@ -144,7 +176,8 @@ export class Balancers {
 
 /** The service's own balancers, and then, if there are any, those that may route it as well. */
 function balancersOf(service: string, all: readonly Balancer[]): Balancer[] {
-  const isOwn = ({ pools }: Balancer) => pools.some((pool) => pool.service === service);
+  const isOwn = ({ pools, isInMaintenance }: Balancer) =>
+    !isInMaintenance && pools.some((pool) => pool.service === service);
   const possible = all.filter(({ pools }) => pools.some((pool) => mayRoute(pool, service)));
   const own = possible.filter(isOwn);
   return own.length === 0 ? [] : [...own, ...possible.filter((each) => !isOwn(each))];
@@ -153,7 +186,7 @@ function balancersOf(service: string, all: readonly Balancer[]): Balancer[] {
 /** A pool that is listed but hasn't answered, as while its plugin restarts, is `unknown`. */
 function viewsOf(
   service: string,
-  { name: balancer, pools }: Balancer,
+  { name: balancer, pools, isInMaintenance }: Balancer,
   answers: readonly PoolAnswer[] = [],
 ): PoolView[] {
   const silent = pools
@@ -161,7 +194,11 @@ function viewsOf(
     .map((pool): PoolAnswer => ({ name: pool.name, service: pool.service, state: 'unknown' }));
   return [...answers, ...silent]
     .filter((pool) => mayRoute(pool, service))
-    .map((pool) => ({ ...pool, balancer }));
+    .map((pool) => ({ ...pool, balancer, service: isInMaintenance ? undefined : pool.service }));
+}
+
+function isLeftOut({ state }: Routing): boolean {
+  return state === 'unreachable' || state === 'rejected' || state === 'excluded';
 }
 
 /** The balancer may have no checks, or may not have run one since the service restarted. */

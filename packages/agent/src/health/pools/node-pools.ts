@@ -15,6 +15,7 @@ import {
   type PoolAnswer,
   type PoolReader,
   type PoolReading,
+  type PoolServer,
   type PublishedPool,
   poolLimits,
 } from './pool.js';
@@ -135,6 +136,7 @@ class WatchedPool {
   #timer: Timer | undefined;
   #lastUpMs = performance.now();
   #unusedSinceMs: ReadonlyMap<string, number> = new Map();
+  #rejected: ReadonlyMap<string, PoolServer> = new Map();
 
   constructor(host: NodePoolsHost, owner: object, name: string, reader: PoolReader) {
     this.#host = host;
@@ -164,7 +166,7 @@ class WatchedPool {
     this.#next = undefined;
     this.#timer?.cancel();
     const reading = await withSignal([this.#stopping.signal], readLimitMs, (signal) =>
-      abortable(signal, async () => this.#reader(signal)),
+      abortable(signal, async () => this.#withRejections(await this.#reader(signal))),
     ).catch(
       (error): PoolReading => ({
         service: this.published?.service,
@@ -176,6 +178,18 @@ class WatchedPool {
     this.#timer = after(intervalMs, () => void this.read());
     this.#publish(reading, performance.now());
     return reading;
+  }
+
+  /** A rejected server stays so while it is checked, since it may never pass often enough in a row. */
+  #withRejections(reading: PoolReading): PoolReading {
+    if (reading.state !== 'up') return reading;
+    const servers = reading.servers.map((server) => {
+      const before = server.state === 'checking' && this.#rejected.get(server.node);
+      return before ? { ...server, state: before.state, reason: before.reason } : server;
+    });
+    const rejected = servers.filter(({ state }) => state === 'rejected');
+    this.#rejected = new Map(rejected.map((server) => [server.node, server]));
+    return { ...reading, servers };
   }
 
   #publish(reading: PoolReading, nowMs: number): void {
@@ -219,11 +233,12 @@ class WatchedPool {
         .map(({ name }) => name),
     );
     const candidates = servers.filter(({ node }) => serving.has(node));
-    const unused = candidates.flatMap(({ node, state, reason }) =>
-      state === 'rejected' || state === 'excluded'
-        ? { node, state, ...(reason && { reason }) }
-        : [],
-    );
+    const unused = candidates.flatMap(({ node, state, reason }): PublishedPool['unused'] => {
+      if (state === 'removed')
+        return [{ node, state: 'rejected', reason: 'it has not been added' }];
+      if (state === 'used' || state === 'checking') return [];
+      return [{ node, state, ...(reason && { reason }) }];
+    });
     if (service === undefined || unused.length < candidates.length) return unused;
     // Nodes that the pool doesn't select are only worth listing while they would hide an outage.
     const selected = new Set(servers.map(({ node }) => node));

@@ -60,7 +60,10 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
   const isOut = ({ server }: PoolView) => isIn(server, 'removed', 'excluded');
   const sendsNothing = (view: PoolView) =>
     view.state === 'down' || view.isLoopbackOnly || isOut(view) || isIn(view.server, 'rejected');
-  const verdicts = own.map((view) => verdictOf(view, isWithdrawn(tags, service)));
+  const isDisputed = own.some(({ server }) => isIn(server, 'used', 'checking'));
+  const verdicts = own.map((view) =>
+    verdictOf(view, { isWithdrawn: isWithdrawn(tags, service), isDisputed }),
+  );
   const [worst = { state: 'unknown' }] = verdicts.sort(
     (one, other) => worstFirst.indexOf(one.state) - worstFirst.indexOf(other.state),
   );
@@ -79,6 +82,11 @@ export function isWithdrawn(tags: Tags, service: string | undefined): boolean {
   return drained === 'all' || drained.length > 0 || downServices(tags).length > 0;
 }
 
+/** Says how to go on without a balancer that disagrees with the others. */
+export function overrulingHint(balancer: string): string {
+  return `if ${balancer} is at fault, run "tserf maintenance ${balancer}"`;
+}
+
 const worstFirst: readonly Routing['state'][] = [
   'unreachable',
   'rejected',
@@ -90,7 +98,11 @@ const worstFirst: readonly Routing['state'][] = [
   'used',
 ];
 
-function verdictOf(view: PoolView, isWithdrawn: boolean): RoutingVerdict {
+/** @param facts `isDisputed` means that another pool has nothing against the node. */
+function verdictOf(
+  view: PoolView,
+  { isWithdrawn, isDisputed }: { readonly isWithdrawn: boolean; readonly isDisputed: boolean },
+): RoutingVerdict {
   const { balancer, server, removal } = view;
   const pool = `${view.name} on ${balancer}`;
   if (removal === 'restored')
@@ -117,8 +129,10 @@ function verdictOf(view: PoolView, isWithdrawn: boolean): RoutingVerdict {
       return { state: 'pending', reason: `${pool} has not put it back` };
     case 'excluded':
       return { state: 'excluded', reason: `${pool} leaves it out${detail}` };
-    case 'rejected':
-      return { state: 'rejected', reason: `${pool} rejects it${detail}` };
+    case 'rejected': {
+      const remedy = isDisputed ? `; ${overrulingHint(balancer)}` : '';
+      return { state: 'rejected', reason: `${pool} rejects it${detail}${remedy}` };
+    }
   }
 }
 

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Balancers } from '../../../src/health/pools/balancers.js';
 import { isLoopbackOnly } from '../../../src/health/pools/loopback.js';
-import type { PoolServer } from '../../../src/health/pools/pool.js';
+import type { PoolServer, PublishedPool } from '../../../src/health/pools/pool.js';
 import { serviceReport } from '../../../src/health/service-report.js';
 
 /** What one balancer says. `dns` has no service, and `other` doesn't select this node. */
@@ -16,6 +16,8 @@ const idle = { state: 'removed', requests: 0 } as const;
 
 let said: readonly Said[];
 let balancers: Balancers;
+let inMaintenance: string | undefined;
+let unused: PublishedPool['unused'];
 
 function poolOf(each: Said) {
   const server = each === 'dns' ? used : each;
@@ -29,14 +31,18 @@ function poolOf(each: Said) {
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  inMaintenance = undefined;
+  unused = [];
   balancers = new Balancers({
+    node: 'web-1',
     log: () => {},
     balancers: () =>
       said.map((each, index) => ({
         name: `lb-${index}`,
         isAlive: each !== 'stopped',
         hasShutDown: each === 'stopped',
-        pools: [{ ...poolOf(each), unused: [], isTruncated: false }],
+        isInMaintenance: inMaintenance === `lb-${index}`,
+        pools: [{ ...poolOf(each), unused, isTruncated: false }],
       })),
     async *ask() {
       for (const [index, each] of said.entries())
@@ -111,6 +117,32 @@ test.each<[Said[], boolean]>([
 ])('with the answers %j, whether a drain is over is %s', async (answers, isIdle) => {
   said = answers;
   expect(await balancers.ask('shop')).toMatchObject({ isIdle });
+});
+
+test('a balancer that disagrees is overruled by its maintenance, but a drain waits for it', async () => {
+  said = [used, rejected];
+  expect((await balancers.ask('shop')).reason).toContain('tserf maintenance lb-1');
+
+  inMaintenance = 'lb-1';
+  expect(await availability()).toBe('serving');
+  said = [idle, used];
+  expect(await balancers.ask('shop')).toMatchObject({ isIdle: false });
+});
+
+test('a node that a pool lists as unused follows up on it without being probed', async () => {
+  const poll = async () => {
+    await vi.advanceTimersByTimeAsync(2_000);
+    return balancers.recent('shop')?.state;
+  };
+  said = [rejected];
+  expect([await poll(), await poll()]).toEqual([undefined, undefined]);
+
+  unused = [{ node: 'web-1', state: 'rejected' }];
+  await vi.waitFor(async () => expect(await poll()).toBe('rejected'), 30_000);
+  expect([await poll(), await poll(), await poll()]).toEqual(Array(3).fill('rejected'));
+
+  [said, unused] = [[used], []];
+  await vi.waitFor(async () => expect(await poll()).toBe('used'), 30_000);
 });
 
 describe('after a drain', () => {

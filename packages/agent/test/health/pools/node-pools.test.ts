@@ -35,6 +35,22 @@ test('a rejection is published once it has lasted, and only once', async () => {
   expect(pools.list()).toMatchObject([{ unused: [{ node: 'web-0' }], isTruncated: false }]);
 });
 
+test.each<[PoolServer['state'][], number]>([
+  [['rejected', 'checking'], 1],
+  [['removed'], 1],
+  [['rejected', 'checking', 'used'], 0],
+  [['checking'], 0],
+])('for a server that cycles through %j, %i rejections are published', async (states, count) => {
+  const stateNow = () => states[Math.floor(performance.now() / 1_000) % states.length] ?? 'used';
+  const { pools } = await watch(() => ({
+    service: 'shop',
+    state: 'up',
+    servers: [{ node: 'web-0', state: stateNow() }],
+  }));
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(pools.list()?.[0]?.unused).toMatchObject(Array(count).fill({ state: 'rejected' }));
+});
+
 test('the rejection of a drained server is not published', async () => {
   const { changed } = await watch(() => rejecting(1), { drain: 'shop' });
   await vi.advanceTimersByTimeAsync(60_000);

@@ -12,7 +12,7 @@ import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { DrainWatch } from './drain.js';
-import { type PoolContents, poolServers, serviceBehind } from './pool-report.js';
+import { type PoolContents, poolServers, serviceBehind, serviceProblem } from './pool-report.js';
 import { TemporaryDrains } from './temporary-drains.js';
 
 /** A service or file that receives a pool's servers. */
@@ -106,7 +106,8 @@ function keepTarget(
       lastUpdate = { backEnds, failure: withoutTimestamps((error as Error).message) };
       problems.unshift(`${target.name}: ${lastUpdate.failure}`);
     }
-    report(problems);
+    const problem = target.read && serviceProblem(options, members, await context.inventory());
+    report(problem === undefined ? problems : [...problems, problem]);
   }
 
   async function read(limit: AbortSignal): Promise<PoolReading> {

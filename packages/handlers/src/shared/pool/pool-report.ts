@@ -1,4 +1,4 @@
-import { errorText, type InventoryNode, type PoolServer } from '@tserf/agent/plugin';
+import { errorText, type InventoryNode, type PoolServer, shortList } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
 
@@ -68,10 +68,29 @@ export function serviceBehind(
   members: readonly SerfMember[],
   inventory: readonly InventoryNode[],
 ): string | undefined {
-  const names = new Set(members.map(({ name }) => name));
-  const services = inventory.flatMap((node) => (names.has(node.name) ? node.services : []));
+  const services = servicesOn(members, inventory);
   const released = services.filter(({ version }) => version !== undefined);
   const apps = released.length > 0 ? released : services.filter((it) => it.condition === 'empty');
   if (new Set(apps.map(({ name }) => name)).size === 1) return apps[0]?.name;
   return services.find(({ name }) => name === select['role'])?.name;
+}
+
+/** Says so if a pool's members have apps, but the pool cannot speak for any of them. */
+export function serviceProblem(
+  options: Pick<BackEndOptions, 'select' | 'service'>,
+  members: readonly SerfMember[],
+  inventory: readonly InventoryNode[],
+): string | undefined {
+  const services = servicesOn(members, inventory);
+  const own = options.service ?? serviceBehind(options, members, inventory);
+  const apps = services.flatMap(({ name, version }) => (version === undefined ? [] : name));
+  if (apps.length === 0 || services.some(({ name }) => name === own)) return undefined;
+  const cause = own === undefined ? 'its members run several apps' : `no member runs ${own}`;
+  const names = shortList([...new Set(apps)].sort(), 3);
+  return `deploys and the status ignore this pool, because ${cause} (set 'service' to one of: ${names})`;
+}
+
+function servicesOn(members: readonly SerfMember[], inventory: readonly InventoryNode[]) {
+  const names = new Set(members.map(({ name }) => name));
+  return inventory.flatMap((node) => (names.has(node.name) ? node.services : []));
 }

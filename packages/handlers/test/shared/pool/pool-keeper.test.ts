@@ -3,7 +3,7 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { backEndOptions } from '../../../src/shared/pool/back-ends.js';
 import { keepPool, type PoolTarget } from '../../../src/shared/pool/pool-keeper.js';
-import { serviceBehind } from '../../../src/shared/pool/pool-report.js';
+import { serviceBehind, serviceProblem } from '../../../src/shared/pool/pool-report.js';
 
 /** The number of servers that the target received in each call. */
 let sizes: number[];
@@ -144,4 +144,17 @@ test.each([
   ];
   const inventory = [{ name: 'web-1', isAlive: true, services }];
   expect(serviceBehind({ select: { role: 'web' } }, [member(1)], inventory)).toBe(expected);
+});
+
+test.each([
+  [undefined, ['shop', 'blog'], /several apps.*one of: blog, shop/],
+  ['web', ['shop'], /no member runs web.*one of: shop/],
+  ['shop', ['shop', 'blog'], /none/],
+  [undefined, ['shop'], /none/],
+  ['web', [], /none/],
+])('with the service %s and the apps %j, the problem is %s', (service, apps, expected) => {
+  const services = apps.map((name) => ({ name, condition: 'ready', version: '1' }) as const);
+  const inventory = [{ name: 'web-1', isAlive: true, services }];
+  const options = { select: { role: 'web' }, service };
+  expect(serviceProblem(options, [member(1)], inventory) ?? 'none').toMatch(expected);
 });
