@@ -9,5 +9,6 @@ handlers:
       nginx:
         upstream: web
         file: /etc/nginx/conf.d/web-upstream.conf # written by the agent
+        pid: /run/nginx.pid # shows whether nginx is running
         check: tserf unit reload nginx # fails if nginx refuses the file
         reload: "true" # the check has already reloaded it

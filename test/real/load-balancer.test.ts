@@ -296,6 +296,7 @@ handlers:
       nginx:
         upstream: web
         file: ${baseDir}/upstream.conf
+        pid: ${baseDir}/nginx.pid
         check: nginx -p ${baseDir} -c nginx.conf -t
         reload: nginx -p ${baseDir} -c nginx.conf -s reload
 `;

@@ -57,7 +57,7 @@ export interface ServiceReport {
   readonly availability: ServiceAvailability;
   /** Whether the node lacks part of the desired state, even if it is serving. */
   readonly isBehind?: boolean | undefined;
-  /** Why the service is not serving, in up to 300 characters. */
+  /** Why it is not serving, or why no load balancer confirms it, in up to 300 characters. */
   readonly reason?: string | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
   readonly isFailing?: boolean | undefined;
@@ -140,9 +140,9 @@ function availabilityOf(facts: ServiceFacts): ServiceReport {
   if (pending !== undefined) return { ...explained('pending', pending), ...failing };
   const { routing } = facts;
   const availability = routing === undefined ? 'serving' : routedAvailability(routing);
-  return availability === 'serving'
+  return routing?.reason === undefined
     ? { name, availability }
-    : explained(availability, routing?.reason ?? '');
+    : explained(availability, routing.reason);
 }
 
 /** Lowers the availability of a service that is serving as far as this node can tell. */

@@ -85,7 +85,7 @@ function isDown({ state, isAbsent }: PlacedPool): boolean {
 function troubleOf(pool: PlacedPool): string {
   if (pool.isInMaintenance) return `${titleOf(pool)} is in maintenance`;
   if (pool.isAbsent) return `${titleOf(pool)} is silent, because its agent is gone or hangs`;
-  const trouble = isDown(pool) ? 'is not running' : 'cannot be read';
+  const trouble = isDown(pool) ? 'is not running' : 'is in an unknown state';
   return `${titleOf(pool)} ${trouble}${pool.reason === undefined ? '' : `: ${pool.reason}`}`;
 }
 

@@ -84,7 +84,8 @@ test('after a restart, a node rejoins its cluster and receives no event twice', 
   expect(again.events).toEqual(['missed', 'two']);
   const who = `beta: ${addressOf(beta)}`;
   expect(again.lines).toContain(`info serf: Attempting re-join to previously known node: ${who}`);
-  expect(again.lines).toContain(`info serf: Re-joined to previously known node: ${who}`);
+  const rejoined = `info serf: Re-joined to previously known node: ${who}`;
+  await vi.waitFor(() => expect(again.lines).toContain(rejoined), soon);
   expect(await again.stats()).toMatchObject({ snapshot_errors: '0', snapshot_compactions: '0' });
 });
 

@@ -259,11 +259,12 @@ export class Participant implements PlanNode {
   /** Before the commit, stops reporting a node as fine that has the version but doesn't work. */
   noteTrouble(): void {
     const trouble = this.#trouble;
+    const { availability, reason } = this.#report ?? {};
     if (this.isGone) this.skip();
     else if (trouble !== undefined)
       this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
-    else if (this.#report?.availability === 'unrouted')
-      this.#note = clipReason(this.#report.reason ?? 'a load balancer leaves it out');
+    else if (reason !== undefined && (availability === 'unrouted' || availability === 'serving'))
+      this.#note = clipReason(reason);
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */

@@ -144,8 +144,9 @@ export class Condition {
       const problem = await this.#check();
       return problem && `its health check is failing: ${problem}`;
     }
+    const rejection = await this.#rejection();
     const report = this.#host.leases.availability(service);
-    return report?.availability === 'down' ? `its service is down: ${report.reason}` : undefined;
+    return report?.availability === 'down' ? `its service is down: ${report.reason}` : rejection;
   }
 
   /** Describes how the installed version or its settings differ from what they should be. */
@@ -155,12 +156,20 @@ export class Condition {
     return difference ?? this.#integrity.findingFor(actual)?.damage;
   }
 
-  /** Whether the installed version has no drift and passes its check right now. */
+  /** Whether the installed version has no drift, and passes its check and the load balancers' now. */
   async isIntact(): Promise<boolean> {
     await this.#integrity.settled();
     if ((await this.drift()) !== undefined) return false;
     await this.#runCheck();
-    return this.#problem === undefined;
+    return (this.#problem ?? (await this.#rejection())) === undefined;
+  }
+
+  /** Why a load balancer rejects the service right now, if one does. */
+  async #rejection(): Promise<string | undefined> {
+    const service = this.#resource?.service;
+    if (service === undefined || this.isEmpty) return undefined;
+    const { state, reason } = await this.#host.routing(service);
+    return state === 'rejected' || state === 'unreachable' ? reason : undefined;
   }
 
   get #resource(): ManagedResource | undefined {

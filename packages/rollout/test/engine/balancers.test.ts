@@ -17,8 +17,8 @@ async function deploy(size: number, byVersion: Record<string, Routing>, drainMs?
     if (drainMs) Object.assign(machine.engine().parts.host.resource('shop') ?? {}, { drainMs });
   }
   const rollout = await world.finish(client.update('shop', '2'));
-  const { end } = await world.finish(client.follow(rollout), 5 * minute);
-  return { ...end, started: machines.map((machine) => machine.service().started.join()) };
+  const { end, nodes } = await world.finish(client.follow(rollout), 5 * minute);
+  return { ...end, nodes, started: machines.map((machine) => machine.service().started.join()) };
 }
 
 test('a drain ends when the balancers have no requests left', async () => {
@@ -51,4 +51,23 @@ test('stranded nodes do not wait for each other', async () => {
 
 test("a silent balancer does not roll back a service's only node", async () => {
   expect(await deploy(1, { 2: stranded })).toMatchObject({ result: 'succeeded' });
+});
+
+test.each<Routing>([stranded, { ...used, state: 'unknown', reason: 'lb is silent' }])(
+  'the result says that no balancer has confirmed a node that is $state',
+  async (routing) => {
+    const { nodes } = await deploy(1, { 2: routing });
+    expect(nodes).toMatchObject([{ state: 'done', reason: routing.reason }]);
+  },
+);
+
+test('a node that a balancer rejects is not in sync, and repeating the deploy restarts it', async () => {
+  const { world, web, deploy } = await runningCluster(2);
+  const { started } = web[0].service();
+  web[0].routing = () => (started.length === 1 ? rejected : used);
+
+  const state = await world.finish(web[0].engine().parts.executors.stateOf('shop'));
+  expect(state?.problem).toBe('lb rejects it');
+  expect((await deploy('1')).end?.result).toBe('succeeded');
+  expect(started).toEqual(['1', '1']);
 });

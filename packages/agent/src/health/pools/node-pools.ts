@@ -19,6 +19,7 @@ import {
   type PublishedPool,
   poolLimits,
 } from './pool.js';
+import { PoolSummary } from './pool-summary.js';
 import { isWithdrawn } from './routing.js';
 
 export interface NodePoolsHost {
@@ -38,9 +39,6 @@ const intervalMs = 1_000;
 const spacingMs = 50;
 
 const readLimitMs = 5_000;
-
-/** Trouble is published once it has lasted this long, which a restart or reload doesn't. */
-const lastingMs = 5_000;
 
 /** The pools that this node's plugins maintain. See docs/internals/protocol/pools.md. */
 export class NodePools {
@@ -126,7 +124,7 @@ function unattributedTrouble({
 class WatchedPool {
   readonly owner: object;
   readonly name: string;
-  published: Omit<PublishedPool, 'isTruncated'> | undefined;
+  readonly #summary: PoolSummary;
   readonly #host: NodePoolsHost;
   readonly #reader: PoolReader;
   readonly #stopping = new AbortController();
@@ -134,8 +132,6 @@ class WatchedPool {
   #rested: Promise<void> = Promise.resolve();
   #next: Promise<PoolReading> | undefined;
   #timer: Timer | undefined;
-  #lastUpMs = performance.now();
-  #unusedSinceMs: ReadonlyMap<string, number> = new Map();
   #rejected: ReadonlyMap<string, PoolServer> = new Map();
 
   constructor(host: NodePoolsHost, owner: object, name: string, reader: PoolReader) {
@@ -143,7 +139,12 @@ class WatchedPool {
     this.owner = owner;
     this.name = name;
     this.#reader = reader;
+    this.#summary = new PoolSummary(name, performance.now());
     void this.read();
+  }
+
+  get published(): PoolSummary['published'] {
+    return this.#summary.published;
   }
 
   /**
@@ -176,7 +177,7 @@ class WatchedPool {
     );
     if (this.#stopping.signal.aborted) return reading;
     this.#timer = after(intervalMs, () => void this.read());
-    this.#publish(reading, performance.now());
+    this.#publish(reading);
     return reading;
   }
 
@@ -192,59 +193,17 @@ class WatchedPool {
     return { ...reading, servers };
   }
 
-  #publish(reading: PoolReading, nowMs: number): void {
-    const { service, state } = reading;
-    if (state === 'up') this.#lastUpMs = nowMs;
-    else if (nowMs - this.#lastUpMs < lastingMs) return;
+  #publish(reading: PoolReading): void {
+    const { service } = reading;
     const before = this.published;
-    // The first reason stays, because one that contains a time or a count would churn the entry.
-    const reason = state !== 'up' && (before?.state === state ? before.reason : reading.reason);
-    this.published = {
-      name: this.name,
-      ...(service && { service }),
-      state,
-      ...(reason && { reason }),
-      unused: this.#lastinglyUnused(reading, nowMs),
-    };
-    if (!isDeepStrictEqual(this.published, before)) this.#host.changed?.();
-  }
-
-  #lastinglyUnused(reading: PoolReading, nowMs: number): PublishedPool['unused'] {
-    const unused = this.#unexplained(reading);
-    const sinceMs = (node: string) => this.#unusedSinceMs.get(node) ?? nowMs;
-    this.#unusedSinceMs = new Map(unused.map(({ node }) => [node, sinceMs(node)]));
-    const before = new Map(this.published?.unused.map((server) => [server.node, server]));
-    return unused
-      .filter(({ node }) => nowMs - sinceMs(node) >= lastingMs)
-      .map((server) => {
-        const first = before.get(server.node);
-        return first?.state === server.state ? first : server;
-      });
-  }
-
-  /** The unused servers that every member would take for serving, going by their tags. */
-  #unexplained(reading: PoolReading): PublishedPool['unused'] {
-    if (reading.state !== 'up') return [];
-    const { service, servers } = reading;
-    const serving = new Set(
-      this.#host
-        .members()
-        .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, service))
-        .map(({ name }) => name),
-    );
-    const candidates = servers.filter(({ node }) => serving.has(node));
-    const unused = candidates.flatMap(({ node, state, reason }): PublishedPool['unused'] => {
-      if (state === 'removed')
-        return [{ node, state: 'rejected', reason: 'it has not been added' }];
-      if (state === 'used' || state === 'checking') return [];
-      return [{ node, state, ...(reason && { reason }) }];
+    const serving = this.#host
+      .members()
+      .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, service));
+    this.#summary.add(reading, {
+      nowMs: performance.now(),
+      serving: new Set(serving.map(({ name }) => name)),
+      nodesWithService: () => (service && this.#host.nodesWith?.(service)) || [],
     });
-    if (service === undefined || unused.length < candidates.length) return unused;
-    // Nodes that the pool doesn't select are only worth listing while they would hide an outage.
-    const selected = new Set(servers.map(({ node }) => node));
-    const others = (this.#host.nodesWith?.(service) ?? [])
-      .filter((node) => serving.has(node) && !selected.has(node))
-      .map((node) => ({ node, state: 'excluded' as const, reason: 'it is not in the pool' }));
-    return [...unused, ...others];
+    if (!isDeepStrictEqual(this.published, before)) this.#host.changed?.();
   }
 }

@@ -22,8 +22,11 @@ export type ObservedRouting = Routing & {
 };
 
 type RoutingVerdict =
-  /** Every pool uses the node, or none objects but some cannot tell. With no pool, it's `unknown`. */
-  | { readonly state: 'used' | 'unknown'; readonly reason?: undefined }
+  /**
+   * Every pool uses the node, or none objects but some cannot tell. With no pool, it's `unknown`.
+   * There is a reason if the service has pools, and none of them has confirmed the node.
+   */
+  | { readonly state: 'used' | 'unknown'; readonly reason?: string | undefined }
   /**
    * - `unreachable`: the service doesn't listen on the address that a pool connects to.
    * - `rejected`: a pool doesn't use the node, although it should.
@@ -60,9 +63,9 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
   const isOut = ({ server }: PoolView) => isIn(server, 'removed', 'excluded');
   const sendsNothing = (view: PoolView) =>
     view.state === 'down' || view.isLoopbackOnly || isOut(view) || isIn(view.server, 'rejected');
-  const isDisputed = own.some(({ server }) => isIn(server, 'used', 'checking'));
+  const isAccepted = own.some(({ server }) => isIn(server, 'used', 'checking'));
   const verdicts = own.map((view) =>
-    verdictOf(view, { isWithdrawn: isWithdrawn(tags, service), isDisputed }),
+    verdictOf(view, { isWithdrawn: isWithdrawn(tags, service), isAccepted }),
   );
   const [worst = { state: 'unknown' }] = verdicts.sort(
     (one, other) => worstFirst.indexOf(one.state) - worstFirst.indexOf(other.state),
@@ -98,10 +101,10 @@ const worstFirst: readonly Routing['state'][] = [
   'used',
 ];
 
-/** @param facts `isDisputed` means that another pool has nothing against the node. */
+/** @param facts `isAccepted` means that another pool has nothing against the node. */
 function verdictOf(
   view: PoolView,
-  { isWithdrawn, isDisputed }: { readonly isWithdrawn: boolean; readonly isDisputed: boolean },
+  { isWithdrawn, isAccepted }: { readonly isWithdrawn: boolean; readonly isAccepted: boolean },
 ): RoutingVerdict {
   const { balancer, server, removal } = view;
   const pool = `${view.name} on ${balancer}`;
@@ -111,7 +114,11 @@ function verdictOf(
     const remedy = `start the agent on ${balancer}, or run "tserf force-leave ${balancer}" if it is gone for good`;
     return { state: removal, reason: `${pool} took it out and then went silent: ${remedy}` };
   }
-  if (server === undefined) return { state: 'unknown' };
+  if (server === undefined) {
+    const trouble = view.state === 'down' ? 'is not running' : 'is silent';
+    const reason = `${pool} ${trouble}, so it is unknown whether visitors can reach this node`;
+    return { state: 'unknown', reason: isAccepted ? undefined : reason };
+  }
   if (view.isLoopbackOnly) {
     const problem = `${pool} cannot connect to port ${server.address?.port} of ${server.address?.host}`;
     const hint =
@@ -130,7 +137,7 @@ function verdictOf(
     case 'excluded':
       return { state: 'excluded', reason: `${pool} leaves it out${detail}` };
     case 'rejected': {
-      const remedy = isDisputed ? `; ${overrulingHint(balancer)}` : '';
+      const remedy = isAccepted ? `; ${overrulingHint(balancer)}` : '';
       return { state: 'rejected', reason: `${pool} rejects it${detail}${remedy}` };
     }
   }

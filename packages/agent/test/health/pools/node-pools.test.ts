@@ -26,9 +26,34 @@ const rejecting = (count: number): PoolReading => ({
     .map((node) => ({ node, state: 'rejected', reason: `at ${performance.now()}` })),
 });
 
+/** Returns a reader for a pool with one server, whose state changes each second. */
+function playing(...states: (PoolServer['state'] | 'dead')[]): PoolReader {
+  const startMs = performance.now();
+  return () => {
+    const state = states[Math.floor((performance.now() - startMs) / 1_000)] ?? states.at(-1);
+    if (state === 'dead' || state === undefined)
+      return { service: 'shop', state: 'down', reason: 'no process' };
+    return { service: 'shop', state: 'up', servers: [{ node: 'web-0', state }] };
+  };
+}
+
+test.each<[string, Parameters<typeof playing>]>([
+  ['its agent starts', ['removed', 'checking', 'rejected']],
+  ['it starts', [...Array(7).fill('dead'), 'removed', 'checking', 'rejected']],
+  ['it restarts', [...Array(7).fill('rejected'), 'dead', 'removed', 'checking', 'rejected']],
+])('a pool that rejects its server never looks healthy when %s', async (_, states) => {
+  const { pools } = await watch(playing(...states));
+  for (let second = 0; second < 20; second += 1) {
+    expect(pools.list()?.[0]).not.toEqual(expect.objectContaining({ state: 'up', unused: [] }));
+    await vi.advanceTimersByTimeAsync(1_000);
+  }
+  expect(pools.list()).toMatchObject([{ state: 'up', unused: [{ state: 'rejected' }] }]);
+});
+
 test('a rejection is published once it has lasted, and only once', async () => {
-  const { pools, changed } = await watch(() => rejecting(1));
-  await vi.advanceTimersByTimeAsync(4_000);
+  const read = vi.fn<PoolReader>(() => rejecting(1)).mockImplementationOnce(playing('used'));
+  const { pools, changed } = await watch(read);
+  await vi.advanceTimersByTimeAsync(5_000);
   expect(changed).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(60_000);
   expect(changed).toHaveBeenCalledOnce();

@@ -1,0 +1,105 @@
+// See docs/internals/protocol/pools.md, "Status".
+
+import type { PoolReading, PoolServer, PublishedPool } from './pool.js';
+
+/** Trouble is published once it has lasted this long, which a restart or reload doesn't. */
+const lastingMs = 5_000;
+
+type Unused = PublishedPool['unused'][number];
+
+/** What the cluster looks like at the time of a reading. */
+export interface PoolSurroundings {
+  readonly nowMs: number;
+  /** The members that serve the pool's service, going by their tags. */
+  readonly serving: ReadonlySet<string>;
+  /** Returns the nodes that run the pool's service. */
+  nodesWithService(): readonly string[];
+}
+
+/** Reduces the readings of one pool to what lasts, which the other nodes are told. It is pure. */
+export class PoolSummary {
+  /** Undefined until there is something to say. */
+  published: Omit<PublishedPool, 'isTruncated'> | undefined;
+  readonly #name: string;
+  #lastUpMs: number;
+  #unusedSinceMs: ReadonlyMap<string, number> = new Map();
+  /** Whether the balancer has judged its servers since it, or this agent, has started. */
+  #hasJudged = false;
+
+  constructor(name: string, nowMs: number) {
+    this.#name = name;
+    this.#lastUpMs = nowMs;
+  }
+
+  add(reading: PoolReading, surroundings: PoolSurroundings): void {
+    const { nowMs, serving } = surroundings;
+    if (reading.state !== 'up') {
+      if (nowMs - this.#lastUpMs < lastingMs) return;
+      this.#hasJudged = false;
+      this.#unusedSinceMs = new Map();
+      this.#publish(reading, []);
+      return;
+    }
+    this.#lastUpMs = nowMs;
+    const candidates = reading.servers.filter(({ node }) => serving.has(node));
+    const unused = this.#lasting(this.#unusedAmong(candidates, reading, surroundings), nowMs);
+    const listed = new Set(unused.map(({ node }) => node));
+    const isDecided = candidates.every(({ node }) => listed.has(node));
+    if (candidates.length > 0)
+      this.#hasJudged ||= isDecided || candidates.some(({ state }) => state === 'used');
+    // An empty list would say that all is well, just when someone checks whether a restart helped.
+    if (this.#hasJudged || isDecided) this.#publish(reading, unused);
+    else this.#publish({ ...reading, state: 'unknown', reason: 'it uses no server yet' }, []);
+  }
+
+  #publish(reading: PoolReading, unused: readonly Unused[]): void {
+    const { service, state } = reading;
+    const before = this.published;
+    // The first reason stays, because one that contains a time or a count would churn the entry.
+    const reason = state !== 'up' && (before?.state === state ? before.reason : reading.reason);
+    this.published = {
+      name: this.#name,
+      ...(service && { service }),
+      state,
+      ...(reason && { reason }),
+      unused,
+    };
+  }
+
+  #unusedAmong(
+    candidates: readonly PoolServer[],
+    { service, servers }: Extract<PoolReading, { state: 'up' }>,
+    { serving, nodesWithService }: PoolSurroundings,
+  ): Unused[] {
+    const unused = candidates.flatMap(({ node, state, reason }): Unused[] => {
+      if (state === 'used') return [];
+      if (state === 'checking') return this.published?.unused.filter(isNamed(node)) ?? [];
+      if (state === 'removed') return [{ node, state: 'rejected', reason: notAdded }];
+      return [{ node, state, ...(reason && { reason }) }];
+    });
+    if (service === undefined || unused.length < candidates.length) return unused;
+    // Nodes that the pool doesn't select are only worth listing while they would hide an outage.
+    const others = nodesWithService()
+      .filter((node) => serving.has(node) && !servers.some(isNamed(node)))
+      .map((node): Unused => ({ node, state: 'excluded', reason: 'it is not in the pool' }));
+    return [...unused, ...others];
+  }
+
+  #lasting(unused: readonly Unused[], nowMs: number): Unused[] {
+    const sinceMs = (node: string) => this.#unusedSinceMs.get(node) ?? nowMs;
+    this.#unusedSinceMs = new Map(unused.map(({ node }) => [node, sinceMs(node)]));
+    const before = new Map(this.published?.unused.map((server) => [server.node, server]));
+    return unused
+      .filter(({ node }) => nowMs - sinceMs(node) >= lastingMs)
+      .map((server) => {
+        const first = before.get(server.node);
+        return first?.state === server.state && first.reason !== notAdded ? first : server;
+      });
+  }
+}
+
+const notAdded = 'it has not been added';
+
+function isNamed(name: string) {
+  return ({ node }: { readonly node: string }) => node === name;
+}
