@@ -24,6 +24,7 @@ interface VirtualNode {
   tags: Record<string, string>;
   services: KnownNode['services'];
   warnings?: KnownNode['warnings'];
+  pools?: KnownNode['pools'];
   isEphemeral: boolean;
   /** The ID of its channel. Undefined without the plugin. */
   channel: string | undefined;
@@ -239,9 +240,10 @@ export class VirtualCluster {
       graceMs: 300_000,
       members: this.#membersFor(viewer),
       inventory: [...this.nodes.values()].map(
-        ({ name, services, warnings, isEphemeral, absence }) => ({
+        ({ name, services, warnings, pools, isEphemeral, absence }) => ({
           node: name,
           warnings,
+          pools,
           services,
           isEphemeral,
           absence,

@@ -88,7 +88,9 @@ export class Alerter {
     if (!hasSettled) return noChanges;
     // Problems that are not due yet probably caused the outage, so include them in the same
     // message.
-    const hasOutage = alertable.some(({ subject }) => subject.type === 'outage');
+    const hasOutage = alertable.some(
+      ({ subject, mayBeOutage }) => subject.type === 'outage' || mayBeOutage,
+    );
     const subjects = (hasOutage ? unreported : alertable).map(({ subject }) => subject);
     const opened = subjects.map((subject) => ({
       subject,
@@ -170,8 +172,9 @@ export class Alerter {
       ({ subject }) => !isWarning(subject) && !readyKeys.has(keyOf(subject)),
     );
     const stragglerTimesMs = [...new Set(stragglers.map(({ atMs }) => atMs))];
+    // A warning about a service may be the effect of a node's absence, so it waits for that node.
     const waitsForOthers = ({ subject, atMs }: Entry) =>
-      !isWarning(subject) &&
+      subject.type !== 'warning' &&
       stragglerTimesMs.some((otherMs) => Math.abs(otherMs - atMs) <= sameCauseMs);
     const hasWaitedEnough = ready.some((entry) => overdueMs(entry) >= stragglerMs);
     return ready

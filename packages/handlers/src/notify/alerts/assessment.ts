@@ -18,6 +18,8 @@ export interface Problem {
    *   period.
    */
   readonly urgency: 'now' | 'if-it-lasts' | 'with-outage';
+  /** Whether it may be an outage, because no node is known to serve the service. */
+  readonly mayBeOutage?: boolean;
 }
 
 /** Why an alert can be closed. */
@@ -76,10 +78,11 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
 }
 
-function serviceWarnings({ name: service, warnings }: ServiceSummary): Problem[] {
+function serviceWarnings({ name: service, state, warnings }: ServiceSummary): Problem[] {
   return warnings.map(({ name }) => ({
     subject: { type: 'service-warning', warning: name, service },
     urgency: 'now',
+    mayBeOutage: state === 'unknown',
   }));
 }
 
@@ -151,6 +154,8 @@ function serviceWarningOutcome(
   warning: string,
 ): Outcome | undefined {
   if (service === undefined) return 'removed';
+  // An outage hides a warning without resolving it, as when the last balancer dies too.
+  if (service.state === 'outage' || service.state === 'unknown') return undefined;
   // The warning may return with a node that is restarting.
   if (service.nodes.some(({ isInGrace }) => isInGrace)) return undefined;
   return service.warnings.some(({ name }) => name === warning) ? undefined : 'recovered';

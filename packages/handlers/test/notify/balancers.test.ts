@@ -1,0 +1,144 @@
+import type { KnownNode } from '@tserf/agent/plugin';
+import { expect, test } from 'vitest';
+import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
+
+type Pool = NonNullable<KnownNode['pools']>[number];
+
+const webServers = ['web-1', 'web-2', 'web-3'];
+
+const running: Pool = {
+  name: 'haproxy',
+  service: 'notes',
+  state: 'up',
+  unused: [],
+  isTruncated: false,
+};
+
+const dead: Pool = { ...running, state: 'down', reason: 'nothing listens on /run/haproxy.sock' };
+
+const rejecting = (nodes: readonly string[]): Pool => ({
+  ...running,
+  unused: nodes.map((node) => ({ node, state: 'rejected', reason: 'it cannot connect' })),
+});
+
+/** Starts three web servers behind these balancers. Only web-1 sends alerts. */
+async function start(...balancers: string[]): Promise<VirtualCluster> {
+  const cluster = await VirtualCluster.start((node) => (node === 'web-1' ? 'ops' : undefined), {
+    ...Object.fromEntries(balancers.map((name) => [name, []])),
+    ...Object.fromEntries(webServers.map((name) => [name, ['notes']])),
+  });
+  for (const name of balancers) cluster.node(name).pools = [running];
+  return cluster;
+}
+
+/** Returns the messages of the next six minutes, by which time every grace period has expired. */
+async function nextMessages(cluster: VirtualCluster): Promise<string[]> {
+  await minutes(6);
+  return cluster.takeMessages();
+}
+
+test.for([
+  {
+    cause: 'rejects one server',
+    balancers: ['lb-1'],
+    pool: rejecting(['web-2']),
+    alert: 'notes: 2 of 3 serving; down on web-2 (haproxy on lb-1: it cannot connect)',
+    recovery: 'notes: 3 of 3 serving; up again on web-2',
+    incident: 'service notes on web-2',
+  },
+  {
+    cause: 'rejects all servers',
+    balancers: ['lb-1'],
+    pool: rejecting(webServers),
+    alert: 'notes is down: 0 of 3 serving (haproxy on lb-1: it cannot connect)',
+    recovery: 'notes is up again: 3 of 3 serving',
+    incident: 'outage notes',
+  },
+  {
+    cause: 'is dead',
+    balancers: ['lb-1'],
+    pool: dead,
+    alert: `notes is down: 0 of 3 serving (haproxy on lb-1 is not running: ${dead.reason})`,
+    recovery: 'notes is up again: 3 of 3 serving',
+    incident: 'outage notes',
+  },
+  {
+    cause: 'is dead beside a live one',
+    balancers: ['lb-1', 'lb-2'],
+    pool: dead,
+    alert: `balancer warning about notes (haproxy on lb-1 is not running: ${dead.reason})`,
+    recovery: 'resolved: balancer warning about notes',
+    incident: 'warning balancer of notes',
+  },
+])(
+  'one alert and one recovery message are sent if a balancer $cause',
+  async ({ balancers, pool, alert, recovery, incident }) => {
+    const cluster = await start(...balancers);
+    cluster.node('lb-1').pools = [pool];
+    expect(await nextMessages(cluster)).toEqual([alert]);
+
+    cluster.node('lb-1').pools = [running];
+    expect(await nextMessages(cluster)).toEqual([recovery]);
+    expect(cluster.incidents).toEqual([`trigger ${incident}`, `resolve ${incident}`]);
+  },
+);
+
+test('a rejection may be a restart for 30 seconds, but a dead balancer is reported at once', async () => {
+  const cluster = await start('lb-1');
+  cluster.node('lb-1').pools = [rejecting(webServers)];
+  await seconds(28);
+  cluster.node('lb-1').pools = [running];
+  expect(await nextMessages(cluster)).toEqual([]);
+
+  cluster.node('lb-1').pools = [dead];
+  await seconds(15);
+  expect(cluster.takeMessages()).toEqual([expect.stringMatching(/^notes is down/)]);
+});
+
+test.for([
+  ['failed', 'kill'],
+  ['shut down', 'shutDown'],
+] as const)(
+  'the only balancer, whose agent has %s, produces one alert and one recovery message',
+  async ([verb, stop]) => {
+    const cluster = await start('lb-1');
+    await cluster[stop]('lb-1');
+    const messages = await nextMessages(cluster);
+    expect(messages.map((text) => text.split('\n'))).toEqual([
+      [
+        expect.stringMatching(`^lb-1 ${verb} 4\\d seconds ago$`),
+        'health warning about notes (a failure on web-1 and 2 more would go unnoticed: haproxy on lb-1 is silent, because its agent is gone or hangs)',
+      ],
+    ]);
+
+    // The pool is back at once, but the node counts as back only when its own service has started.
+    await cluster.boot('lb-1');
+    cluster.node('lb-1').services = [{ name: 'proxy', condition: 'ready' }];
+    cluster.setStarting('lb-1', true);
+    await seconds(30);
+    cluster.setStarting('lb-1', false);
+    expect(await nextMessages(cluster)).toEqual([
+      'lb-1 is back; proxy: 1 of 1 serving\nresolved: health warning about notes',
+    ]);
+  },
+);
+
+test('a balancer whose agent has failed beside a live one is reported like any node', async () => {
+  const cluster = await start('lb-1', 'lb-2');
+  await cluster.kill('lb-1');
+  expect(await nextMessages(cluster)).toEqual(['lb-1 failed 1 minute ago']);
+
+  await cluster.boot('lb-1');
+  expect(await nextMessages(cluster)).toEqual(['lb-1 is back']);
+});
+
+test('the warning about a dead balancer is not resolved by the death of the other one', async () => {
+  const cluster = await start('lb-1', 'lb-2');
+  cluster.node('lb-1').pools = [dead];
+  await nextMessages(cluster);
+
+  cluster.node('lb-2').pools = [dead];
+  expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes is down: .*$/)]);
+  cluster.node('lb-2').pools = [running];
+  expect(await nextMessages(cluster)).toEqual(['notes is up again: 3 of 3 serving']);
+});
