@@ -1,7 +1,7 @@
-import type { NodeRecord } from '@tserf/agent/plugin';
+import type { KnownNode, NodeRecord } from '@tserf/agent/plugin';
 import type { Node, Resource, Rollout } from '@tserf/dashboard/api';
 import { entry, minutesAgo, type Sample, sampleCluster } from './sample-cluster.ts';
-import { statusOf } from './sample-status.ts';
+import { type Published, statusOf } from './sample-status.ts';
 
 // Variations of the sample cluster with no rollout in progress.
 
@@ -9,13 +9,14 @@ import { statusOf } from './sample-status.ts';
 export function clusterWith(
   changes: Readonly<Record<string, Partial<Node>>>,
   records: readonly NodeRecord[] = [],
+  published: Published = {},
 ): Sample {
   const sample = sampleCluster();
   const resources = sample.state.resources.map(withoutRollout);
   const nodes = sample.state.nodes.map(
     (node): Node => ({ ...node, status: 'alive', problems: [], ...changes[node.name] }),
   );
-  const status = statusOf({ ...sample.state, nodes, resources }, records);
+  const status = statusOf({ ...sample.state, nodes, resources }, records, published);
   return { ...sample, state: { ...sample.state, ...status, resources } };
 }
 
@@ -79,6 +80,45 @@ export function plannedWork(): Sample {
       },
     ],
   );
+}
+
+/**
+ * Builds a cluster in which no check fails, and yet little is well. lb-2's HAProxy is dead, and
+ * lb-1's rejects web-2. web-3 is drained because it is behind, web-4's checks are inconclusive, and
+ * web-5 has other settings. Nobody knows whether redis works, and mailer has no check.
+ */
+export function hiddenFaults(): Sample {
+  const pool = { name: 'haproxy', service: 'shop', unused: [], isTruncated: false };
+  const reason = 'Layer4 connection problem (Connection refused)';
+  const running = (name: string, facts: Partial<KnownNode['services'][number]>) => ({
+    services: [{ name, condition: 'ready' as const, ...facts }],
+  });
+  const onThree = (role: string, known: Partial<KnownNode>) =>
+    Object.fromEntries([1, 2, 3].map((number) => [`${role}-${number}`, known]));
+  const sample = clusterWith(
+    { 'web-3': { tags: { role: 'web', dc: 'ams1', drain: 'shop' } } },
+    [],
+    {
+      'lb-1': {
+        pools: [{ ...pool, state: 'up', unused: [{ node: 'web-2', state: 'rejected', reason }] }],
+      },
+      'lb-2': {
+        pools: [{ ...pool, state: 'down', reason: 'nothing listens on /run/haproxy.sock' }],
+      },
+      'web-1': running('shop', { version: '2.8.0', settings: { env: 'aaaaaaaa' } }),
+      'web-3': running('shop', { version: '2.7.0', isBehind: true }),
+      'web-4': running('shop', { version: '2.8.0', doubt: 'inconclusive' }),
+      'web-5': running('shop', { version: '2.8.0', settings: { env: 'bbbbbbbb' } }),
+      'web-6': running('shop', { version: '2.8.0', settings: { env: 'aaaaaaaa' } }),
+      ...onThree('cache', running('redis', { doubt: 'no-plugin' })),
+      ...onThree('worker', running('mailer', { doubt: 'no-check' })),
+    },
+  );
+  const shop = sample.state.resources.find(({ name }) => name === 'shop') as Resource;
+  shop.nodes = shop.nodes.map((node) =>
+    node.name === 'web-3' ? { ...node, version: '2.7.0', desired: '2.8.0', state: 'behind' } : node,
+  );
+  return sample;
 }
 
 /** Builds a cluster of three agents without plugins, like the one that `npm start` runs. */

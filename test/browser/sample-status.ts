@@ -15,19 +15,25 @@ const minuteMs = 60_000;
 
 type Facts = Pick<State, 'at' | 'nodes' | 'resources'>;
 
+/** What a node publishes in addition to what follows from its `Node`, by node name. */
+export type Published = Readonly<Record<string, Partial<KnownNode>>>;
+
 /** Derives the rest of the state from its nodes, using the same function as real agents. */
 export function statusOf(
   facts: Facts,
   records: readonly NodeRecord[] = [],
+  published: Published = {},
 ): Pick<State, 'headline' | 'services' | 'nodes'> {
   const { at, nodes } = facts;
-  const status = clusterStatus({
-    nowMs: at,
+  const known = {
     graceMs: 5 * minuteMs,
     members: nodes.map((node) => ({ ...node, tags: { ...node.tags, ...problemTags(node) } })),
-    inventory: nodes.map((node) => inventoryOf(node, facts)),
+    inventory: nodes.map((node) => ({ ...inventoryOf(node, facts), ...published[node.name] })),
     records,
-  });
+  };
+  // Some states get a warning only once they have lasted.
+  const previous = clusterStatus({ ...known, nowMs: at - minuteMs });
+  const status = clusterStatus({ ...known, nowMs: at, previous });
   const summaries = new Map(status.nodes.map((summary) => [summary.name, summary]));
   return {
     headline: status.headline,
@@ -42,7 +48,7 @@ export function statusOf(
 /** Returns the check results reported by a service's live nodes. */
 export function checksOf({ name, nodes }: Service, at: number): (Check & { node: string })[] {
   return nodes
-    .filter(({ state }) => state !== 'offline')
+    .filter(({ state }) => state !== 'offline' && state !== 'unchecked')
     .map(({ node, state, sinceMs }, index) => {
       const check = { node, name, isFlapping: false };
       if (state !== 'down')
@@ -78,6 +84,7 @@ function inventoryOf(
 
 /** Backdates each failure to when its node's problem started, and adds the check results. */
 function withHistory(service: Service, index: number, { at, nodes }: Facts): Service {
+  if (service.state === 'unchecked') return service;
   const instances = service.nodes.map((instance) => {
     if (instance.state !== 'down') return instance;
     const problems = nodes.find(({ name }) => name === instance.node)?.problems;

@@ -2,7 +2,7 @@ import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { SampleAgent } from './sample-agent.ts';
 import { minutesAgo, type Sample } from './sample-cluster.ts';
-import { clusterWith, failing, plannedWork, threeFaults } from './sample-faults.ts';
+import { clusterWith, failing, hiddenFaults, plannedWork, threeFaults } from './sample-faults.ts';
 import { expectText, patience, withChromium } from './tabs.ts';
 
 const newTab = withChromium();
@@ -117,6 +117,35 @@ test('a service that tserf does not deploy gets no app commands, and a healthy o
 
   await expectText(page.locator('h1')).toBe('shop is up.');
   expect(await commands(page)).toEqual([]);
+});
+
+test('faults that no check sees are explained, have remedies, and are never shown as up', async () => {
+  const { page, agent } = await open('overview?q=problem&sort=node', hiddenFaults());
+
+  await expectText(page.locator('.services li')).toMatch(
+    /^redis Unknown \?\/3 serving .* shop Degraded 5\/8 serving .* mailer Unchecked 3\/3/,
+  );
+  await expectText(page.locator('.alerts')).toMatch(
+    /^redis: a failure .* shop: haproxy on lb-2 is not running.* shop: settings differ on web-5: env$/,
+  );
+  await expectText(page.locator('tbody .health')).toMatch(
+    /^(the state of redis is unknown ){3}shop gets no requests .* the state of shop is unknown$/,
+  );
+
+  await page.goto(agent.url('service?name=shop'));
+  await expectText(page.locator('.banner')).toMatch(
+    /On web-2, it gets no requests .*haproxy on lb-1.* On web-4, its state is unknown.* On web-3, it is drained: it has not caught up/,
+  );
+  expect(await commands(page)).toEqual([
+    'ss -ltn',
+    'tserf handlers -all',
+    'tserf deploy status shop',
+  ]);
+
+  await page.goto(agent.url('service?name=redis'));
+  await expectText(page.locator('.figures')).toMatch(/^Serving \? of 3/);
+  await page.goto(agent.url('service?name=mailer'));
+  await expectText(page.locator('.banner')).toContain('has no health check');
 });
 
 test('the title of a hidden tab tracks the headline, and shows when the agent is unreachable', async () => {

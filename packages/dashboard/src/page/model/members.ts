@@ -67,17 +67,20 @@ function memberOf(node: Node): Member {
   const instances = instancesByNode.value.get(node.name) ?? [];
   const releases = releasesByNode.value.get(node.name) ?? [];
   const failures = failuresByNode.value.get(node.name) ?? [];
-  const rejections = instances
-    .filter(({ instance }) => instance.state === 'rejected')
-    .map(({ service }) => `${service.name} gets no requests from its load balancer`);
   const troubles = [
     ...failures.map(({ text }) => text),
     ...node.problems.map(problemText),
-    ...rejections,
+    ...instances.flatMap((each) => instanceTrouble(each) ?? []),
   ];
   const condition = conditionOf(node, { instances, troubles, releases });
   const mark = instances.some(isOutageCause) ? 'outage' : conditionMarks[condition];
   return { mark, condition, instances, troubles, releases, ...node };
+}
+
+/** Describes what is wrong with an instance, if its node doesn't report that as a problem. */
+function instanceTrouble({ service, instance }: NodeInstance): string | undefined {
+  if (instance.state === 'rejected') return `${service.name} gets no requests from a load balancer`;
+  return instance.state === 'unknown' ? `the state of ${service.name} is unknown` : undefined;
 }
 
 function conditionOf(

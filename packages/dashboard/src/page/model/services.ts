@@ -1,6 +1,7 @@
 import { computed } from '@preact/signals';
 import type { Service } from '../../api/schemas.js';
 import { resources, services } from '../agent/state.js';
+import { figure } from '../format/words.js';
 import type { MarkName } from './marks.js';
 
 // The agent computes all states. This file only defines how they are displayed.
@@ -66,6 +67,10 @@ export const nodesInState = (state: Instance['state'], { nodes }: Service) =>
 /** Returns the resource that deploys a service, if any. */
 export const resourceOf = (service: Service) =>
   resources.value.find(({ name }) => name === service.name);
+
+/** Returns the number of nodes that serve a service, or `?` if there is no telling. */
+export const servingText = ({ state, serving }: Service) =>
+  state === 'unknown' ? '?' : figure(serving);
 
 /** Summarizes a service's versions, such as `2.8.0`, `2.8.1, 2.8.0` or `4 versions`. */
 export const versionsText = ({ versions }: Service) =>

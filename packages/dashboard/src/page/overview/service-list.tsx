@@ -4,7 +4,7 @@ import { services } from '../agent/state.js';
 import { isPhone } from '../browser/media.js';
 import { linkToService } from '../browser/route.js';
 import { capitalize, figure, latency, percent } from '../format/words.js';
-import { serviceLooks, versionsText } from '../model/services.js';
+import { serviceLooks, servingText, versionsText } from '../model/services.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
 import { Minutes } from '../parts/minutes.js';
@@ -60,7 +60,7 @@ function Row({ service }: { service: Service }) {
       </p>
       <p class={`state ${color}`}>{capitalize(word)}</p>
       <p class="serving">
-        {state === 'unknown' ? '?' : figure(serving)}/{figure(total)} serving
+        {servingText(service)}/{figure(total)} serving
       </p>
       <p class="version quiet">{versionsText(service)}</p>
       <p class="hour" title="Health checks in the last hour">

@@ -55,8 +55,11 @@ function Impact() {
   );
 }
 
+/** A service without a check receives requests, but nobody knows whether it answers them. */
 const isEveryServiceServed = () =>
-  services.value.every(({ state, serving }) => serving > 0 || state === 'undeployed');
+  services.value.every(
+    ({ state, serving }) => (serving > 0 && state !== 'unchecked') || state === 'undeployed',
+  );
 
 function nodesText(): string {
   const expected = members.value.filter(({ state }) => state !== undefined);

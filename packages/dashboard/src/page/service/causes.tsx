@@ -3,7 +3,7 @@ import type { Service } from '../../api/schemas.js';
 import { now } from '../agent/state.js';
 import { duration } from '../format/words.js';
 import { membersByName } from '../model/members.js';
-import { instanceLooks, nodesInState, unexplained } from '../model/services.js';
+import { type Instance, instanceLooks, nodesInState, unexplained } from '../model/services.js';
 import { Ago, NodeLinks } from '../parts/text.js';
 
 const reasonLimit = 3;
@@ -74,19 +74,21 @@ export function OtherCauses({ service }: { service: Service }) {
 /** Renders the states that the agent explains. Nodes with the same reason share a sentence. */
 function Reasons({ service }: { service: Service }) {
   const explained = service.nodes.filter(({ reason }) => reason !== undefined);
-  const groups = Map.groupBy(
-    explained,
-    ({ state, reason }) => `${instanceLooks[state].word}: ${reason}`,
-  );
+  const groups = Map.groupBy(explained, reasonText);
   return (
     <>
       {[...groups].slice(0, reasonLimit).map(([text, instances]) => (
         <span key={text}>
-          On <NodeLinks names={instances.map(({ node }) => node)} />, it is {text}.{' '}
+          On <NodeLinks names={instances.map(({ node }) => node)} />, {text}.{' '}
         </span>
       ))}
     </>
   );
+}
+
+function reasonText({ state, reason }: Instance): string {
+  if (state === 'rejected') return `it gets no requests from a load balancer (${reason})`;
+  return `${state === 'unknown' ? 'its state' : 'it'} is ${instanceLooks[state].word}: ${reason}`;
 }
 
 function Cause(props: {

@@ -20,18 +20,33 @@ export function Remedies({ service }: { service: Service }) {
   const resource = resourceOf(service);
   const [down] = nodesInState('down', service);
   const [offline] = nodesInState('offline', service);
+  const [rejected] = nodesInState('rejected', service);
+  const [unknown] = nodesInState('unknown', service);
+  const behind = nodesInState('drained', service).find((node) => isBehind(node, resource));
   const [drained] = unexplained('drained', service);
   const [inMaintenance] = unexplained('maintenance', service);
   const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
   const isUndeployed = service.state === 'undeployed';
-  if (!(down || offline || isDrainedByHand || inMaintenance || (resource && isUndeployed)))
+  const isBroken = down || rejected || offline || unknown;
+  if (!(isBroken || behind || isDrainedByHand || inMaintenance || (resource && isUndeployed)))
     return null;
   return (
     <Section title="What to do">
       <ul class="remedies">
         {down && resource && <ReleaseRemedies service={service} resource={resource} node={down} />}
         {down && !resource?.kind.canRestart && <RepairRemedies service={service} node={down} />}
+        {rejected && <BalancerRemedies service={service} node={rejected} />}
         {offline && <MissingNodeRemedies node={offline} />}
+        {unknown && (
+          <Remedy command="tserf handlers -all">
+            Check that the agents and plugins that watch {service.name} are running:
+          </Remedy>
+        )}
+        {behind && resource && (
+          <Remedy command={kindCommand(resource.kind.command, ['status'], resource.name)}>
+            See why {behind} has not caught up:
+          </Remedy>
+        )}
         {isDrainedByHand && (
           <Remedy command="tserf tags -delete=drain">
             If {drained} was drained manually, run this on it to resume traffic:
@@ -45,6 +60,26 @@ export function Remedies({ service }: { service: Service }) {
         )}
       </ul>
     </Section>
+  );
+}
+
+const isBehind = (node: string, resource: Resource | undefined) =>
+  resource?.nodes.some(({ name, state }) => name === node && state === 'behind');
+
+/** Suggestions for a server whose own check doesn't fail, but that a load balancer doesn't use. */
+function BalancerRemedies({ service, node }: { service: Service; node: string }) {
+  return (
+    <>
+      {service.state === 'outage' && (
+        <li>
+          <p>If the load balancer is not running, start it.</p>
+        </li>
+      )}
+      <Remedy command="ss -ltn">
+        If the load balancer cannot connect to {node}, check the firewall. Then run this on {node}{' '}
+        to see whether {service.name} listens only on 127.0.0.1:
+      </Remedy>
+    </>
   );
 }
 

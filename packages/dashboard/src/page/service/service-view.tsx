@@ -5,7 +5,13 @@ import { services } from '../agent/state.js';
 import { linkTo } from '../browser/route.js';
 import { figure, latency, percent, sentence, share } from '../format/words.js';
 import { membersByName, namesOf } from '../model/members.js';
-import { nodesInState, resourceOf, serviceLooks, versionsText } from '../model/services.js';
+import {
+  nodesInState,
+  resourceOf,
+  serviceLooks,
+  servingText,
+  versionsText,
+} from '../model/services.js';
 import { Banner } from '../parts/banner.js';
 import { Marked } from '../parts/marks.js';
 import { Minutes } from '../parts/minutes.js';
@@ -64,8 +70,10 @@ function Summary({ service }: { service: Service }) {
   return (
     <Banner mark={mark} title={`${state === 'unknown' ? 'The state of ' : ''}${name} is ${word}.`}>
       {state === 'outage' && <Downtime service={service} />}
-      {serving > 0 &&
-        `It is ${state === 'degraded' ? 'still ' : ''}serving on ${share(serving, total)}.`}
+      {state === 'unchecked'
+        ? `It receives requests on ${share(serving, total)}, but has no health check, so a failure would go unnoticed.`
+        : serving > 0 &&
+          `It is ${state === 'degraded' ? 'still ' : ''}serving on ${share(serving, total)}.`}
       {state === 'undeployed' && 'No node has a release.'} <OtherCauses service={service} />
     </Banner>
   );
@@ -126,14 +134,14 @@ function Warnings({ service }: { service: Service }) {
 }
 
 function Figures({ service }: { service: Service }) {
-  const { name, serving, total, versions, checks } = service;
+  const { name, total, versions, checks } = service;
   const periods = { '24 hours': checks?.day, '7 days': checks?.week, '30 days': checks?.month };
   const version = versionsText(service);
   return (
     <Section title="Availability">
       <dl class="figures">
         <Figure name="Serving">
-          {figure(serving)} of {figure(total)}
+          {servingText(service)} of {figure(total)}
         </Figure>
         {versions.length > 0 && (
           <Figure name="Version">
@@ -157,6 +165,8 @@ function Figures({ service }: { service: Service }) {
           <p class="hint">
             Percentages show how many checks passed on live nodes. Each bar is one minute of the
             last hour: red if the check failed on all nodes, amber if it failed on some.
+            {nodesInState('rejected', service).length > 0 &&
+              ' A check can pass on a node that gets no requests from its load balancer.'}
           </p>
         </div>
       )}
