@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { defineProtocol, z } from '@tserf/agent/plugin';
+import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { TestCluster, TestHandler, TestOperator, waitFor } from '@tserf/agent/testing';
 import { text } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
@@ -203,6 +203,37 @@ test('content that `update` returns outside of `content` is not dropped silently
   const invoked = invokeCommand(mistaken, ['top', '1'], { env: cluster.node('a').env() });
 
   await expect(invoked).rejects.toThrow("update returned the unknown key 'color'");
+}, 60_000);
+
+test("a rollback is subject to the plugin's `admit`", async () => {
+  const withdrawn = new Set<string>();
+  const picky = defineRolloutPlugin({
+    kind: plainKind,
+    resource: () => ({ activate() {} }),
+    admit({ version }) {
+      if (withdrawn.has(version)) throw new TserfError('INVALID', `${version} was withdrawn`);
+    },
+  });
+  await using cluster = await TestCluster.start(picky, {
+    nodes: ['a'],
+    options: { unsigned: true },
+  });
+  const run = (line: string) =>
+    invokeCommand(defineRolloutCommand(plainKind), line.split(' '), {
+      env: cluster.node('a').env(),
+    });
+  await run('top 1');
+  await run('top 2');
+
+  withdrawn.add('1');
+  expect(await run('rollback top 1')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('1 was withdrawn'),
+  });
+  expect((await run('status')).stdout).toContain('a  2');
+
+  withdrawn.clear();
+  expect(await run('rollback top 1 -no-wait')).toMatchObject({ code: 0 });
 }, 60_000);
 
 test('a rollout to all members reports those that are down', async () => {
