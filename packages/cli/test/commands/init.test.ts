@@ -1,13 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { resolveConfig } from '@tserf/agent';
 import { withStamp } from '@tserf/signing';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
 import { decodeInvitation, encodeInvitation } from '../../src/init/invitation.js';
 import { run } from '../support/terminal.js';
+
+vi.mock('node:os', async (original) => {
+  const os = await original<typeof import('node:os')>();
+  return { ...os, networkInterfaces: vi.fn(os.networkInterfaces) };
+});
 
 const home = fs.mkdtempSync(join(tmpdir(), 'tserf-init-'));
 afterAll(() => fs.rmSync(home, { recursive: true }));
@@ -166,4 +171,31 @@ test('keys that are restricted or commented out in authorized_keys get no roles'
   const { stdout } = await init('keys', [`-operator=${keys}`, '-format=json']);
 
   expect(JSON.parse(stdout).operators).toMatchObject([{ name: 'bob' }]);
+});
+
+test('a machine with several addresses is told which one was chosen, and how to change it', async () => {
+  const withAddress = (address: string) => [
+    {
+      address,
+      cidr: `${address}/24`,
+      family: 'IPv4',
+      netmask: '',
+      mac: '',
+      internal: false,
+    } as const,
+  ];
+  const interfaces = { eth0: withAddress('164.90.0.5'), eth1: withAddress('10.114.0.2') };
+  vi.mocked(networkInterfaces).mockReturnValue(interfaces);
+  onTestFinished(() => void vi.mocked(networkInterfaces).mockReset());
+
+  expect((await init('chosen')).stderr).toBe(
+    `Note: chose 10.114.0.2 (eth1) over 164.90.0.5 (eth0). For another address, replace the 'interface' line of agent.yaml with "bind: ADDRESS", and run "tserf init" again.\n`,
+  );
+  expect((await init('bound', ['-bind=164.90.0.5'])).stderr).toBe('');
+
+  const edited = read('chosen/agent.yaml').replace(/^interface: .*/m, 'bind: 164.90.0.5');
+  fs.writeFileSync(join(home, 'chosen/agent.yaml'), edited);
+  expect(decodeInvitation(await invitationOf('chosen')).join).toEqual([
+    expect.stringMatching(/^164\.90\.0\.5\b/),
+  ]);
 });
