@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { isAllowed } from '../../src/exec/options.js';
+import exec from '../../src/exec/index.js';
+import { isAllowed, optionsSchema } from '../../src/exec/options.js';
 
 const allow = ['ps ax | wc -l', 'df -h *', 'tail /var/log/*.log'];
 
@@ -49,4 +50,13 @@ test('on Windows, an executable with arguments is matched using Windows quoting'
   expect(isAllowed(['type', 'C:\\logs\\a.log'], ['type C:\\logs\\*'])).toBe(true);
   expect(isAllowed(['C:\\my app\\a.exe', 'x'], ['"C:\\my app\\a.exe" *'])).toBe(true);
   expect(isAllowed(['find', 'a" "b'], ['find "a" "b"'])).toBe(false);
+});
+
+test('the review notes that exec is a full shell, unless it has an allow list', () => {
+  const notesFor = (options: object) =>
+    exec.review?.(optionsSchema.parse(options), { isForOtherHost: false }).notes;
+
+  expect(notesFor({})).toEqual([expect.stringMatching(/no 'allow' list.*the gossip key/)]);
+  expect(notesFor({ allow })).toEqual([]);
+  expect(notesFor({ allow: [] })).toEqual([]);
 });

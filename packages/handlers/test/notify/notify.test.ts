@@ -5,6 +5,7 @@ import { SMTPServer } from 'smtp-server';
 import { afterEach, expect, test, vi } from 'vitest';
 import { webhooks } from '../../src/notify/channels/webhooks.js';
 import notify from '../../src/notify/index.js';
+import { optionsSchema } from '../../src/notify/options.js';
 import { protocol } from '../../src/notify/protocol.js';
 
 const closing: (() => unknown)[] = [];
@@ -348,4 +349,16 @@ test.for([
 
 test("a webhook's password may contain a slash", () => {
   expect(webhooks.webhook.parse({ url: 'https://ada:p/w@x/' }).url).toBe('https://ada:p%2Fw@x/');
+});
+
+test('the review names the channels to which every node would send its own copy', () => {
+  const notesFor = (options: object) =>
+    notify.review?.(optionsSchema.parse(options), { isForOtherHost: false }).notes;
+  const slack = 'https://hooks.slack.com/services/T0/B0/xyz';
+  const webhook = { url: 'https://example.com/T0KEN' };
+
+  expect(notesFor({ slack, webhook })).toEqual([
+    "every node with webhook (example.com) sends its own copy: set 'shared_as' to take turns",
+  ]);
+  expect(notesFor({ slack, webhook, shared_as: 'ops' })).toEqual([]);
 });
