@@ -1,4 +1,3 @@
-import { createSocket } from 'node:dgram';
 import { existsSync } from 'node:fs';
 import { networkInterfaces as listInterfaces } from 'node:os';
 import { AddressError } from '../common/host-port.js';
@@ -69,7 +68,12 @@ export async function defaultInterface(
 }
 
 /** Returns the local address that routes to `host`, or `undefined`. */
-export function sourceTowards(type: 'udp4' | 'udp6', host: string): Promise<string | undefined> {
+export async function sourceTowards(
+  type: 'udp4' | 'udp6',
+  host: string,
+): Promise<string | undefined> {
+  // Loaded on demand, because every command imports this file, and few need UDP.
+  const { createSocket } = await import('node:dgram');
   return new Promise((resolve) => {
     const socket = createSocket(type);
     const settle = (source: string | undefined): void => {
