@@ -192,7 +192,9 @@ export class Executors {
     if (actual === undefined && reason === undefined && !this.#isOnStandby(name)) return undefined;
     const hasOther = actual !== undefined && actual.version !== desired?.version;
     const state = hasOther ? `is on ${actual.version} instead of` : 'lacks';
-    return `${name} ${state} ${desired?.version}: ${reason ?? 'catching up'}`;
+    // The remedy precedes the reason, because a long warning is cut off at the end.
+    const remedy = executor.failure?.failures ? ' (to retry now, repeat the rollout)' : '';
+    return `${name} ${state} ${desired?.version}${remedy}: ${reason ?? 'catching up'}`;
   }
 
   #isOnStandby(resource: string): boolean {

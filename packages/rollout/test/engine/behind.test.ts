@@ -77,6 +77,24 @@ test('the end of maintenance leaves a node drained, and makes it retry at once',
   expect(versions()).toEqual(['2', '2', '2']);
 });
 
+test('a node that has failed to catch up says how to retry, ahead of the reason', async () => {
+  const { clock, web, deploy, versions } = await runningCluster(3);
+  web[2].crash();
+  await clock.run(minute);
+  await deploy('2');
+  web[2].service().settings = 'bad';
+  web[2].start();
+  await clock.run(10 * minute);
+  web[2].service().settings = 'initial';
+
+  expect(warnings(web[2])).toEqual([
+    expect.stringMatching(/^shop is on 1 instead of 2 \(to retry now, repeat the rollout\): ./),
+  ]);
+
+  await deploy('2');
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
 test('a node whose maintenance ends before it has heard of a deploy gets no request', async () => {
   const { world, web, deploy } = await runningCluster(3);
   await maintain('start', web[2]);
