@@ -54,3 +54,23 @@ test('the outcome of an interrupted migration is unknown, also in the JSON', asy
     migration: { node: 'web-1', state: 'unknown' },
   });
 });
+
+test.for([
+  ['succeeded', 'done', true],
+  ['incomplete', 'done', true],
+  ['succeeded', 'unchanged', false],
+  ['failed', 'done', false],
+  ['canceled', 'undone', false],
+] as const)(
+  'a skipped migration is mentioned only if a change took effect (%s, %s)',
+  async ([result, state, isMentioned]) => {
+    const ended = progress([node('web-1', state)], {
+      migration: { state: 'skipped' },
+      end: { result, atMs: 0 },
+    });
+
+    const { stdout } = await run(shop, agentWith({ progress: [ended] }));
+
+    expect(/migration was skipped.*-migrate-on=NODE/.test(stdout)).toBe(isMentioned);
+  },
+);

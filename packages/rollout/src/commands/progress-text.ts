@@ -159,6 +159,7 @@ export function resultText(progress: Progress): string {
     summaryOf(progress),
     ...details,
     ...more,
+    ...skippedMigrationNoteOf(progress),
     ...outlookOf(progress),
     ...migrationNoteOf(progress),
   ].join('\n');
@@ -245,7 +246,7 @@ function outlookOf(progress: Progress): readonly string[] {
   const { nodes, end, version, action, spec } = progress;
   if (action === 'rollback' && !isInEffect(end?.result))
     return [
-      `The rollback has not taken effect: ${fallbackText(progress)}. To retry it, run "rollback" again.`,
+      `The rollback has not taken effect: ${fallbackText(progress)}. To retry, repeat the rollback.`,
     ];
   if (end?.code === 'migration-interrupted') return [];
   if (action === 'restart')
@@ -263,17 +264,7 @@ function outlookOf(progress: Progress): readonly string[] {
       `The nodes will finish or undo their current step, and ${next}. To retry the rollout, repeat the command.`,
     ];
   }
-  if (isInEffect(end?.result)) {
-    const isBehind = countInState(nodes, 'skipped', 'unreachable', ...failedStates) > 0;
-    if (!isBehind) return [];
-    const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
-    const failed = countInState(nodes, ...failedStates);
-    if (action === 'rollback' || failed <= failureLimit(spec.plan)) return [outlook];
-    return [
-      outlook,
-      `Exiting with 1 because some live nodes do not have this version. To tolerate this, use -max-failures ${failed}.`,
-    ];
-  }
+  if (isInEffect(end?.result)) return committedOutlookOf(progress);
   const kept = nodes
     .filter(({ state }) => state === 'done' || state === 'unhealthy')
     .map(({ name }) => showValue(name));
@@ -283,10 +274,36 @@ function outlookOf(progress: Progress): readonly string[] {
   ];
 }
 
-/** Describes a skipped migration, or the state in which an unsuccessful rollout left one. */
+/** Describes what will happen to the nodes on which a committed version does not work. */
+function committedOutlookOf({ nodes, version, action, spec }: Progress): readonly string[] {
+  const lines: string[] = [];
+  if (countInState(nodes, 'skipped', 'unreachable', 'failed', 'unhealthy') > 0)
+    lines.push(`Nodes that lack ${showValue(version)} will catch up automatically.`);
+  // These may have the version already, in which case there is nothing to catch up with.
+  if (countInState(nodes, 'still-down') > 0)
+    lines.push('Nodes that are still down may not recover by themselves: see "tserf status".');
+  const failed = countInState(nodes, ...failedStates);
+  if (action !== 'rollback' && failed > failureLimit(spec.plan))
+    lines.push(
+      `Exiting with 1 because some live nodes are not healthy on this version. To tolerate this, use -max-failures ${failed}.`,
+    );
+  return lines;
+}
+
+/**
+ * Says that nodes have changed without a migration, which a malicious member can cause. For any
+ * other result, the note would read like the remedy.
+ */
+function skippedMigrationNoteOf({ migration, end, nodes }: Progress): readonly string[] {
+  const hasChanged = isInEffect(end?.result) && countInState(nodes, 'done', 'unhealthy') > 0;
+  if (migration?.state !== 'skipped' || !hasChanged) return [];
+  return [`The migration was skipped, ${skippedMigrationText}`];
+}
+
+/** Describes the state in which an unsuccessful rollout left its migration. */
 function migrationNoteOf({ migration, end, version, spec }: Progress): readonly string[] {
-  if (migration?.state === 'skipped') return [`The migration was skipped, ${skippedMigrationText}`];
-  if (migration === undefined || isInEffect(end?.result)) return [];
+  if (migration === undefined || migration.state === 'skipped' || isInEffect(end?.result))
+    return [];
   const { node, state } = migration;
   const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check its state before you retry. It is never retried automatically, but repeating the command runs it again.`;
   const notes = {

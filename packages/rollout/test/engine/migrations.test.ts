@@ -1,6 +1,5 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
-import { resultText } from '../../src/commands/progress-text.js';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { InterruptedStepError, StepError } from '../../src/resource/resource.js';
 import { Client } from './world/client.js';
@@ -260,7 +259,7 @@ describe('the node that the operator chooses', () => {
 
     expect(dryRun).toMatchObject({ migration: 'due', migrationNode: 'web-3' });
     expect([end?.result, migration]).toEqual(['succeeded', { node: 'web-3', state: 'succeeded' }]);
-    expect(resultText(await deploy(version))).toMatch(/migration was skipped.*-migrate-on=NODE/);
+    expect((await deploy(version)).migration?.state).toBe('skipped');
     expect(later()).toEqual([`${version} on web-3`]);
   });
 
