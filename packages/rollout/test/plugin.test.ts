@@ -82,6 +82,7 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
   expect(await run('rollback', 'top')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('replace 2 with 1 on a, b:\n  tserf banner rollback top 1\n'),
+    stderr: expect.stringContaining('This rollback would undo 2, which was rolled out '),
   });
   expect(await run('rollback', 'top', '2')).toMatchObject({
     code: 1,

@@ -22,6 +22,48 @@ test.for([
   expect(agent.sent()).toEqual(sent);
 });
 
+function entry(version: string, result: string, hoursAgo: number, more = {}) {
+  const endedMs = Date.now() - hoursAgo * 3_600_000;
+  const origin = { id: 'a', by: 'ada', coordinator: 'ops', beganMs: 0, nodes: proposal.nodes };
+  return { ...origin, resource: 'shop', action: 'update', version, result, endedMs, ...more };
+}
+
+const failedNote =
+  'Note: the last rollout, of 1.3, failed 2 h ago. It needs no rollback, because the nodes undo it by themselves.\n';
+const ageNote = 'This rollback would undo 1.2, which was rolled out 5 h ago.\n';
+
+test.for([
+  ['a failed deploy', [entry('1.3', 'failed', 2)], failedNote + ageNote],
+  [
+    'a failed deploy and a restart',
+    [entry('1.3', 'failed', 2), entry('current', 'succeeded', 1, { action: 'restart' })],
+    failedNote + ageNote,
+  ],
+  ['a failed repeat of the same deploy', [entry('1.2', 'failed', 2)], ageNote],
+  ['a failed rollback', [entry('1.1', 'failed', 2, { action: 'rollback' })], ageNote],
+  ['a failed deploy of another app', [entry('7', 'failed', 2, { resource: 'blog' })], ageNote],
+] as const)('a rollback without a version says what it would undo after %s', async (row) => {
+  const [, later, notes] = row;
+  const entries = [entry('1.2', 'succeeded', 5), ...later];
+  const kind = { command: 'deploy', noun: 'app' };
+  const history = [{ kind, entries, omitted: 0, silent: { count: 0, names: [] } }];
+  const agent = agentWith({ proposeRollback: [proposal], history });
+
+  const { stdout, stderr } = await run(['deploy', 'rollback', 'shop'], agent);
+
+  expect(stderr).toBe(notes);
+  expect(stdout).toContain('tserf deploy rollback shop 1.1\n');
+});
+
+test('a rollback that has failed says how to retry it', async () => {
+  const end = { result: 'failed', code: 'node-failed', atMs: 0 } as const;
+  const agent = agentWith({ progress: [progress([], { action: 'rollback', end })] });
+
+  const { stdout } = await run(['deploy', 'rollback', 'shop', '1.1'], agent);
+
+  expect(stdout).toContain('To retry, repeat the rollback.');
+});
+
 test('a refusal prints commands that can be pasted into a shell', async () => {
   const choices = [{ ...proposal, to: { name: 'a\\.b|c' } }];
   const agent = agentWith({ turn: [{ status: 'refused', reason: 'no', choices }] });

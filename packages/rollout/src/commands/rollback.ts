@@ -1,9 +1,20 @@
 import { shellWord } from '@tserf/agent/plugin';
-import { CommandError, isConfirmed, type Patterns, showValue } from '@tserf/command';
+import {
+  CommandError,
+  isConfirmed,
+  type Patterns,
+  printLine,
+  showDuration,
+  showValue,
+} from '@tserf/command';
+import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { sampleText } from '../protocol/limits.js';
 import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollback.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { Pace, Submitter } from './submit.js';
+
+/** How far back to look for the rollouts that led up to a rollback. */
+const historyMs = 7 * 86_400_000;
 
 /**
  * Starts a rollback. If it names no version, the user must confirm the one that the agent proposes.
@@ -32,7 +43,12 @@ export async function submitRollback(
 
 async function confirmedVersion(submitter: Submitter, to: Patterns): Promise<string> {
   const { context, resource } = submitter.options;
-  const proposal = await submitter.operator.proposeRollback(resource, to);
+  const [proposal, rollouts] = await Promise.all([
+    submitter.operator.proposeRollback(resource, to),
+    recentRollouts(submitter),
+  ]);
+  for (const note of historyNotes(proposal, rollouts))
+    printLine(context.io.stderr, showValue(note));
   // A script can't know what "the previous version" is, because its deploy may never have started.
   if (context.io.onKey === undefined)
     throw new CommandError(
@@ -41,6 +57,37 @@ async function confirmedVersion(submitter: Submitter, to: Patterns): Promise<str
   const question = `Replace ${showValue(resource)} ${effectOf(proposal)}?`;
   if (await isConfirmed(context.io, question, false)) return proposal.version;
   throw new CommandError('nothing was changed');
+}
+
+/** Returns the resource's updates and rollbacks, oldest first. */
+async function recentRollouts({ options }: Submitter): Promise<HistoryEntry[]> {
+  const { client, kind, resource } = options;
+  // The history only adds notes, so a rollback must work without it.
+  const { entries } = await client
+    .call(kind.protocol.requests.history, { sinceMs: Date.now() - historyMs })
+    .catch(() => ({ entries: [] }));
+  return entries.filter(
+    (entry) => entry.resource === resource && ['update', 'rollback'].includes(entry.action),
+  );
+}
+
+/** Keeps an operator whose deploy has just failed from undoing the good version before it. */
+function historyNotes({ replaces }: RollbackProposal, rollouts: readonly HistoryEntry[]): string[] {
+  const ago = ({ endedMs }: HistoryEntry) => `${showDuration(Date.now() - endedMs)} ago`;
+  const notes: string[] = [];
+  const last = rollouts.at(-1);
+  if (last?.action === 'update' && !isInEffect(last.result) && !replaces.includes(last.version)) {
+    const ended = last.result === 'failed' ? 'failed' : `was ${last.result}`;
+    notes.push(
+      `Note: the last rollout, of ${last.version}, ${ended} ${ago(last)}. It needs no rollback, because the nodes undo it by themselves.`,
+    );
+  }
+  const undone = rollouts.findLast(
+    ({ version, result }) => isInEffect(result) && replaces.includes(version),
+  );
+  if (undone !== undefined)
+    notes.push(`This rollback would undo ${undone.version}, which was rolled out ${ago(undone)}.`);
+  return notes;
 }
 
 function choiceText({ options }: Submitter, choice: RollbackProposal): string {
