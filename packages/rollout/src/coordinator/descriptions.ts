@@ -93,7 +93,7 @@ export function failureOf(
   { kind }: RolloutHost,
 ): RolloutError {
   const { version, isRestart } = spec;
-  // If the decision names no node, the change was not attempted on any node, so report one of the
+  // If the decision names no node, the change has not failed on any node, so report one of the
   // excluded nodes instead.
   const [node] =
     name === undefined
@@ -115,7 +115,8 @@ export function failureOf(
   }
   if (code === 'no-healthy-node') {
     const when = isRestart ? 'after the restart' : `on ${version}`;
-    const reason = `no node is healthy ${when}${cause === undefined ? '' : ` (${cause})`}`;
+    const why = name === undefined ? (reportedTrouble(roster) ?? cause) : cause;
+    const reason = `no node is healthy ${when}${why === undefined ? '' : ` (${why})`}`;
     return new RolloutError('failed', code, reason);
   }
   const others = roster.all.flatMap((other) => {
@@ -131,4 +132,13 @@ export function failureOf(
       ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
       : '';
   return new RolloutError('failed', code, `${problem}${doubt}. ${lastNodeRemedy(others)}`);
+}
+
+/** Returns what one of the nodes that have the version reports to be wrong with its service. */
+function reportedTrouble(roster: Roster): string | undefined {
+  for (const { name, service, lease } of roster.inState('done', 'unchanged')) {
+    const reason = service && lease.report(service)?.reason;
+    if (reason) return `${name}: ${reason}`;
+  }
+  return undefined;
 }

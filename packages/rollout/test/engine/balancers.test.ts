@@ -37,6 +37,14 @@ test('nodes that one of several balancers rejects are fixed in turn', async () =
   expect(await deploy(3, { 1: rejected })).toMatchObject({ result: 'succeeded' });
 });
 
+test('a rollout says why the nodes that have its version are not healthy', async () => {
+  const { clock, web, deploy } = await runningCluster(2);
+  for (const machine of web) machine.routing = () => rejected;
+  await clock.run(minute);
+
+  expect((await deploy('1')).end?.reason).toBe('no node is healthy on 1 (web-1: lb rejects it)');
+});
+
 test('a stranded node is no witness', async () => {
   expect(await deploy(2, { 2: stranded })).toMatchObject({
     code: 'last-serving-node',
