@@ -96,6 +96,27 @@ test('maintenance drains a node across restarts, does not count as downtime, and
   await waitFor(async () => (await two.services())[0]?.lastHour.includes('0'));
 });
 
+test('the end of maintenance says why the node has not caught up', async () => {
+  const lagging = defineHandler({
+    name: 'lagging',
+    async setup({ services }) {
+      await services.declare([
+        { name: 'shop', condition: 'ready', isDrained: false, standing: 'behind' },
+      ]);
+      services.warn('behind', 'shop is on 1 instead of 2: no compiler');
+      return {};
+    },
+  });
+  await using cluster = await TestCluster.start(lagging, { nodes: ['solo'] });
+  const env = cluster.node('solo').env();
+  await invokeCommand(maintenance, ['solo', '-allow-downtime'], { env });
+
+  expect(await invokeCommand(maintenance, ['end', 'solo'], { env })).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('keeps trying.\n  shop is on 1 instead of 2: no compiler\n'),
+  });
+});
+
 test('maintenance expires automatically, and needs no signature without operators', async () => {
   await using cluster = await start(['solo']);
   const solo = cluster.node('solo');

@@ -19,7 +19,7 @@ import {
 } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
-import { awaitServices } from '../maintenance/services.js';
+import { awaitServices, whyBehind } from '../maintenance/services.js';
 import { submitIntent } from '../maintenance/submit.js';
 
 const start = defineAgentCommand({
@@ -100,6 +100,7 @@ const end = defineAgentCommand({
     const { behind = [], notServing = [] } = isBack
       ? await awaitServices(context.io, client, node)
       : {};
+    const reasons = behind.length === 0 ? [] : await whyBehind(client, node);
     const backState =
       notServing.length === 0
         ? 'It is no longer drained'
@@ -114,6 +115,7 @@ const end = defineAgentCommand({
         ...behind.map(
           (name) => `It has not caught up with the desired state of ${name}, and keeps trying.`,
         ),
+        ...reasons.map((reason) => `  ${showValue(reason)}`),
       ],
       json: {
         node,

@@ -1,4 +1,4 @@
-import { isDrained, mayBeDown, readInventory } from '@tserf/agent/plugin';
+import { isDrained, mayBeDown, readInventory, warningsQuery } from '@tserf/agent/plugin';
 import { type Io, printLine, type RpcClient, showValue } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 
@@ -30,6 +30,17 @@ export async function awaitServices(io: Io, client: RpcClient, node: string): Pr
   printLine(io.stderr, `Waiting for ${showValue(node)} to catch up with ${names}`);
   await waitWhile(() => services.isAnyDrained || services.behind.length > 0, limitMs.catchUp);
   return services;
+}
+
+/**
+ * Returns the messages of a node's `behind` warnings, or none if it does not respond. The node is
+ * asked directly, because a message in the status can be 30 seconds old.
+ */
+export async function whyBehind(client: RpcClient, node: string): Promise<string[]> {
+  for await (const reply of client.ask(warningsQuery, {}, { nodes: [node] }))
+    if (reply.status === 'ok')
+      return reply.output.filter(({ name }) => name === 'behind').map(({ message }) => message);
+  return [];
 }
 
 async function servicesOf(client: RpcClient, node: string): Promise<Services> {
