@@ -192,6 +192,21 @@ test('an incomplete rollout exits with 1, and does not claim success', async () 
   expect(code).toBe(1);
 });
 
+test('a node that is still down is not said to lack the version', async () => {
+  const reason = 'it has the version, but is down: status 503';
+  const nodes = [node('web-1', 'done'), node('web-2', 'still-down', { reason })];
+  const end = { result: 'incomplete', code: 'nodes-left-out', atMs: 0 } as const;
+
+  const { stdout } = await run(shop, endingWith(progress(nodes, { end })));
+
+  expect(stdout.split('\n').slice(-4)).toEqual([
+    `  web-2  still down: ${reason}`,
+    'Nodes that are still down may not recover by themselves: see "tserf status".',
+    'Exiting with 1 because some live nodes are not healthy on this version. To tolerate this, use -max-failures 1.',
+    '',
+  ]);
+});
+
 test('unreachable members are listed', async () => {
   const nodes = [node('web-1', 'done'), node('web-2', 'skipped', { reason: 'it has failed' })];
   const unknown = { count: 3, names: ['web-4'] };
@@ -232,6 +247,20 @@ test('Ctrl-C leaves the rollout running, and says how to undo it', async () => {
 
   expect(await end).toBe(1);
   expect(stderr()).toContain('undo it with "tserf deploy cancel shop"');
+});
+
+test('Ctrl-C in the queue says that nothing was started, even if the turn comes next', async () => {
+  const { io, signal, stdout } = recordIo();
+  const turn: unknown[] = [{ status: 'waiting', behind }];
+  const agent = agentWith({ turn });
+
+  const end = deploy.run(['shop', '1.2'], { io, connect: agent.connect });
+  await expect.poll(() => signal('SIGINT'), { timeout: 20_000 }).toBe(true);
+  turn[0] = readyTurn;
+
+  expect(await end).toBe(1);
+  expect(stdout()).toContain('the change was not started, and will not run later');
+  expect(agent.sent()).toBeNull();
 });
 
 test("a rollout's JSON has the documented fields and no internal ones", async () => {

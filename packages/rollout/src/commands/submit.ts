@@ -1,5 +1,5 @@
 import { hostname, userInfo } from 'node:os';
-import { type LeaseHolder, shellWord, TserfError } from '@tserf/agent/plugin';
+import { abortable, type LeaseHolder, shellWord, TserfError } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   CommandError,
@@ -132,15 +132,30 @@ export class Submitter {
    * Starts the rollout of a change.
    *
    * @throws {NoReleaseError} If there is nothing to restart.
+   * @throws {CommandError} After Ctrl-C in the queue.
    */
   async submit(change: Change, { plan, ...options }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
+    const leaving = new AbortController();
+    const leaveQueue = () =>
+      leaving.abort(
+        new CommandError(
+          'interrupted in the queue: the change was not started, and will not run later',
+        ),
+      );
+    let ignoreSignal: (() => void) | undefined;
     const onWait = (holder: LeaseHolder) => {
+      leaving.signal.throwIfAborted();
+      ignoreSignal ??= this.options.context.io.onSignal('SIGINT', leaveQueue);
       const text = waitText(holder);
       if (text !== waitedFor) this.#report(text);
       waitedFor = text;
     };
     const onDraft = ({ version, to, keepers }: Draft) => {
+      // The spec is about to be signed and sent, so a later Ctrl-C may not prevent the rollout.
+      leaving.signal.throwIfAborted();
+      ignoreSignal?.();
+      ignoreSignal = undefined;
       if (change.type !== 'rollback') return;
       this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
       if (keepers === undefined) return;
@@ -148,8 +163,10 @@ export class Submitter {
       this.#report(`Note: the version being undone ${stays}may still be installed on new nodes`);
     };
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
-    const { isAttached, ...rollout } = await this.operator
-      .submit(change, plan, { ...options, onWait, onDraft, onClockSkew })
+    const submit = () =>
+      this.operator.submit(change, plan, { ...options, onWait, onDraft, onClockSkew });
+    const { isAttached, ...rollout } = await abortable(leaving.signal, submit)
+      .finally(() => ignoreSignal?.())
       .catch((error) => {
         if (!(error instanceof TserfError) || error.code !== 'BUSY') throw error;
         throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
