@@ -52,6 +52,15 @@ test.for([
   expect(code).toBe(1);
 });
 
+test('status says so before the first deploy', async () => {
+  const agent = agentWith({ statusWithOutput: [{ resources: [] }] });
+
+  expect(await run(['deploy', 'status'], agent)).toMatchObject({
+    code: 0,
+    stdout: 'Nothing has been rolled out to the live nodes yet\n',
+  });
+});
+
 test('a read-only client gets the status without the output', async () => {
   const agent = agentWith({
     statusWithOutput: [new RpcError('REFUSED', 'permission denied')],

@@ -134,7 +134,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description: [
       'Goes back to the previous version, which you name. In a terminal, you can omit the version, and confirm the one that is shown. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
-      'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired changes nothing and exits with 1.',
+      'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired on all selected nodes changes nothing and exits with 1, unless it repeats a rollback. For a node that is behind, the desired version counts, not the one that it runs.',
     ],
     flags: { ...toFlag, ...paceFlags, ...signerFlags },
     examples: example(

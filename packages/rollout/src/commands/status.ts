@@ -144,7 +144,10 @@ export function statusResult(
   const status = all
     .map((each) => ({ ...each, nodes: each.nodes.filter(isInvolved) }))
     .filter(({ nodes }) => nodes.length > 0);
-  const none = `No node has ${resource === undefined ? 'anything' : showValue(resource)}`;
+  const none =
+    resource === undefined
+      ? 'Nothing has been rolled out to the live nodes yet'
+      : `No node has ${showValue(resource)}`;
   return {
     text: status.map((each) => resourceText(each, pauses.get(each.resource))).join('\n\n') || none,
     json: statusJson(status),

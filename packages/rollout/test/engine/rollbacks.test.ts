@@ -46,6 +46,24 @@ describe('rollback', () => {
     expect(versions()).toEqual(['1', '1']);
   });
 
+  test('of one node goes by its desired version, not by the one that it runs', async () => {
+    const { clock, web, deploy, rollback, versions } = await runningCluster(3);
+    await deploy('2', { to: { name: 'web-1' } });
+    await expect(rollback('1', { name: 'web-2' })).rejects.toThrow('1 is still the desired');
+
+    web[1].refusal = 'no compiler';
+    await deploy('2', { plan: { maxFailures: 1 } });
+    web[1].service().settings = 'bad';
+    web[1].refusal = undefined;
+    await clock.run(10 * minute);
+    web[1].service().settings = 'initial';
+    expect(versions()).toEqual(['2', '1', '2']);
+
+    expect((await rollback('1', { name: 'web-2' })).end?.result).toBe('succeeded');
+    await clock.run(60 * minute);
+    expect(versions()).toEqual(['2', '1', '2']);
+  });
+
   test('undoes the last spec, even if an earlier one came from a clock that is an hour ahead', async () => {
     const { world, client, deploy, rollback, versions } = await runningCluster(3, {
       isSigned: false,
