@@ -58,6 +58,21 @@ test('services that are down come first, and set the exit code to 1', async () =
   ]);
 });
 
+test('a service whose load balancer is not running is rejected, not down', async () => {
+  const members = [fakeMember({ name: 'a' }), fakeMember({ name: 'lb' })];
+  const pool = { name: 'proxy', service: 'web', unused: [], isTruncated: false };
+  const inventory: StatusFacts['inventory'] = [
+    { node: 'a', services: [{ name: 'web', condition: 'ready' }] },
+    { node: 'lb', services: [], pools: [{ ...pool, state: 'down' }] },
+  ];
+  const agent = agentKnowing({ members, inventory }, answer('a', web));
+
+  const { code, stdout } = await run(['uptime', 'a'], agent);
+
+  expect(stdout).toMatch(/^a +web +rejected .* proxy on lb is not running$/m);
+  expect(code).toBe(1);
+});
+
 test('warnings follow the services, and set the exit code to 1', async () => {
   const members = [fakeMember({ name: 'a' }), fakeMember({ name: 'b' })];
   const inventory = [

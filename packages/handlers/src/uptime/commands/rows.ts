@@ -15,7 +15,13 @@ import { CommandError, type RpcClient } from '@tserf/command';
 import { isSerfAgentRefusal } from '../serf-agent.js';
 
 export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
-  readonly state: ServiceStatus['state'] | 'drained' | 'empty' | 'maintenance' | 'warning';
+  readonly state:
+    | ServiceStatus['state']
+    | 'rejected'
+    | 'drained'
+    | 'empty'
+    | 'maintenance'
+    | 'warning';
   readonly node: string;
   /** Undefined for a node without services that is missing or in maintenance. */
   readonly service?: string;
@@ -24,11 +30,11 @@ export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
 }
 
 export interface Uptime {
-  /** Services that are down come first, and warnings last. */
+  /** Services that are down or rejected come first, and warnings last. */
   readonly rows: readonly Row[];
   /**
-   * Whether any row is down. For the whole cluster, it is also true whenever `tserf status` would
-   * fail.
+   * Whether any row is down or rejected. For the whole cluster, it is also true whenever
+   * `tserf status` would fail.
    */
   readonly hasProblem: boolean;
 }
@@ -62,15 +68,18 @@ export async function readUptime(client: RpcClient, names: readonly string[]): P
     const change = { state: 'maintenance', forMs: status.atMs - summary.sinceMs } as const;
     return (found.length === 0 ? [{ node }] : found).map((row): Row => ({ ...row, ...change }));
   });
-  const rank = ({ state, node, service = '' }: Row) =>
-    `${state === 'down' ? 0 : 1} ${node} ${service}`;
+  const rank = (row: Row) => `${isFailing(row) ? 0 : 1} ${row.node} ${row.service ?? ''}`;
   rows.sort((one, other) => byCodePoint(rank(one), rank(other)));
   const isClusterFailing =
     names.length === 0 && ['warning', 'critical'].includes(status.headline.level);
   return {
     rows: [...rows, ...warnings],
-    hasProblem: isClusterFailing || rows.some(({ state }) => state === 'down'),
+    hasProblem: isClusterFailing || rows.some(isFailing),
   };
+}
+
+export function isFailing({ state }: Row): boolean {
+  return state === 'down' || state === 'rejected';
 }
 
 /** One node's services, by name. */
@@ -102,8 +111,8 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
       const { state, reason } = instances.get(row.service ?? '') ?? {};
       if (row.state === 'down') return row;
       if (state === 'down') return { ...row, state, reason: 'the node lists it in its "down" tag' };
-      if (state === 'rejected') return { ...row, state: 'down', reason, forMs: undefined };
-      if (state === 'unknown') return { ...row, state, reason, forMs: undefined };
+      if (state === 'rejected' || state === 'unknown')
+        return { ...row, state, reason, forMs: undefined };
       const isUnavailable = state === 'drained' || state === 'empty' || state === 'starting';
       return isUnavailable ? { ...row, state, forMs: undefined } : row;
     },

@@ -1,6 +1,6 @@
 import { fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
 import type { Paint } from '@tserf/command/terminal';
-import type { Row } from './rows.js';
+import { isFailing, type Row } from './rows.js';
 
 const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'];
 
@@ -35,9 +35,10 @@ function serviceTable(rows: readonly Row[], columns: number | undefined, paint: 
     ].map(cell),
   );
   const [heading = [], ...body] = fitTable([titles, ...cells], { columns, optional });
+  const isRed = rows.map(isFailing);
   return [
     ...heading.map(paint.dim),
-    ...body.flatMap((lines, at) => (rows[at]?.state === 'down' ? lines.map(paint.red) : lines)),
+    ...body.flatMap((lines, at) => (isRed[at] ? lines.map(paint.red) : lines)),
   ];
 }
 
