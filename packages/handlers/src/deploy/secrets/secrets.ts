@@ -10,7 +10,9 @@ import { NodeSecrets, type SecretsHost } from './node-secrets.js';
 import { type SecretSummary, secretsProtocol } from './protocol.js';
 import { grantResource, SecretsResource } from './secrets-resource.js';
 
-type Context = HandlerContext<{ readonly apps: object }>;
+type Context = HandlerContext<{
+  readonly apps: Readonly<Record<string, { readonly dir?: string | undefined }>>;
+}>;
 
 /** The part of the deploy plugin that manages the secrets of all apps. */
 export class Secrets {
