@@ -153,7 +153,14 @@ export class Condition {
   async drift(): Promise<string | undefined> {
     const { actual } = this.#journal;
     const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
-    return difference ?? this.#integrity.findingFor(actual)?.damage;
+    return this.startProblem ?? difference ?? this.#integrity.findingFor(actual)?.damage;
+  }
+
+  /** Describes a rollback that could not start the installed version. No check can disprove it. */
+  get startProblem(): string | undefined {
+    const { actual, startFailure } = this.#journal;
+    if (actual === undefined || startFailure === undefined) return undefined;
+    return `the rollback did not finish, so the failed change may still be in effect: ${startFailure} (fix that, then roll out ${actual.version} again)`;
   }
 
   /** Whether the installed version has no drift, and passes its check and the load balancers' now. */

@@ -170,10 +170,11 @@ export class Executor {
 
   /**
    * Whether this node has the spec's version installed. False if the version's files were deleted,
-   * or were damaged by an unclean shutdown, or if the journal is outdated.
+   * or were damaged by an unclean shutdown, if a rollback could not start it, or if the journal is
+   * outdated.
    */
   has(spec: Spec | undefined): boolean {
-    if (this.#journal.isOutdated) return false;
+    if (this.#journal.isOutdated || this.#journal.startFailure !== undefined) return false;
     const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
     return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
   }
@@ -503,7 +504,8 @@ export class Executor {
   }
 
   async #prune(): Promise<void> {
-    if (this.stateProblem !== undefined) return;
+    // After a rollback that has not finished, the failed version may still be in use.
+    if ((this.stateProblem ?? this.#journal.startFailure) !== undefined) return;
     const resource = this.#host.resource(this.name);
     const { desired } = this;
     if (resource === undefined) return;

@@ -147,7 +147,12 @@ export class Executors {
     const errors = new Map<string, unknown>();
     for (const { name, condition } of this.all) {
       try {
-        this.#services.set(name, condition.service);
+        const { service, activity, startProblem } = condition;
+        // What passes the check may be the failed version, so `Standby` decides when the drain ends.
+        const isEnding = this.isDrained(name) && service?.isDrained === false;
+        if (isEnding && activity === 'idle' && startProblem !== undefined)
+          this.onStandby.add(service.name);
+        this.#services.set(name, service);
       } catch (error) {
         errors.set(name, error);
         if (this.#errors.has(name)) continue;
@@ -309,9 +314,9 @@ export class Executors {
    */
   async #problemOf(executor: Executor, isCurrent: boolean): Promise<string | undefined> {
     if (isCurrent) return executor.condition.damage();
-    const { failureText, integrity, actual } = executor;
+    const { failureText, integrity, actual, condition } = executor;
     const obstacle = failureText ?? (await this.refusal(executor)) ?? executor.waitingFor;
-    const reasons = [integrity.findingFor(actual)?.damage, obstacle];
+    const reasons = [condition.startProblem, integrity.findingFor(actual)?.damage, obstacle];
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
   }
 

@@ -42,6 +42,7 @@ const journalSchema = z.object({
   resource: z.string(),
   actual: storedEnvelopeSchema.optional(),
   before: storedEnvelopeSchema.optional(),
+  startFailure: z.string().optional(),
   pending: pendingChangeSchema.extend({ spec: storedEnvelopeSchema.optional() }).optional(),
 });
 
@@ -73,6 +74,8 @@ export const markerFormat: StateFormat<JournalMarker> = {
 export class ChangeJournal {
   actual: Spec | undefined;
   before: Spec | undefined;
+  /** Why a rollback could not activate or start `actual`. Something else may still be running. */
+  startFailure: string | undefined;
   pending: PendingChange | undefined;
   /** Whether the journal missed a rollback before the agent restarted, so `actual` may be wrong. */
   isOutdated: boolean;
@@ -84,6 +87,7 @@ export class ChangeJournal {
     const saved = file.salvaged;
     this.actual = readSpec(saved?.actual);
     this.before = readSpec(saved?.before);
+    this.startFailure = saved?.startFailure;
     this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
     this.isOutdated = saved !== undefined && marker.value === undefined;
     // With no change in progress, the missed rollback was the undo of an uncommitted version.
@@ -126,12 +130,13 @@ export class ChangeJournal {
     }
   }
 
-  /** Records that a change has ended with this version installed. */
-  async confirm(spec: Spec | undefined): Promise<void> {
+  /** Records that a change has ended with this version installed, and whether it was started. */
+  async confirm(spec: Spec | undefined, startFailure?: string): Promise<void> {
     if (!isSame(this.actual, spec)) {
       this.before = this.actual;
       this.actual = spec;
     }
+    this.startFailure = spec?.content && startFailure;
     this.pending = undefined;
     this.isOutdated = false;
     await this.#save();
@@ -146,6 +151,7 @@ export class ChangeJournal {
   async forget(): Promise<void> {
     this.actual = undefined;
     this.before = undefined;
+    this.startFailure = undefined;
     await this.#save();
   }
 
@@ -164,6 +170,7 @@ export class ChangeJournal {
       resource: this.#resource,
       actual: this.actual?.envelope,
       before: this.before?.envelope,
+      startFailure: this.startFailure,
       pending: this.pending && { ...this.pending, spec: this.pending.spec?.envelope },
     };
   }

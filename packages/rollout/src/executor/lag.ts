@@ -6,7 +6,7 @@ import type { Executor } from './executor.js';
 /**
  * How a node differs from its desired state, worst first.
  *
- * - `missed`: it lacks a committed version.
+ * - `missed`: it lacks a committed version, or a rollback could not start its version.
  * - `reassigned`: its version is still committed for other selectors, as after a change of tags.
  * - `diverged`: it has a version that was never committed, or is due for a restart or a repair. This
  *   can happen to most nodes at once, as after an interrupted rollout.
@@ -24,7 +24,7 @@ export function lagOf(executor: Executor, committed: readonly Spec[]): Lag | und
   const { actual, desired, admission, condition } = executor;
   if (desired?.content === undefined || executor.stateProblem !== undefined) return undefined;
   if (executor.has(desired)) return condition.isStale ? 'diverged' : undefined;
-  if (actual === undefined) return 'missed';
+  if (actual === undefined || condition.startProblem !== undefined) return 'missed';
   if (isSame(actual, desired)) return 'diverged';
   const isRollingOut = admission?.isFinished === false && compare(admission.spec, desired) > 0;
   if (isRollingOut && executor.has(admission.spec)) return undefined;

@@ -298,6 +298,8 @@ export class ResourceChanger {
     if (signal.aborted) return failure;
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
     const pending = { ...back, isRollingBack: true, failure: { message, output } };
+    // A rollback may skip whatever the change has not touched, so it makes up for no earlier one.
+    const { startFailure } = this.#journal;
     // Record it before the drain, or a restart would resume the change that has failed.
     await this.#record(pending, change);
     try {
@@ -306,13 +308,19 @@ export class ResourceChanger {
     } catch (error) {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
-      await this.#journal.confirm(spec);
+      const problem = stepError(error).message;
+      const hasStarted = this.#journal.pending?.phase === 'check';
+      await this.#journal.confirm(spec, hasStarted ? startFailure : problem);
       const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
-      const reason = `${message} (${what} also failed: ${stepError(error).message})`;
+      const reason = `${message} (${what} also failed: ${problem})`;
       return isHalted ? new HaltedError('undo-failed', reason) : new StepError(reason, output);
     }
-    await this.#journal.confirm(spec);
-    const reason = `${message} (${await describeRollback(back, change.resource)})`;
+    await this.#journal.confirm(spec, startFailure);
+    const state =
+      startFailure === undefined
+        ? await describeRollback(back, change.resource)
+        : `${spec?.version} has still not been started`;
+    const reason = `${message} (${state})`;
     if (isHalted) return new HaltedError('undone', reason);
     return spec === undefined ? new StepError(reason, output) : new RestoredError(reason, output);
   }

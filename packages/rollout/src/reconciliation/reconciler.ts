@@ -7,11 +7,12 @@ import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
+import type { ManagedResource } from '../host/managed-resource.js';
 import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { compare, type Spec } from '../protocol/spec.js';
+import { compare, isSame, type Spec } from '../protocol/spec.js';
 import { ReconciliationLeases } from './clearance.js';
 
 /**
@@ -224,7 +225,10 @@ export class Reconciler {
       if (!progress.isPrepared) return;
       this.#prefetchPrevious(spec, progress);
     }
-    const leases = new ReconciliationLeases(this.#host, store, spec);
+    // Until it has succeeded, this replaces the refreshes, which must not wait for other nodes.
+    const isRetry = isSame(executor.actual, spec) && executor.condition.startProblem !== undefined;
+    const isLocal = isRetry && onlyReloads(this.#host.resource(executor.name));
+    const leases = new ReconciliationLeases(this.#host, store, spec, { isLocal });
     const change = async () => {
       if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
       progress.isPrepared = false;
@@ -255,9 +259,7 @@ export class Reconciler {
     if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
     if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
-    // A file without a drain period only triggers a reload, which interrupts nothing, so don't wait
-    // for other nodes. Delaying the reload could leave a load balancer pointing at dead servers.
-    const isLocal = resource.drainMs === undefined && resource.isEmpty === undefined;
+    const isLocal = onlyReloads(resource);
     const leases = new ReconciliationLeases(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, leases, progress, async () => {
       if (executor.actual !== actual || !isFree(executor) || !leases.isValid) return;
@@ -365,6 +367,14 @@ export class Reconciler {
 /** Whether the desired state neither replaces an uncommitted spec nor forgets it. */
 function isOrphaned(spec: Spec, desired: Spec | undefined): boolean {
   return desired === undefined || (desired.content === undefined && compare(spec, desired) > 0);
+}
+
+/**
+ * A file without a drain period only triggers a reload, which interrupts nothing, so applying it
+ * again needs no other node. Waiting for one could leave a load balancer pointing at dead servers.
+ */
+function onlyReloads(resource: ManagedResource | undefined): boolean {
+  return resource?.drainMs === undefined && resource?.isEmpty === undefined;
 }
 
 /** Whether neither a task nor a rollout is using the resource. */

@@ -105,6 +105,8 @@ export class Convergence {
       if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
+      if (desired && service.unstarted.has(plugin) && !this.#mustWait(place, desired))
+        problems.push(['a version is never started', `${resource} on ${machine.name}`]);
     }
     return problems;
   }

@@ -57,7 +57,8 @@ function* misrouted(service: Service, peers: readonly Service[]): Generator<stri
     const { actual, desired } = executorOf(service, plugin) ?? {};
     const isReassigned = machine.engine(plugin).parts.store.all.some(({ id }) => id === actual?.id);
     if (isReassigned && 2 * substitutes.length < peers.length) return false;
-    return lacks(service, plugin) && (actual?.atMs ?? 0) < (desired?.atMs ?? 0);
+    const isOld = (actual?.atMs ?? 0) < (desired?.atMs ?? 0);
+    return lacks(service, plugin) && (isOld || service.unstarted.has(plugin));
   };
   if (service.isServing && substitutes.length > 0 && machine.plugins.some(isOlder))
     yield 'a node that is behind gets requests';
@@ -94,7 +95,9 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
 
 function lacks(service: Service, plugin: PluginName): boolean {
   const desired = executorOf(service, plugin)?.desired;
-  return desired !== undefined && desired.version !== service.installed[plugin];
+  if (desired === undefined) return false;
+  const isUnstarted = service.unstarted.has(plugin) && !executorOf(service, plugin)?.isRunning;
+  return desired.version !== service.installed[plugin] || isUnstarted;
 }
 
 function executorOf({ machine, name }: Service, plugin: PluginName) {

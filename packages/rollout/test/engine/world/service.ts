@@ -35,6 +35,8 @@ export class Service {
   readonly refusals: Partial<Record<PluginName, string | undefined>> = {};
   /** The version whose start command hangs. */
   hangsOn: string | undefined;
+  /** Whether the start command fails before it has stopped the running process. */
+  hasBrokenStart = false;
   /** Whether the start command restarts the agent, as `tserf unit restart tserf` does. */
   restartsAgent = false;
   /** The plugins whose last activation has not been followed by a complete start command. */
@@ -141,7 +143,7 @@ export class Service {
       activate: async (spec: Spec | undefined, step: EngineStep) => {
         monitor.activating(this, plugin, spec, step);
         if (plugin === 'deploy') database.activating(this, spec, step);
-        this.#healthyFromMs = Number.POSITIVE_INFINITY;
+        if (!this.hasBrokenStart) this.#healthyFromMs = Number.POSITIVE_INFINITY;
         await agent.pause(clock.between(50, 500));
         this.installed[plugin] = spec?.version;
         this.unstarted.add(plugin);
@@ -158,6 +160,7 @@ export class Service {
         const marker = restartMarkerOf?.('start') ?? '';
         if (restartMarkers.has(marker)) return;
         enter('starting');
+        if (this.hasBrokenStart) throw new StepError('the hook failed');
         const startMs = clock.between(0.3, 3) * second;
         this.started.push(spec?.version);
         this.#restart(startMs);
