@@ -128,7 +128,7 @@ test('the history is sorted by time, in columns', async () => {
     beganMs: 0,
     result: 'succeeded',
     nodes: { count: 2, names: ['web-1', 'web-2'] },
-    endedMs: new Date(2026, 11, day, 2, 10).getTime(),
+    endedMs: new Date(2024, 11, day, 2, 10).getTime(),
     ...more,
   });
   const agent = agentWith({
@@ -221,4 +221,31 @@ test('a history that lacks the entries of a silent node says so, and exits with 
   const { code, stdout, stderr } = await run(['history'], agentWith({ history }));
   expect(stdout + stderr).toContain('Entries may be missing: no response from web-2');
   expect(code).toBe(1);
+});
+
+test('the history marks an entry that is dated in the future', async () => {
+  const entry = (version: string, endedMs: number) => ({
+    id: version,
+    coordinator: 'ops',
+    beganMs: 0,
+    resource: 'shop',
+    action: 'update',
+    version,
+    by: 'ada',
+    endedMs,
+    result: 'succeeded',
+    nodes: { count: 1, names: ['web-1'] },
+  });
+  const entries = [entry('2', Date.now() + 86_400_000), entry('3', Date.now() + 1_000)];
+  const kind = { command: 'deploy', noun: 'app' };
+  const reply = { kind, omitted: 0, silent: { count: 0, names: [] } };
+  const history = [
+    { ...reply, entries },
+    { ...reply, entries: [] },
+  ];
+
+  const { stdout } = await run(['history'], agentWith({ history }));
+
+  expect(stdout).toMatch(/^.*\d +ada +deploy shop 3 .*\n.*\(future\) +ada +deploy shop 2 /);
+  expect(stdout).toContain('they may have happened before the entries above them');
 });

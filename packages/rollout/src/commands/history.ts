@@ -20,6 +20,12 @@ type Entry = HistoryEntry & { readonly command: string };
 
 const weekMs = 7 * 86_400_000;
 
+/** How far the clocks of a working cluster may differ. */
+const clockSkewMs = 5 * 60_000;
+
+const postdatedNote =
+  'Entries marked (future) are ahead of this clock, so they may have happened before the entries above them.';
+
 export const command = defineCommand({
   usage: 'history [options] [file ...]',
   argument: 'file',
@@ -77,8 +83,9 @@ async function show(
       entries.map((entry) => ({ ...entry, command: commandOf(entry, kind) })),
     )
     .sort((one, other) => one.endedMs - other.endedMs);
-  const text =
-    fitTable(entries.map(lineOf), { columns }).flat().join('\n') || 'No changes in this period';
+  const lines = fitTable(entries.map(lineOf), { columns }).flat();
+  if (entries.some(isPostdated)) lines.push('', postdatedNote);
+  const text = lines.join('\n') || 'No changes in this period';
   const json = entries.map((entry) => historyJson(entry, entry.command));
   const silences = new Set(histories.flatMap(({ silent }) => noResponseFrom(silent) ?? []));
   const notes = [...silences].map((silence) => `Entries may be missing: ${showValue(silence)}`);
@@ -104,7 +111,12 @@ function lineOf(entry: Entry): readonly string[] {
   const why = reason === undefined ? '' : `: ${reason}`;
   // If the reason already starts with the result, as in "canceled by ada", print only the reason.
   const end = nodes.count === 0 && reason?.startsWith(`${result} `) ? reason : outcome + why;
-  return [timeText(endedMs), isReconcile ? action : by, what, end].map(showValue);
+  const time = timeText(endedMs) + (isPostdated(entry) ? ' (future)' : '');
+  return [time, isReconcile ? action : by, what, end].map(showValue);
+}
+
+function isPostdated({ endedMs }: Entry): boolean {
+  return endedMs > Date.now() + clockSkewMs;
 }
 
 /** Formats a timestamp in local time, such as `Dec 24 02:10`. */
