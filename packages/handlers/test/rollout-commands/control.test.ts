@@ -136,3 +136,29 @@ test.each([
 
   expect((await run(['deploy', 'cancel', 'shop'], agent)).stdout).toContain(text);
 });
+
+/** Builds the `status` response for an app while a rollout of another resource concerns it. */
+function busyWith(command: string, resource: string) {
+  const nodes = [{ name: 'web-1', isCurrent: true, relatedRollout: { command, resource } }];
+  return { resources: [{ resource: 'shop', nodes }] };
+}
+
+test.each(['cancel', 'unlock', 'promote'])("%s acts on the app's secrets", async (verb) => {
+  const agent = agentWith({ status: [busyWith('deploy', 'shop/secrets'), ...leasedTo(rollout)] });
+
+  await run(['deploy', verb, 'shop'], agent);
+
+  expect(agent.sent()).toMatchObject({ verb, resource: 'shop/secrets', rollout: rollout.rollout });
+});
+
+test.each([
+  ['push', '/etc/my shop.conf', "tserf push cancel '/etc/my shop.conf'"],
+  ['deploy', 'blog/secrets', 'tserf deploy cancel blog/secrets'],
+])('cancel only names the command for a %s of %s', async (command, resource, remedy) => {
+  const agent = agentWith({ status: [busyWith(command, resource)] });
+
+  const { code, stdout } = await run(['deploy', 'cancel', 'shop'], agent);
+
+  expect(stdout).toContain(remedy);
+  expect([code, agent.sent()]).toEqual([1, null]);
+});

@@ -1,3 +1,4 @@
+import { shellWord } from '@tserf/agent/plugin';
 import {
   CommandError,
   countNodes,
@@ -8,6 +9,7 @@ import {
   showValue,
   text,
 } from '@tserf/command';
+import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeSample } from '../protocol/limits.js';
@@ -40,19 +42,39 @@ export const controlTexts = {
   },
 } as const satisfies Record<ControlVerb, object>;
 
-/** Finds the running rollout of a resource. `id` is a prefix of the rollout's ID. */
+/**
+ * Finds the running rollout of a resource or, if there is none, of one of its auxiliary resources.
+ * `id` is a prefix of the rollout's ID.
+ */
 export async function findRollout(
   client: RpcClient,
   kind: RolloutKind,
-  resource: string,
-  id = '',
-): Promise<RolloutRef> {
+  request: {
+    readonly verb: ControlVerb;
+    readonly resource: string;
+    readonly id?: string | undefined;
+  },
+): Promise<{ resource: string; rollout: RolloutRef }> {
+  const { verb, resource, id = '' } = request;
   const nodes = await askNodeStatuses(client, kind, resource);
   const leases = nodes.flatMap(({ leasedTo }) => leasedTo ?? []);
   const running = [...new Map(leases.map((each) => [each.rollout, each])).values()];
   const [match, another] = running.filter(({ rollout }) => rollout.startsWith(id));
-  if (match !== undefined && another === undefined) return match;
-  if (running.length === 0) throw new CommandError(`no rollout of ${resource} is running`);
+  if (match !== undefined && another === undefined) return { resource, rollout: match };
+  if (running.length === 0) {
+    const related = nodes.flatMap(({ relatedRollout }) => relatedRollout ?? []);
+    const auxiliary = related.find(
+      (each) => each.command === kind.command && ownerOf(kind, each.resource) === resource,
+    );
+    if (auxiliary !== undefined)
+      return findRollout(client, kind, { ...request, resource: auxiliary.resource });
+    const [other] = related;
+    const hint =
+      other === undefined
+        ? ''
+        : `, but one of ${other.resource} holds its service: run "tserf ${other.command} ${verb} ${shellWord(other.resource)}"`;
+    throw new CommandError(showValue(`no rollout of ${resource} is running${hint}`));
+  }
   const ids = running.map(({ rollout, coordinator }) => `${shortId(rollout)} on ${coordinator}`);
   throw new CommandError(
     match === undefined

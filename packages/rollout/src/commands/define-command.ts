@@ -223,8 +223,8 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
     examples: example(kind, definition, verb, meaning),
     failure,
     async run(context, client) {
-      const [resource = ''] = context.args;
-      const rollout = await findRollout(client, kind, resource, context.flags.rollout);
+      const request = { verb, resource: context.args[0] ?? '', id: context.flags.rollout };
+      const { resource, rollout } = await findRollout(client, kind, request);
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const reply = await submitter.operator.control(verb, resource, rollout);
       if (verb === 'unlock') return unlockResult(resource, rollout, reply);

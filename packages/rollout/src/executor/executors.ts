@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf, serviceKey } from '@tserf/agent/plugin';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
@@ -250,6 +250,7 @@ export class Executors {
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
       action: isRollout && admitted?.id === holder.id ? actionOf(admitted) : undefined,
+      relatedRollout: isRollout ? undefined : this.#relatedRollout(name, resource),
       problem: problem && clipReason(problem),
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
@@ -281,11 +282,22 @@ export class Executors {
     return ` (run "tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}")`;
   }
 
+  #auxiliariesOf(owner: string): string[] {
+    const { kind } = this.#host;
+    return [...this.#byName.keys()].filter((name) => ownerOf(kind, name) === owner).sort();
+  }
+
+  #relatedRollout(name: string, { service }: ManagedResource): ResourceState['relatedRollout'] {
+    const host = this.#host;
+    const keys = this.#auxiliariesOf(name).map((each) => resourceKey(host, each));
+    if (service !== undefined) keys.push(serviceKey(service));
+    return keys.map((key) => host.leases.holderOf([key])?.cancel).find(Boolean);
+  }
+
   /** The first problem and the first warning among the auxiliary resources of an owner. */
   async #auxiliaryState(owner: Executor): Promise<Pick<ResourceState, 'problem' | 'warning'>> {
-    const { kind } = this.#host;
-    const names = [...this.#byName.keys()].filter((name) => ownerOf(kind, name) === owner.name);
-    const states = await Promise.all(names.sort().map((name) => this.stateOf(name)));
+    const names = this.#auxiliariesOf(owner.name);
+    const states = await Promise.all(names.map((name) => this.stateOf(name)));
     const first = (field: 'problem' | 'warning') => {
       const state = states.find((each) => each?.[field] !== undefined);
       return state && `${state.resource}: ${state[field]}`;

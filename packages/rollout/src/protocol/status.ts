@@ -1,4 +1,4 @@
-import { areValidDigests, z } from '@tserf/agent/plugin';
+import { areValidDigests, leaseHolderSchema, z } from '@tserf/agent/plugin';
 import { rolloutActionSchema } from './history.js';
 import {
   idSchema,
@@ -27,6 +27,8 @@ const stateSchema = z.object({
   leasedTo: rolloutRefSchema.optional(),
   /** That rollout's action, once the node has admitted it. */
   action: rolloutActionSchema.optional(),
+  /** A rollout of an auxiliary resource, or of another resource of the same service. */
+  relatedRollout: leaseHolderSchema.shape.cancel,
   /** Why the node lacks the desired version, how it has drifted, or why its service is down. */
   problem: reasonSchema.optional(),
   /**

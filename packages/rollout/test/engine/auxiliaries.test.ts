@@ -62,3 +62,17 @@ test('a node that crashes between storing secrets and restarting its app restart
 
   expect(secrets()).toEqual(['s1']);
 });
+
+test.for([
+  ['deploy', 'shop/secrets'],
+  ['files', 'shop.conf'],
+] as const)("an app's status names the running %s of %s", async ([plugin, resource]) => {
+  const { world, clock, ops, client, begin } = await runningCluster(2);
+  void (plugin === 'deploy' ? client.setSecrets('shop', 's1') : begin(resource, '1'));
+  await clock.run(3 * second);
+
+  const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+
+  const { command } = ops.engine(plugin).parts.host.kind;
+  expect(resources[0]?.nodes[0]?.relatedRollout).toEqual({ command, resource });
+});
