@@ -281,7 +281,7 @@ function instanceOf(
   const verdict = instanceState(placement);
   const { state } = verdict;
   const offline = state === 'offline' ? absence : undefined;
-  const sinceMs = offline?.sinceMs ?? sinceOf(state, previous, facts);
+  const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);
   const isPlanned = state === 'drained' || offline?.cause === 'stopped';
   const mayBeRestarting = state === 'rejected' && placement.pools.some(isRunning);
   const isInGrace =
@@ -290,6 +290,20 @@ function instanceOf(
     (mayBeRestarting && facts.nowMs - sinceMs < rejectedGraceMs) ||
     (isPlanned && !isOverdue({ sinceMs }, facts));
   return { node, ...verdict, ...(version !== undefined && { version }), sinceMs, isInGrace };
+}
+
+/**
+ * `rejected` and `unknown` share one grace period. Otherwise, a balancer whose agent keeps
+ * restarting would renew it forever.
+ */
+function instanceSinceMs(
+  state: ServiceInstance['state'],
+  previous: ServiceInstance | undefined,
+  facts: StatusFacts,
+): number {
+  const isInDoubt = (each: typeof state) => each === 'rejected' || each === 'unknown';
+  if (previous && isInDoubt(previous.state) && isInDoubt(state)) return previous.sinceMs;
+  return sinceOf(state, previous, facts);
 }
 
 type Verdict = Pick<ServiceInstance, 'state' | 'reason'>;

@@ -34,7 +34,10 @@ const serviceInstanceSchema = z.object({
   /** Explains the state, if its name doesn't say enough. */
   reason: z.string().optional(),
   version: z.string().optional(),
-  /** When this agent first saw this state. For `offline`, when the node went away. */
+  /**
+   * When this agent first saw this state, where `rejected` and `unknown` count as one. For
+   * `offline`, when the node went away.
+   */
   sinceMs: time,
   /**
    * Whether the instance is not serving but is expected back: it is `starting`, or it has been

@@ -69,6 +69,13 @@ test('a rejection has a grace period for restarts, but a dead balancer has none'
   expect(all.map(({ services }) => services[0]?.isInGrace)).toEqual([true, false, false]);
 });
 
+test('passing through unknown does not renew the grace period of a rejection', () => {
+  const first = statusOf([rejects(...webs)]);
+  const previous = statusOf([{ status: 'left' }], { previous: first, nowMs: 20_000 });
+  const later = statusOf([rejects(...webs)], { previous, nowMs: 30_000 });
+  expect(later.services).toMatchObject([{ state: 'outage', isInGrace: false }]);
+});
+
 test('a balancer in maintenance has no say while there is another', () => {
   const records = [{ type: 'maintenance', node: 'lb-0', by: 'ada', atMs: 0, untilMs: 1 }] as const;
 
