@@ -54,7 +54,7 @@ export class Alerter {
   readonly #periods: Periods;
   /** How long each problem has been visible. */
   readonly #seen = new Stopwatches();
-  /** How long each problem has warranted an alert. */
+  /** How long each problem has warranted an alert, not counting the time that it was unknown. */
   readonly #opening = new Stopwatches();
   /** How long each open alert's problem has been gone. */
   readonly #closing = new Stopwatches();
@@ -78,7 +78,7 @@ export class Alerter {
     const { groupWaitMs } = this.#periods;
     const unreported = this.#unreported(assessment, ledger, now);
     const alertable = unreported.filter((problem) => this.#isAlertable(problem, now));
-    const agesMs = this.#opening.run(keysOf(alertable), now);
+    const agesMs = this.#opening.run(keysOf(alertable), now, assessment.unknown.map(keyOf));
     const closed = this.#closings(assessment, ledger, now);
     if (alertable.length === 0) return { opened: [], closed };
 

@@ -28,20 +28,22 @@ export type Outcome = 'recovered' | 'maintenance' | 'removed';
 /** A cluster status, interpreted for alerting. */
 export interface Assessment {
   readonly problems: readonly Problem[];
+  /** The services and instances whose state is unknown, which may hide a problem. */
+  readonly unknown: readonly Subject[];
   /** Undefined while the subject still has its problem, or it is too early to tell. */
   outcomeOf(subject: Subject): Outcome | undefined;
 }
 
 /** Finds the problems in the status that the node `self` sees. */
 export function assess(status: ClusterStatus, self: string, ledger: Ledger): Assessment {
-  if (!status.isSettled) return { problems: [], outcomeOf: () => undefined };
+  if (!status.isSettled) return { problems: [], unknown: [], outcomeOf: () => undefined };
   const problems = [
     ...status.services.flatMap(serviceProblems),
     ...status.services.flatMap(serviceWarnings),
     ...status.nodes.flatMap(nodeProblems),
   ];
   const outcomeOf = outcomesIn(status);
-  if (!isCutOff(status, self, ledger)) return { problems, outcomeOf };
+  if (!isCutOff(status, self, ledger)) return { problems, unknown: status.services.flatMap(unknownSubjects), outcomeOf };
 
   // An isolated node can only vouch for its own isolation and its own services.
   const isLocal = (subject: Subject) =>
@@ -53,6 +55,7 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
       ...(isExpected ? [] : [isolation]),
       ...problems.filter((each) => isLocal(each.subject)),
     ],
+    unknown: [],
     outcomeOf: (subject) => (isLocal(subject) ? outcomeOf(subject) : undefined),
   };
 }
@@ -76,6 +79,13 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
+}
+
+function unknownSubjects({ name: service, state, nodes }: ServiceSummary): Subject[] {
+  const instances = nodes
+    .filter(({ state }) => state === 'unknown')
+    .map(({ node }): Subject => ({ type: 'service', service, node }));
+  return state === 'unknown' ? [{ type: 'outage', service }, ...instances] : instances;
 }
 
 function serviceWarnings({ name: service, state, warnings }: ServiceSummary): Problem[] {

@@ -27,7 +27,7 @@ export class ForgottenNodes {
     ]);
     this.#seen = seen;
     return {
-      problems: assessment.problems,
+      ...assessment,
       outcomeOf: (subject) =>
         subject.type === 'node' && !seen.has(subject.node)
           ? undefined

@@ -19,7 +19,7 @@ import { type Channel, type Report, RetryLaterError, sendLimitMs } from '../chan
 import { ChannelPeers, peerLimit } from './peers.js';
 import { askReasons } from './reasons.js';
 import type { SavedLedger } from './saved-ledger.js';
-import { type Candidate, type Peer, takeoverMs, waitMsOf } from './turns.js';
+import { type Candidate, type Peer, startingMs, takeoverMs, waitMsOf } from './turns.js';
 
 export interface SenderHost {
   readonly context: Pick<
@@ -74,6 +74,7 @@ export class Sender {
   readonly #due = new Stopwatches();
   /** Staggers nodes that are ranked too low to know about each other. */
   readonly #jitterMs = Math.random() * takeoverMs;
+  readonly #startedAtMs = performance.now();
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   #isInMaintenance = false;
@@ -94,7 +95,7 @@ export class Sender {
       members: host.isShared ? host.context.members : () => [],
       request: host.context.request,
       state: () => ({
-        fitness: this.#self.fitness,
+        fitness: this.#fitness,
         isSending: this.#isSending,
         digest: ledger.digest,
       }),
@@ -142,9 +143,13 @@ export class Sender {
   }
 
   get #self(): Candidate {
-    const isUnable = this.#isFailing || this.#stopping.signal.aborted;
-    const fitness = this.#isInMaintenance ? 'maintenance' : 'ready';
-    return { name: this.#host.node, fitness: isUnable ? 'failing' : fitness };
+    return { name: this.#host.node, fitness: this.#fitness };
+  }
+
+  get #fitness(): Candidate['fitness'] {
+    if (this.#isFailing || this.#stopping.signal.aborted) return 'failing';
+    if (this.#isInMaintenance) return 'maintenance';
+    return performance.now() - this.#startedAtMs < startingMs ? 'starting' : 'ready';
   }
 
   async #step(): Promise<void> {
@@ -187,7 +192,8 @@ export class Sender {
       ...changes.closed.map(({ subject }) => `close ${keyOf(subject)}`),
       ...notices.ids,
     ];
-    const agesMs = this.#due.run(time.monotonicMs < this.#retryAtMs ? [] : parts, time);
+    const paused = assessment.unknown.map((subject) => `open ${keyOf(subject)}`);
+    const agesMs = this.#due.run(time.monotonicMs < this.#retryAtMs ? [] : parts, time, paused);
     const dueForMs = agesMs.length === 0 ? undefined : Math.max(...agesMs);
     return { status, due: { changes, notices }, dueForMs };
   }

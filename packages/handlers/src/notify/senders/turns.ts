@@ -4,7 +4,13 @@ import { byCodePoint } from '@tserf/agent/plugin';
  * A node's fitness to send, best first. `failing` means that its last delivery failed or that it is
  * stopping.
  */
-export const fitnesses = ['ready', 'maintenance', 'failing'] as const;
+export const fitnesses = ['ready', 'starting', 'maintenance', 'failing'] as const;
+
+/**
+ * How long a sender counts as `starting`. It does not know how long a problem has lasted, so it
+ * would wait out the grace period again while the others wait for it.
+ */
+export const startingMs = 60_000;
 
 /** A node that can send to a channel. */
 export interface Candidate {
