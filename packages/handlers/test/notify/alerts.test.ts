@@ -201,7 +201,7 @@ test('a flapping service sends a few messages, and no other problem waits for it
     'notes: 2 of 3 serving; down on web-1 (refused)',
     'notes: 3 of 3 serving; up again on web-1',
     'notes: 2 of 3 serving; down on web-1 (refused); flapping',
-    'warning about disk on web-2 (93 % full)',
+    'warning on web-2 (disk): 93 % full',
     'notes: 3 of 3 serving; up again on web-1',
   ]);
 });
@@ -225,10 +225,10 @@ test('a reboot does not resolve a warning', async () => {
   await minutes(1);
   await cluster.boot('web-1');
   await minutes(1);
-  expect(cluster.takeMessages()).toEqual(['warning about disk on web-1 (93 % full)']);
+  expect(cluster.takeMessages()).toEqual(['warning on web-1 (disk): 93 % full']);
   cluster.node('web-1').warnings = [];
   await minutes(1);
-  expect(cluster.takeMessages()).toEqual(['resolved: warning about disk on web-1']);
+  expect(cluster.takeMessages()).toEqual(['resolved: warning on web-1 (disk)']);
 });
 
 test('an outage that ends while the channel is unreachable is still mentioned', async () => {
@@ -272,7 +272,7 @@ test('a service whose health stays unknown is reported, unless it simply has no 
   await minutes(1);
 
   expect(cluster.takeMessages()).toEqual([
-    'health warning about notes (a failure on web-1 would go unnoticed: its checks are inconclusive)',
-    'resolved: health warning about notes',
+    'warning for notes (health): a failure on web-1 would go unnoticed: its checks are inconclusive',
+    'resolved: warning for notes (health)',
   ]);
 });

@@ -31,6 +31,24 @@ async function start(...balancers: string[]): Promise<VirtualCluster> {
   return cluster;
 }
 
+/** Starts three web servers behind lb-1. All nodes send alerts, and lb-1 is the first by name. */
+async function startWithAllSending(): Promise<VirtualCluster> {
+  const cluster = await VirtualCluster.start(() => 'ops', {
+    'lb-1': [],
+    ...Object.fromEntries(webServers.map((name) => [name, ['notes']])),
+  });
+  cluster.node('lb-1').pools = [running];
+  await minutes(2);
+  return cluster;
+}
+
+/** Restarts the agent of lb-1, during which the service is unknown for five seconds. */
+async function restartBalancer(cluster: VirtualCluster): Promise<void> {
+  await cluster.shutDown('lb-1');
+  await seconds(5);
+  await cluster.boot('lb-1');
+}
+
 /** Returns the messages of the next six minutes, by which time every grace period has expired. */
 async function nextMessages(cluster: VirtualCluster): Promise<string[]> {
   await minutes(6);
@@ -66,8 +84,8 @@ test.for([
     cause: 'is dead beside a live one',
     balancers: ['lb-1', 'lb-2'],
     pool: dead,
-    alert: `balancer warning about notes (haproxy on lb-1 is not running: ${dead.reason})`,
-    recovery: 'resolved: balancer warning about notes',
+    alert: `warning for notes (balancer): haproxy on lb-1 is not running: ${dead.reason}`,
+    recovery: 'resolved: warning for notes (balancer)',
     incident: 'warning balancer of notes',
   },
 ])(
@@ -106,8 +124,8 @@ test.for([
     const messages = await nextMessages(cluster);
     expect(messages.map((text) => text.split('\n'))).toEqual([
       [
+        'notes is in an unknown state, and may be up or down (a failure on web-1 and 2 more would go unnoticed: haproxy on lb-1 is silent, because its agent is gone or hangs)',
         expect.stringMatching(`^lb-1 ${verb} 4\\d seconds ago$`),
-        'health warning about notes (a failure on web-1 and 2 more would go unnoticed: haproxy on lb-1 is silent, because its agent is gone or hangs)',
       ],
     ]);
 
@@ -118,7 +136,7 @@ test.for([
     await seconds(30);
     cluster.setStarting('lb-1', false);
     expect(await nextMessages(cluster)).toEqual([
-      'lb-1 is back; proxy: 1 of 1 serving\nresolved: health warning about notes',
+      'lb-1 is back; proxy: 1 of 1 serving\nresolved: warning for notes (health)',
     ]);
   },
 );
@@ -141,4 +159,66 @@ test('the warning about a dead balancer is not resolved by the death of the othe
   expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes is down: .*$/)]);
   cluster.node('lb-2').pools = [running];
   expect(await nextMessages(cluster)).toEqual(['notes is up again: 3 of 3 serving']);
+});
+
+const rejectedAlert = 'notes is down: 0 of 3 serving (haproxy on lb-1: it cannot connect)';
+
+test("a restart of the balancer's agent does not delay the alert, even if it is the sender", async () => {
+  const cluster = await startWithAllSending();
+  cluster.node('lb-1').pools = [rejecting(webServers)];
+  await seconds(14);
+  await restartBalancer(cluster);
+  await seconds(25);
+  expect(cluster.takeMessages()).toEqual([rejectedAlert]);
+  expect(await nextMessages(cluster)).toEqual([]);
+});
+
+test('an outage is reported although the service keeps passing through unknown', async () => {
+  const cluster = await startWithAllSending();
+  cluster.node('lb-1').pools = [rejecting(webServers)];
+  for (let round = 0; round < 5; round += 1) {
+    await seconds(5);
+    await restartBalancer(cluster);
+  }
+  expect(cluster.takeMessages()).toEqual([rejectedAlert]);
+});
+
+test('another node takes over from a silent sender although the outage is unknown at times', async () => {
+  const cluster = await startWithAllSending();
+  // The first sender keeps answering its peers, but doesn't see the outage.
+  cluster.node('lb-1').lost = webServers;
+  for (let round = 0; round < 8; round += 1) {
+    cluster.node('lb-1').pools = [dead];
+    await seconds(8);
+    cluster.node('lb-1').pools = [{ ...running, state: 'unknown' }];
+    await seconds(4);
+  }
+  expect(cluster.takeMessages().filter((text) => text.startsWith('notes is down'))).toHaveLength(1);
+});
+
+test('an outage that becomes unknown is reported as such, and nothing suggests that it is over', async () => {
+  const cluster = await startWithAllSending();
+  cluster.node('lb-1').pools = [dead];
+  await seconds(25);
+  expect(cluster.takeMessages()).toEqual([expect.stringMatching(/^notes is down/)]);
+
+  // The recovery is too short to be reported.
+  cluster.node('lb-1').pools = [running];
+  await seconds(2);
+  await cluster.kill('lb-1');
+  expect(await nextMessages(cluster)).toEqual([
+    expect.stringMatching(/^notes is in an unknown state, and may be up or down \(.*\nlb-1 failed/),
+  ]);
+
+  cluster.node('lb-1').pools = [rejecting(webServers)];
+  await cluster.boot('lb-1');
+  expect(await nextMessages(cluster)).toEqual([
+    'lb-1 is back\nnotes is still down: 0 of 3 serving',
+  ]);
+  expect(cluster.incidents).not.toContain('resolve outage notes');
+
+  cluster.node('lb-1').pools = [running];
+  expect(await nextMessages(cluster)).toEqual([
+    'notes is up again: 3 of 3 serving\nresolved: warning for notes (health)',
+  ]);
 });

@@ -275,7 +275,7 @@ test('a warning is sent with its message, and is an incident of lower severity',
   await handler.stop();
 
   const dedup_key = 'tserf warning disk on web-1';
-  const summary = 'warning about disk on web-1 (93 % full)';
+  const summary = 'warning on web-1 (disk): 93 % full';
   expect(posts.map(({ body }) => JSON.parse(body))).toMatchObject([
     { event_action: 'trigger', dedup_key, payload: { summary, severity: 'warning' } },
     { event_action: 'resolve', dedup_key },

@@ -164,6 +164,7 @@ export class VirtualCluster {
     const works = { status: 'alive', absence: undefined, isUnreachable: false, lost: [] };
     Object.assign(node, works, { routeError: undefined });
     if (node.agent !== undefined || node.channel === undefined) return;
+    this.#statuses.delete(node);
     const ledger = new SavedLedger({
       value: node.disk ? JSON.parse(node.disk) : ledgerFormat.empty,
       async save(data) {

@@ -43,7 +43,8 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
     ...status.nodes.flatMap(nodeProblems),
   ];
   const outcomeOf = outcomesIn(status);
-  if (!isCutOff(status, self, ledger)) return { problems, unknown: status.services.flatMap(unknownSubjects), outcomeOf };
+  if (!isCutOff(status, self, ledger))
+    return { problems, unknown: status.services.flatMap(unknownSubjects), outcomeOf };
 
   // An isolated node can only vouch for its own isolation and its own services.
   const isLocal = (subject: Subject) =>

@@ -2,6 +2,7 @@ import { type ClusterStatus, plural } from '@tserf/agent/plugin';
 import { groupBy } from '../../shared/group-by.js';
 import type { Closing, Opening } from './alerter.js';
 import { isFailing, type Outcome } from './assessment.js';
+import type { Ledger } from './ledger.js';
 import { keyOf, type Subject } from './subject.js';
 import { nameList, plainName } from './text.js';
 
@@ -14,7 +15,7 @@ export type Reasons = ReadonlyMap<string, string>;
  */
 const ownLines = 3;
 
-/** Maximum number of services listed in a node's line. */
+/** Maximum number of services listed in a node's line, or as still down. */
 const shownServices = 5;
 
 /** The lines of an alert, with the most user-visible problems first. */
@@ -25,10 +26,10 @@ export function alertLines(
 ): string[] {
   const outages = ofType(opened, 'outage');
   const isOut = (service: string) => outages.some(({ subject }) => subject.service === service);
-  const because = (all: readonly { readonly subject: Subject }[]) => {
-    const reason = all.map(({ subject }) => reasons.get(keyOf(subject))).find(Boolean);
-    return reason === undefined ? '' : ` (${reason})`;
-  };
+  const reasonOf = (all: readonly HasSubject[]) =>
+    all.map(({ subject }) => reasons.get(keyOf(subject))).find(Boolean);
+  const because = (all: readonly HasSubject[]) => (reasonOf(all) ? ` (${reasonOf(all)})` : '');
+  const message = (all: readonly HasSubject[]) => (reasonOf(all) ? `: ${reasonOf(all)}` : '');
   const nodes = new Map(status.nodes.map((node) => [node.name, node]));
   const verbOf = (node: string) => (nodes.get(node)?.state === 'stopped' ? 'shut down' : 'failed');
   const instances = groupBy(ofType(opened, 'service'), ({ subject }) => subject.service);
@@ -61,13 +62,24 @@ export function alertLines(
         `${plainName(service)}: ${serving(status, service)}; down on ${nameList(nodesOf(all))}${because(all)}${flapping(all)}`,
     );
   const warningLines = batches(ofType(opened, 'warning'), ({ subject }) => subject.warning).map(
-    (all) => `${warningAbout(all)}${because(all)}`,
+    (all) => `${warningAbout(all)}${message(all)}`,
   );
-  const serviceWarningLines = ofType(opened, 'service-warning').map(
-    (each) => `${serviceWarningAbout(each)}${because([each])}`,
-  );
+  const serviceWarnings = ofType(opened, 'service-warning');
+  const isUnknown = ({ subject }: About<'service-warning'>) =>
+    subject.warning === 'health' &&
+    status.services.some(({ name, state }) => name === subject.service && state === 'unknown');
+  const unknownLines = serviceWarnings
+    .filter(isUnknown)
+    .map(
+      (each) =>
+        `${plainName(each.subject.service)} is in an unknown state, and may be up or down${because([each])}`,
+    );
+  const serviceWarningLines = serviceWarnings
+    .filter((each) => !isUnknown(each))
+    .map((each) => `${serviceWarningAbout(each)}${message([each])}`);
   return [
     ...outageLines,
+    ...unknownLines,
     ...isolationLines,
     ...nodeLines,
     ...instanceLines,
@@ -76,8 +88,13 @@ export function alertLines(
   ];
 }
 
-/** The lines of a recovery message. */
-export function recoveryLines(closed: readonly Closing[], status: ClusterStatus): string[] {
+/** The lines of a recovery message. They list the outages that go on, so as not to reassure. */
+export function recoveryLines(
+  closed: readonly Closing[],
+  status: ClusterStatus,
+  ledger: Ledger,
+): string[] {
+  if (closed.length === 0) return [];
   const outages = ofType(closed, 'outage');
   const wasOut = (service: string) => outages.some(({ subject }) => subject.service === service);
   // A node that reports itself as isolated is reported as failed by the others, so merge the two.
@@ -118,12 +135,20 @@ export function recoveryLines(closed: readonly Closing[], status: ClusterStatus)
   const serviceWarningLines = ofType(closed, 'service-warning').map(
     (each) => `resolved: ${serviceWarningAbout(each)}`,
   );
+  const stillDownLines = status.services
+    .filter(
+      ({ name, state }) =>
+        state === 'outage' && ledger.isOpen(keyOf({ type: 'outage', service: name })),
+    )
+    .slice(0, shownServices)
+    .map(({ name }) => `${plainName(name)} is still down: ${serving(status, name)}`);
   const lines = [
     ...outageLines,
     ...nodeLines,
     ...instanceLines,
     ...serviceWarningLines,
     ...warningLines,
+    ...stillDownLines,
   ];
   const isLate = closed.some(({ wasReported }) => !wasReported);
   return isLate ? [...lines, 'The alert could not be delivered in time.'] : lines;
@@ -148,6 +173,8 @@ const nodeWords: Record<Outcome, { readonly one: string; readonly many: string }
   removed: { one: 'was removed', many: 'were removed' },
 };
 
+type HasSubject = { readonly subject: Subject };
+
 type About<Type extends Subject['type']> = { readonly subject: Extract<Subject, { type: Type }> };
 
 function ofType<T extends { readonly subject: Subject }, Type extends Subject['type']>(
@@ -169,11 +196,11 @@ function nodesOf(all: readonly { readonly subject: { readonly node: string } }[]
 }
 
 function warningAbout(all: readonly [About<'warning'>, ...About<'warning'>[]]): string {
-  return `warning about ${plainName(all[0].subject.warning)} on ${nameList(nodesOf(all))}`;
+  return `warning on ${nameList(nodesOf(all))} (${plainName(all[0].subject.warning)})`;
 }
 
 function serviceWarningAbout({ subject }: About<'service-warning'>): string {
-  return `${plainName(subject.warning)} warning about ${plainName(subject.service)}`;
+  return `warning for ${plainName(subject.service)} (${plainName(subject.warning)})`;
 }
 
 function flapping(all: readonly { readonly isFlapping: boolean }[]): string {

@@ -217,7 +217,7 @@ export class Sender {
     );
     const lines = [
       ...alertLines(changes.opened, status, reasons),
-      ...recoveryLines(changes.closed, status),
+      ...recoveryLines(changes.closed, status, this.#ledger),
       ...notices.lines,
     ];
     if (await this.#deliver({ lines, incidents }, sendLimitMs)) {
