@@ -75,7 +75,7 @@ test('the node table shows memory, disk, drain, maintenance and shutdowns', asyn
   await expectText(page.locator('tbody tr').first()).toMatch(/^web-1 .* 29 % 94 %$/);
   await expectText(page.locator('tbody .health')).toBe(
     [
-      'disk needs attention',
+      'it has a warning (disk)',
       'maintenance until 15:54 (kernel upgrade)',
       'shop is drained',
       'up',

@@ -46,6 +46,10 @@ async function startNode(node: string, broken: readonly string[] = []) {
       );
       return response.ok ? response.json() : response.status;
     },
+    async problemsOf(name: string) {
+      const { nodes } = stateSchema.parse(await json('/api/state', headers));
+      return nodes.find((each) => each.name === name)?.problems;
+    },
     timeline: async () =>
       historySchema.parse(await json('/api/history?kind=release,event')).entries,
   };
@@ -88,6 +92,13 @@ test('a failed reconciliation shows its output, and appears once in the timeline
     output: 'password=secret',
   };
   await one.shows({ nodes: expect.arrayContaining([expect.objectContaining(failure)]) });
+  const behind = { kind: 'warning', name: 'behind', reason: failure.problem };
+  await vi.waitFor(
+    async () =>
+      expect(await one.problemsOf('late')).toContainEqual(expect.objectContaining(behind)),
+    patient,
+  );
+  expect(await one.problemsOf('late')).toMatchObject([behind]);
   const entries = [
     { kind: 'release', type: 'failed', action: 'reconcile', nodes: ['late'] },
     { kind: 'release', type: 'succeeded', action: 'update' },

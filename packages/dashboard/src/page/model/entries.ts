@@ -31,9 +31,9 @@ export function storyOf(entry: Entry): Story {
     case 'up':
       return ['up', `${name} is up again on `, nodes];
     case 'warning':
-      return ['problem', `Warning about ${name} on `, nodes];
+      return ['problem', 'Warning on ', nodes, ` (${name})`];
     case 'resolved':
-      return ['up', `The warning about ${name} is resolved on `, nodes];
+      return ['up', 'Resolved: warning on ', nodes, ` (${name})`];
     default:
       return ['up', nodes, ` ${type}`];
   }
@@ -42,7 +42,17 @@ export function storyOf(entry: Entry): Story {
 function pluginStory({ type, name, title, nodes }: Entry): Story {
   const mark = type === 'error' ? 'failed' : type === 'warning' ? 'problem' : 'plugin';
   const text = `${name}: ${title}`;
-  return nodes.length > 0 ? [mark, `${text} (`, nodes, ')'] : [mark, text];
+  if (nodes.length === 0) return [mark, text];
+  // If the title names the only node, link it there instead of repeating it.
+  const words = text.split(' ');
+  const at = nodes.length === 1 ? words.lastIndexOf(nodes[0] ?? '') : -1;
+  if (at === -1) return [mark, `${text} (`, nodes, ')'];
+  return [
+    mark,
+    [...words.slice(0, at), ''].join(' '),
+    nodes,
+    ['', ...words.slice(at + 1)].join(' '),
+  ];
 }
 
 function releaseStory(entry: Entry): Story {

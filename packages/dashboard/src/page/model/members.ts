@@ -99,7 +99,7 @@ export function problemText({ kind, name }: Problem): string {
   if (kind === 'resource') return `${name} is out of sync`;
   if (name.startsWith('handler.')) return `${name.replace('.', ' ')} is failing`;
   if (name.startsWith('flapping.')) return `${name.replace('flapping.', '')} is flapping`;
-  return `${name} needs attention`;
+  return `it has a warning (${name})`;
 }
 
 /** Lists a member's services, such as `shop 2.8.0, nginx`. */

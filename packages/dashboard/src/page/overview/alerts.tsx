@@ -174,9 +174,12 @@ function* nodeAlerts(): Generator<Alert> {
   for (const [key, cases] of Map.groupBy(all, ({ problem }) => problemText(problem))) {
     const [reason, ...others] = new Set(cases.map(({ problem }) => problem.reason?.split('\n')[0]));
     const times = cases.flatMap(({ problem }) => problem.since ?? []);
+    const { problem } = cases[0] as (typeof cases)[number];
+    const isWarning = problem.kind === 'warning';
     const text = (
       <>
-        {key} on <NodeLinks names={namesOf(cases)} />
+        {isWarning ? 'Warning' : key} on <NodeLinks names={namesOf(cases)} />
+        {isWarning && ` (${problem.name})`}
         {reason && others.length === 0 ? `: ${reason}` : '.'}
       </>
     );

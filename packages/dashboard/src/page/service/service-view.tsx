@@ -107,7 +107,7 @@ function Warnings({ service }: { service: Service }) {
   const warnings = service.nodes.flatMap(({ node }) =>
     (membersByName.value.get(node)?.problems ?? [])
       .filter(({ kind, name }) => kind === 'warning' && !otherServices.has(name))
-      .map(({ name, reason = `${name} needs attention` }) => ({ name: node, reason })),
+      .map(({ name, reason = `Warning (${name})` }) => ({ name: node, reason })),
   );
   if (warnings.length + service.warnings.length === 0) return null;
   const byReason = Map.groupBy(warnings, ({ reason }) => reason);

@@ -46,6 +46,8 @@ const directLimit = 100;
 interface ResourceProblem {
   readonly resource: Resource;
   readonly reason: string;
+  /** Whether the node lacks the resource's desired state. */
+  readonly isBehind: boolean;
 }
 
 /** The members, and the status that was computed from them. */
@@ -162,8 +164,9 @@ export class ClusterView {
     const { members, status } = this.#snapshot;
     const resourceProblems = new Map<string, ResourceProblem[]>();
     for (const resource of this.resources)
-      for (const { name, problem: reason } of resource.nodes)
-        if (reason) append(resourceProblems, name, { resource, reason });
+      for (const { name, state, problem: reason } of resource.nodes)
+        if (reason)
+          append(resourceProblems, name, { resource, reason, isBehind: state !== 'current' });
     const down = new Map<string, string[]>();
     for (const service of status.services)
       for (const { node, state } of service.nodes)
@@ -297,6 +300,9 @@ export class ClusterView {
     const since = awaySince(summary) ?? this.#recorder.since(member);
     if (status !== 'alive') return { ...node, since, problems: [] };
     const report = this.#reports.of(name);
+    const warnings = warningProblems(summary, resourceProblems);
+    // This warning lists the resources that are behind, along with their problems.
+    const hasBehindWarning = warnings.some(({ name }) => name === 'behind');
     return {
       ...node,
       since: Math.max(since ?? 0, report?.startedAtMs ?? 0) || undefined,
@@ -309,10 +315,11 @@ export class ClusterView {
         ...down.map((service) => this.#serviceProblem(name, service)),
         ...resourceProblems
           .filter(({ resource }) => !down.includes(resource.name))
+          .filter(({ isBehind }) => !(isBehind && hasBehindWarning))
           .map(
             ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
           ),
-        ...warningProblems(summary, resourceProblems),
+        ...warnings,
       ],
     };
   }
