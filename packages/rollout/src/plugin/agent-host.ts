@@ -9,13 +9,14 @@ import {
   withReservedSpace,
 } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
+import { commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { restartMarkersIn } from '../resource/restart-markers.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
 import { Network } from './network.js';
 import { pausesUntil } from './pauses.js';
+import { resultText } from './result-text.js';
 
 /** Maximum length of an event's text. Event payloads are small. */
 const eventTextLimit = 300;
@@ -94,19 +95,8 @@ export function agentHost(
  */
 function announceResult(context: HandlerContext, kind: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
-  const { action, resource, version, result, nodes, by } = entry;
-  const reason = briefReason(entry);
-  const what =
-    entry.title ??
-    {
-      update: `${resource} ${version}`,
-      rollback: `rollback of ${resource} to ${version}`,
-      restart: `restart of ${resource}`,
-      reconcile: `reconciliation of ${resource} ${version}`,
-    }[action];
-  const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;
-  const where = nodes.count === 0 ? '' : ` on ${count}`;
-  const text = `${what} ${result}${where} (${by})${reason === undefined ? '' : `: ${reason}`}`;
+  const { action, result } = entry;
+  const text = resultText(entry);
   log[result === 'succeeded' ? 'info' : 'error'](text);
   const outcome = result === 'succeeded' ? 'succeeded' : 'failed';
   context.count(outcome);
