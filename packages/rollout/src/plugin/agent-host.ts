@@ -12,11 +12,11 @@ import type { RolloutHost } from '../host/host.js';
 import { commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { restartMarkersIn } from '../resource/restart-markers.js';
+import { announcementText } from './announcement-text.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
 import { Network } from './network.js';
 import { pausesUntil } from './pauses.js';
-import { resultText } from './result-text.js';
 
 /** Maximum length of an event's text. Event payloads are small. */
 const eventTextLimit = 300;
@@ -96,7 +96,7 @@ export function agentHost(
 function announceResult(context: HandlerContext, kind: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
   const { action, result } = entry;
-  const text = resultText(entry);
+  const text = announcementText(entry);
   log[result === 'succeeded' ? 'info' : 'error'](text);
   const outcome = result === 'succeeded' ? 'succeeded' : 'failed';
   context.count(outcome);

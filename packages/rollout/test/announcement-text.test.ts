@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { resultText } from '../src/plugin/result-text.js';
+import { announcementText } from '../src/plugin/announcement-text.js';
 import type { HistoryEntry } from '../src/protocol/history.js';
 
 test.for<[HistoryEntry['result'], string[], string | undefined, string]>([
@@ -39,5 +39,5 @@ test.for<[HistoryEntry['result'], string[], string | undefined, string]>([
     reason,
     nodes: { count: names.length, names },
   };
-  expect(resultText(entry)).toBe(text);
+  expect(announcementText(entry)).toBe(text);
 });

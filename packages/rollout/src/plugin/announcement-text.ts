@@ -1,7 +1,7 @@
 import { briefReason, type HistoryEntry } from '../protocol/history.js';
 
 /** Describes how a rollout or reconciliation has ended, for the log and for its event. */
-export function resultText(entry: HistoryEntry): string {
+export function announcementText(entry: HistoryEntry): string {
   const { action, resource, version, result, nodes, by } = entry;
   const reason = briefReason(entry);
   const what =
