@@ -59,8 +59,11 @@ test.runIf(existsSync('/dev/fuse'))(
 
     disk.signal('SIGSTOP');
 
-    expect(complaints(await run('push', 'status'))).toHaveLength(5);
-    expect(complaints(await run('deploy', 'status'))).toHaveLength(1);
+    // On a busy machine, the first diagnosis may take longer than `status` waits for a node.
+    await eventually(async () => {
+      expect(complaints(await run('push', 'status'))).toHaveLength(5);
+      expect(complaints(await run('deploy', 'status'))).toHaveLength(1);
+    }, generous);
     expect(complaints(await run('deploy', 'shop', '2', site.writeRelease('2')))).not.toBeNull();
     await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${site.agent('web-1').rpc}`, 'go');
     await eventually(

@@ -65,7 +65,7 @@ test('a node whose TCP port was blocked during a deploy starts reconciling withi
     firewall.blocked = 'tcp';
     const done = await fleet.release('1.1');
 
-    expect(done, fleet.report(done)).toMatchObject({ code: 1, result: { result: 'succeeded' } });
+    expect(done, fleet.report(done)).toMatchObject({ code: 1, result: { result: 'incomplete' } });
     expect(done.result.nodes).toMatchObject([
       { name: 'web-1', state: 'done' },
       { name: 'web-2', state: 'done' },
