@@ -7,6 +7,7 @@ import {
   plural,
   problemText,
   type Timer,
+  withSignal,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
@@ -139,8 +140,9 @@ function keepTarget(
     changed: updates.changed,
     async stop() {
       await updates.stop();
-      if (temporary.backEnds.length > 0)
-        await target.restore?.(temporary.backEnds, AbortSignal.timeout(restoreLimitMs));
+      const { backEnds } = temporary;
+      if (backEnds.length > 0)
+        await withSignal([], restoreLimitMs, async (limit) => target.restore?.(backEnds, limit));
     },
   };
 }
