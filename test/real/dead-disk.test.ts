@@ -73,7 +73,11 @@ test.runIf(existsSync('/dev/fuse'))(
     await site.push('web-1', '/local.conf', 'works');
     expect(readFileSync(join(site.dir, 'web-1', 'local.conf'), 'utf8')).toBe('works');
     const up = ['other', 'shop'].map((service) => ({ service, state: 'up' }));
-    await eventually(async () => expect((await run('uptime')).result).toMatchObject(up), generous);
+    const warning = { state: 'warning', reason: expect.stringContaining('is not responding') };
+    await eventually(
+      async () => expect((await run('uptime')).result).toMatchObject([...up, warning, warning]),
+      generous,
+    );
 
     disk.signal('SIGCONT');
 
