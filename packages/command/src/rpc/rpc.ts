@@ -124,9 +124,10 @@ export async function withAgent<T extends Outcome>(
     const code = printFailure(io, prefix, reason);
     const isDenied = /^(Authentication required|Permission denied: )/.test(reason);
     const remedy = isDenied ? tokenRemedy : remedyOf(error);
+    // Scripts expect Serf's exact output, so only a terminal gets a remedy for an error that Serf has.
+    const showsRemedy = io.stderr.isTTY === true || (error as Error).name === 'OperationError';
     if (isDenied && isSshAddress(target.address)) printLine(io.stderr, sshPermissionRemedy);
-    // Show the remedy only on a terminal, because scripts expect Serf's exact output.
-    else if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
+    else if (showsRemedy && remedy !== undefined) printLine(io.stderr, remedy);
     return code;
   };
 

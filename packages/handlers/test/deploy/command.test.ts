@@ -147,7 +147,7 @@ test('forget warns that secrets, unlike a release, are deleted', async () => {
   const answers = { managed: [{ version: '1', earliestMs: 0 }], forget: [null] };
   const forget = (resource: string) => run(['deploy', 'forget', resource], agentWith(answers));
 
-  expect((await forget('shop/secrets')).stderr).toContain('the nodes delete the secrets of shop');
+  expect((await forget('shop/secrets')).stderr).toContain('will delete the secrets of shop');
   expect((await forget('shop')).stderr).not.toContain('Warning');
 });
 

@@ -228,7 +228,10 @@ test('an agent cannot make a command sign old, missing or other files', {
   const amnesic: Relay = async (name, send) => (name === 'secrets' ? none : send());
   expect(await secret('list lied', {}, amnesic)).toMatchObject(exitsWith(1, 'cannot tell'));
 
-  expect(await deploy('forget', 'lied/secrets')).toMatchObject(exitsWith(1, 'Add -yes'));
+  expect(await deploy('forget', 'lied/secrets')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Add -yes'),
+  });
   expect(await read()).toEqual(newest);
   expect(await deploy('forget', 'lied/secrets', '-yes')).toMatchObject({ code: 0 });
   expect(await secret('set lied B', { input: 'b' })).toMatchObject({ code: 0 });
