@@ -198,7 +198,8 @@ export class Executors {
     const hasOther = actual !== undefined && actual.version !== desired?.version;
     const state = hasOther ? `is on ${actual.version} instead of` : 'lacks';
     // The remedy precedes the reason, because a long warning is cut off at the end.
-    const remedy = executor.failure?.failures ? ' (to retry now, repeat the rollout)' : '';
+    const needsRemedy = executor.failure?.failures && condition.startProblem === undefined;
+    const remedy = needsRemedy ? ' (to retry now, repeat the rollout)' : '';
     return `${name} ${state} ${desired?.version}${remedy}: ${reason ?? 'catching up'}`;
   }
 

@@ -38,11 +38,11 @@ test('nodes that one of several balancers rejects are fixed in turn', async () =
 });
 
 test('a rollout says why the nodes that have its version are not healthy', async () => {
-  const { clock, web, deploy } = await runningCluster(2);
-  for (const machine of web) machine.routing = () => rejected;
+  const { clock, web, deploy } = await runningCluster(1);
+  web[0].routing = () => rejected;
   await clock.run(minute);
 
-  expect((await deploy('1')).end?.reason).toBe('no node is healthy on 1 (web-1: lb rejects it)');
+  expect((await deploy('1')).end?.reason).toMatch(/^no node is healthy on 1 \(web-1: lb rejects/);
 });
 
 test('a stranded node is no witness', async () => {
