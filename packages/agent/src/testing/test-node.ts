@@ -24,6 +24,9 @@ import type { TimelineEntry } from '../node/timeline.js';
 import { readAuditLog, type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
 import { waitFor } from './wait-for.js';
 
+/** The cluster's own default is too short for a test machine that is busy. */
+const askTimeoutMs = 15_000;
+
 /** The parts that the cluster provides to each node. */
 export interface NodeParts {
   readonly name: string;
@@ -135,7 +138,7 @@ export class TestNode {
 
   /**
    * Sends a declared query through this node to `nodes`, or by default to all members. Resolves to
-   * the replies, sorted by member.
+   * the replies, sorted by member, once all have arrived or after `timeoutMs` (15 s by default).
    */
   async ask<Query extends TwoWayQuery>(
     query: Query,
@@ -144,7 +147,12 @@ export class TestNode {
   ): Promise<Reply<OutputOf<Query>>[]> {
     const signedCommand = await signedCommandOf(query, input, options);
     const replies: Reply<OutputOf<Query>>[] = [];
-    for await (const reply of this.client.ask(query, input, { ...options, signedCommand }))
+    const { timeoutMs = askTimeoutMs } = options;
+    for await (const reply of this.client.ask(query, input, {
+      ...options,
+      timeoutMs,
+      signedCommand,
+    }))
       replies.push(reply);
     return replies.sort((a, b) => byCodePoint(a.from, b.from));
   }

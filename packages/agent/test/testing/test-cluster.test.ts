@@ -43,7 +43,7 @@ test('a node is reconfigured, leaves, and comes back with its data', async () =>
   onTestFinished(() => cluster.stop());
   const a = cluster.node('a');
   const b = cluster.node('b');
-  const signed = { nodes: ['b'], timeoutMs: 30_000, signedCommand: await ada.signCall(run, {}) };
+  const signed = { nodes: ['b'], signedCommand: await ada.signCall(run, {}) };
   expect(await a.ask(run, {}, signed)).toMatchObject([{ status: 'ok' }]);
 
   await expect(b.reconfigure({ lable: 'new' })).rejects.toThrow("did you mean 'label'?");
