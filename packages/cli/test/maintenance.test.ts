@@ -101,7 +101,7 @@ test('the end of maintenance says why the node has not caught up', async () => {
     name: 'lagging',
     async setup({ services }) {
       await services.declare([
-        { name: 'shop', condition: 'ready', isDrained: false, standing: 'behind' },
+        { name: 'shop', condition: 'ready', isDrained: false, standing: { behindOn: ['shop'] } },
       ]);
       services.warn('behind', 'shop is on 1 instead of 2: no compiler');
       return {};

@@ -8,7 +8,7 @@ import type {
   ServiceHealth,
 } from './vocabulary.js';
 
-type Standing = 'behind' | 'unconfirmed';
+type Standing = { readonly behindOn: readonly string[] } | 'unconfirmed';
 
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
@@ -17,8 +17,9 @@ export interface ServiceDeclaration {
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
   /**
-   * Set if this node lacks part of the service's desired state (`behind`), or has only just come back
-   * and cannot tell yet (`unconfirmed`). It explains `isDrained` to rollouts and to the status.
+   * Set if this node lacks part of the service's desired state (`behindOn` names those resources), or
+   * has only just come back and cannot tell yet (`unconfirmed`). It explains `isDrained` to rollouts
+   * and to the status.
    */
   readonly standing?: Standing | undefined;
   /** Lets the status warn about settings that differ between the nodes of the service. */
@@ -57,6 +58,8 @@ export interface ServiceReport {
   readonly availability: ServiceAvailability;
   /** Whether the node lacks part of the desired state, even if it is serving. */
   readonly isBehind?: boolean | undefined;
+  /** If the availability is `behind`, up to three of the resources that keep the node drained. */
+  readonly behindOn?: string[] | undefined;
   /** Why it is not serving, or why no load balancer confirms it, in up to 300 characters. */
   readonly reason?: string | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
@@ -65,6 +68,9 @@ export interface ServiceReport {
 
 /** Maximum length of `ServiceReport.reason`. */
 export const reportReasonLimit = 300;
+
+/** Bounds `ServiceReport.behindOn`. A rollout repairs at most two resources, so three are enough. */
+export const behindOnLimits = { count: 3, nameLength: 1_024 };
 
 /** The outcome of the checks that were run on demand. */
 export type FreshCheck =
@@ -119,7 +125,7 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
 }
 
 export function isBehind(declarations: ServiceFacts['declarations']): boolean {
-  return declarations.some(({ standing }) => standing === 'behind');
+  return declarations.some(({ standing }) => typeof standing === 'object');
 }
 
 function availabilityOf(facts: ServiceFacts): ServiceReport {
@@ -172,8 +178,14 @@ function whyDrained({ isDrainedByAgent, declarations }: ServiceFacts): Omit<Serv
   const draining = declarations.filter(({ isDrained }) => isDrained);
   if (isDrainedByAgent || draining.length === 0 || draining.some(({ standing }) => !standing))
     return { availability: 'drained' };
-  if (isBehind(draining)) return { availability: 'behind' };
-  return { availability: 'pending', reason: 'it is checking whether it has missed a rollout' };
+  if (!isBehind(draining))
+    return { availability: 'pending', reason: 'it is checking whether it has missed a rollout' };
+  const behindOn = draining
+    .flatMap(({ standing }) => (typeof standing === 'object' ? standing.behindOn : []))
+    .slice(0, behindOnLimits.count)
+    .map((resource) => resource.slice(0, behindOnLimits.nameLength));
+  const reason = `it is behind on ${behindOn.join(' and ')}`.slice(0, reportReasonLimit);
+  return { availability: 'behind', behindOn, reason };
 }
 
 function downReason(facts: ServiceFacts): string | undefined {

@@ -355,7 +355,10 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       condition,
       isDrained: Boolean(isDrained),
       ...(isExpected && { isExpected: true }),
-      ...(standing && { standing }),
+      ...(standing && {
+        standing:
+          standing === 'unconfirmed' ? standing : { behindOn: standing.behindOn.map(String) },
+      }),
       ...(settings && { settings: { ...settings } }),
       ...(version !== undefined && { version: printable(String(version)).slice(0, versionLimit) }),
     };

@@ -92,7 +92,8 @@ export function describeOtherNodes(others: readonly OtherNode[]): string {
     others.map(({ name, availability, recordType, reason }) => {
       const state = recordType ?? availability;
       const isExplained =
-        reason !== undefined && ['pending', 'rejected', 'unrouted', 'drained'].includes(state);
+        reason !== undefined &&
+        ['pending', 'rejected', 'unrouted', 'drained', 'behind'].includes(state);
       return `${name} ${isExplained ? `is not serving, because ${printable(reason)}` : stateTexts[state]}`;
     }),
     3,

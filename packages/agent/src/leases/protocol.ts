@@ -1,6 +1,6 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
-import { reportReasonLimit } from '../health/service-report.js';
+import { behindOnLimits, reportReasonLimit } from '../health/service-report.js';
 import { availabilities } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
@@ -46,6 +46,7 @@ const serviceReportSchema = z.object({
   name: serviceName,
   availability: z.enum(availabilities),
   isBehind: z.boolean().optional(),
+  behindOn: z.array(z.string().max(behindOnLimits.nameLength)).max(behindOnLimits.count).optional(),
   reason: z.string().max(reportReasonLimit).optional(),
   isFailing: z.boolean().optional(),
 });

@@ -24,6 +24,7 @@ import type {
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
+import { availabilityFor } from './availability.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import {
@@ -225,8 +226,9 @@ export class Participant implements PlanNode {
   availability(service: string | undefined): ObservedAvailability | undefined {
     const { lease, state } = this;
     const isOwn = state !== undefined && service === this.service;
+    const report = service === undefined ? undefined : lease.report(service);
     const reported =
-      (service === undefined ? undefined : lease.availability(service)) ??
+      (report && availabilityFor(this.#context.host, this.#context.spec, report)) ??
       (isOwn ? this.#assumedAvailability : undefined);
     const mayRun = isOwn || (state === undefined && service !== undefined);
     if (this.wasGone) return mayRun ? 'gone' : undefined;

@@ -2,6 +2,7 @@
 
 import { TserfError } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
+import { availabilityFor } from '../coordinator/availability.js';
 import type { Census, CensusTaker } from '../coordinator/census.js';
 import { planMigration, rankMigrators } from '../coordinator/migration.js';
 import { limitsOf } from '../coordinator/plan.js';
@@ -72,7 +73,7 @@ export class DryRuns {
       const census = await this.#census.take(spec);
       const migration = planMigration(spec, census);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
-      const nodes = nodesOf(this.#host, census, previews);
+      const nodes = nodesOf(this.#host, spec, census, previews);
       const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, nodes) };
       if (migration?.state !== 'due') return { ...dryRun, migration: migration && 'done' };
       const migrationNode = migratorOf(spec, census, nodes, dryRun);
@@ -151,6 +152,7 @@ function migratorOf(
 
 function nodesOf(
   host: RolloutHost,
+  spec: Spec,
   census: Census,
   previews: ReadonlyMap<string, NodePreview>,
 ): PredictedNode[] {
@@ -162,7 +164,8 @@ function nodesOf(
       recordType: host.leases.recordOf(name)?.type,
       state: result && statesByResult[result],
       isRefusing: result === 'rejected',
-      reports: reports && new Map(reports.map((each) => [each.name, each.availability])),
+      reports:
+        reports && new Map(reports.map((each) => [each.name, availabilityFor(host, spec, each)])),
     };
   });
 }

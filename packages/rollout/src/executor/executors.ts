@@ -15,7 +15,7 @@ import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
 import { type ExecutorFiles, savedResources } from './executor-files.js';
-import { type Lag, lagOf, worstLag } from './lag.js';
+import { lagOf, type ServiceLag, worstLag } from './lag.js';
 
 /** The components that work on this node's own resources. */
 export interface NodeParts {
@@ -83,8 +83,8 @@ export class Executors {
   }
 
   /** The services that have something to serve, but not their desired state. */
-  lags(): ReadonlyMap<string, Lag> {
-    const lags = new Map<string, Lag>();
+  lags(): ReadonlyMap<string, ServiceLag> {
+    const lags = new Map<string, ServiceLag>();
     for (const executor of this.all) {
       const { name, desired, condition } = executor;
       const lag = lagOf(executor, this.#store.of(name));
@@ -92,7 +92,9 @@ export class Executors {
       const owner = restartedOwner(this.#host.kind, desired);
       const service = this.serviceOf(owner ?? name);
       const isEmpty = owner === undefined ? condition.isEmpty : this.find(owner)?.condition.isEmpty;
-      if (service !== undefined && !isEmpty) lags.set(service, worstLag(lag, lags.get(service)));
+      if (service === undefined || isEmpty) continue;
+      const { worst, resources = [] } = lags.get(service) ?? {};
+      lags.set(service, { worst: worstLag(lag, worst), resources: [...resources, name] });
     }
     return lags;
   }
@@ -175,7 +177,8 @@ export class Executors {
     return services.map((service) => {
       const isOnStandby = this.onStandby.has(service.name);
       const isDrained = service.isDrained || isOnStandby;
-      if (lags.has(service.name)) return { ...service, isDrained, standing: 'behind' };
+      const behindOn = lags.get(service.name)?.resources;
+      if (behindOn !== undefined) return { ...service, isDrained, standing: { behindOn } };
       return isOnStandby ? { ...service, isDrained, standing: 'unconfirmed' } : service;
     });
   }

@@ -15,6 +15,12 @@ const lags = ['missed', 'reassigned', 'diverged'] as const;
 
 export type Lag = (typeof lags)[number];
 
+/** The resources of one service that differ from the desired state. */
+export interface ServiceLag {
+  readonly worst: Lag;
+  readonly resources: readonly string[];
+}
+
 export function worstLag(one: Lag, other = one): Lag {
   return lags.indexOf(one) < lags.indexOf(other) ? one : other;
 }

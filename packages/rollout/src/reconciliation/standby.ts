@@ -167,7 +167,7 @@ export class Standby {
 
   #choose(service: string, others: readonly PeerReport[]): string | undefined {
     const { host, executors } = this.#parts;
-    const lag = executors.lags().get(service);
+    const lag = executors.lags().get(service)?.worst;
     const own = host.leases.availability(service)?.availability;
     const isOut = executors.onStandby.has(service) || isOutOfService(own);
     const holder = host.leases.holderOf([serviceKey(service)]);

@@ -158,6 +158,25 @@ test('a deploy repairs a node that is behind, and then relies on it', async () =
   expect((await deploy('3')).end).toMatchObject({ result: 'succeeded' });
 });
 
+test('a deploy that would have to rely on a node that lacks a file is refused before it migrates', async () => {
+  const { world, clock, web, client, begin, deploy } = await runningCluster(2, {
+    migrateMs: second,
+  });
+  web[1].shutDown();
+  await clock.run(minute);
+  await world.finish(begin('shop.conf', '1', { plan: { allowDowntime: true } }));
+  web[1].service().refusals.files = 'no such directory';
+  web[1].start();
+  await clock.run(minute);
+
+  const dryRun = await world.finish(client.dryRun('shop', '2'));
+  const { end } = await deploy('2');
+
+  expect(dryRun).toMatchObject({ batches: [], migration: 'blocked' });
+  expect(end?.reason).toContain('web-2 is not serving, because it is behind on shop.conf');
+  expect(world.database.log).toEqual(['1 on web-1']);
+});
+
 test.for([
   { size: 1, limitMs: 1 },
   { size: 3, limitMs: 2.5 * second },

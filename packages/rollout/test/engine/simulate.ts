@@ -186,8 +186,8 @@ class Simulation {
   }
 
   /**
-   * An app cannot start if its file was lost with all the machines that had it. The operator does
-   * only what the status of the app says.
+   * An app cannot start, or stays drained, if its file was lost with all the machines that had it.
+   * The operator does only what the status of the app or a node's warning says.
    */
   async #replaceLostFile(service: string): Promise<void> {
     const world = this.#world;
@@ -195,9 +195,10 @@ class Simulation {
     await this.#watch(30 * second);
     const { requests } = new Client(world.machine('ops'));
     const { resources } = await world.finish(requests.status({ resource: service }));
-    const advice = new RegExp(`waiting for ${file}: .*send it again`);
+    const advice = new RegExp(`${file}.*: .*send it again`);
     for (const { name, problem = '' } of resources[0]?.nodes ?? []) {
-      if (!advice.test(problem)) continue;
+      const warnings = [...(world.machine(name).agent?.warnings.values() ?? [])].flat();
+      if (![problem, ...warnings].some((text) => advice.test(text))) continue;
       world.count('lost file pushed again', `${file} to ${name}`);
       // A push to all nodes might have to restart the last one that is serving.
       await this.#deployWithoutFaults([file], { to: { name } });

@@ -190,7 +190,7 @@ export class AgentServices {
 }
 
 function isOnStandby(declared: ManagedService | undefined): boolean {
-  return declared?.condition === 'ready' && declared.isDrained && declared.standing === 'behind';
+  return declared?.condition === 'ready' && declared.isDrained && isBehind([declared]);
 }
 
 function isDrained({ declared }: Entry): boolean {
