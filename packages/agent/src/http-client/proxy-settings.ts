@@ -15,13 +15,14 @@ export interface ProxyServer extends Endpoint {
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * The proxy that curl would use for a URL, or undefined for a direct connection.
+ * The proxy that the environment names for a URL, or undefined for a direct connection.
  *
  * @throws {HttpError} With the code `PROXY` if the variable that applies is invalid.
  */
 export function proxyFor(url: URL, environment: Environment): ProxyServer | undefined {
-  // `HTTP_PROXY` is ignored because CGI sets it from a request header (httpoxy).
-  const own = url.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy'];
+  // Under CGI, `HTTP_PROXY` comes from a request header (httpoxy).
+  const plain = environment['REQUEST_METHOD'] ? ['http_proxy'] : ['http_proxy', 'HTTP_PROXY'];
+  const own = url.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : plain;
   const variable = [...own, 'all_proxy', 'ALL_PROXY'].find((name) => environment[name]);
   if (variable === undefined) return undefined;
   if (isExempt(hostOf(url), environment['no_proxy'] || environment['NO_PROXY'] || ''))

@@ -17,7 +17,8 @@ const certificate = certificateIssuer()({
 test.each([
   ['http', { http_proxy: 'a', all_proxy: 'b' }, 'http a 1080'],
   ['http', { http_proxy: 'ada:12/p@w@a:80' }, 'http a 80'],
-  ['http', { HTTP_PROXY: 'a', https_proxy: 'b' }, undefined],
+  ['http', { HTTP_PROXY: 'a', https_proxy: 'b' }, 'http a 1080'],
+  ['http', { HTTP_PROXY: 'a', REQUEST_METHOD: 'GET' }, undefined],
   ['https', { https_proxy: 'a:80', HTTPS_PROXY: 'b' }, 'http a 80'],
   ['https', { https_proxy: '', HTTPS_PROXY: 'https://b/' }, 'https b 443'],
   ['https', { http_proxy: 'a', ALL_PROXY: 'HTTP://[::1]:9' }, 'http ::1 9'],
