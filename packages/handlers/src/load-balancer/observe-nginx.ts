@@ -32,7 +32,7 @@ export function observeNginx(target: PoolTarget, pidFile: string | undefined): P
       }
     },
     async read() {
-      isPathKnown ||= await isAlive().catch(() => false);
+      isPathKnown ||= await isAlive();
       if (!isPathKnown)
         throw new TserfError('FAILED', `${path} names no process (start nginx, or set 'pid')`);
       if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
