@@ -16,7 +16,7 @@ export type Command =
   | { readonly type: 'end-maintenance'; readonly node: string };
 
 export type Rollout = { readonly to?: readonly string[] } & (
-  | ({ readonly type: 'deploy' } & Release)
+  | ({ readonly type: 'deploy'; readonly maxFailures?: number } & Release)
   | { readonly type: 'rollback'; readonly version: string }
   | { readonly type: 'restart' }
 );
@@ -49,8 +49,10 @@ export function isRollout(command: Command | undefined): command is Rollout {
 export function argumentsOf(command: Command): string[] {
   const to = isRollout(command) && command.to ? [`-to=name=${command.to.join('|')}`] : [];
   switch (command.type) {
-    case 'deploy':
-      return ['deploy', 'shop', command.version, ...to];
+    case 'deploy': {
+      const tolerance = command.maxFailures ? [`-max-failures=${command.maxFailures}`] : [];
+      return ['deploy', 'shop', command.version, ...to, ...tolerance];
+    }
     case 'rollback':
       return ['deploy', 'rollback', 'shop', command.version, ...to];
     case 'restart':

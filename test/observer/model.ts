@@ -29,7 +29,7 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
   }
   const releases = new Map(model.releases);
   if (command.type === 'deploy') {
-    const { type: _type, to: _to, ...release } = command;
+    const { type: _type, to: _to, maxFailures: _maxFailures, ...release } = command;
     releases.set(release.version, release);
   }
   const versions = new Map(model.versions);

@@ -57,6 +57,7 @@ function randomRollout(random: RandomSource, model: Model, version: string): Rol
   const previous = previousOn(model, random.pick(to ?? servers)) ?? any;
   const rollout = weighted<Rollout>(random, [
     [12, () => ({ type: 'deploy', ...randomRelease(random, version) })],
+    [3, () => ({ type: 'deploy', ...randomRelease(random, version), maxFailures: 1 })],
     [3, () => ({ type: 'deploy', ...current })],
     [5, () => ({ type: 'rollback', version: previous })],
     [1, () => ({ type: 'rollback', version: any })],

@@ -202,7 +202,7 @@ test('a node that is still down is not said to lack the version', async () => {
   expect(stdout.split('\n').slice(-4)).toEqual([
     `  web-2  still down: ${reason}`,
     'Nodes that are still down may not recover by themselves: see "tserf status".',
-    'Exiting with 1 because some live nodes are not healthy on this version. To tolerate this, use -max-failures 1.',
+    'Exiting with 1 because some nodes are not healthy on this version. To leave a broken node out, run "tserf maintenance NODE".',
     '',
   ]);
 });

@@ -55,7 +55,7 @@ export const updateFlags = {
   ...paceFlags,
   'max-failures': integer(
     'N',
-    'Roll back all changed nodes if more than this many nodes fail or reject the change.',
+    'Roll back all changed nodes if more than this many nodes fail or reject the change. Any such node makes the exit code 1.',
     0,
   ),
   ...signerFlags,

@@ -9,7 +9,6 @@ import {
   type NodeState,
   type Progress,
 } from '../protocol/progress.js';
-import { failureLimit } from '../protocol/spec.js';
 
 /** The label for each state, shown when a node reports no phase. */
 const stateLabels: Readonly<Record<NodeState, string>> = {
@@ -275,17 +274,16 @@ function outlookOf(progress: Progress): readonly string[] {
 }
 
 /** Describes what will happen to the nodes on which a committed version does not work. */
-function committedOutlookOf({ nodes, version, action, spec }: Progress): readonly string[] {
+function committedOutlookOf({ nodes, version }: Progress): readonly string[] {
   const lines: string[] = [];
   if (countInState(nodes, 'skipped', 'unreachable', 'failed', 'unhealthy') > 0)
     lines.push(`Nodes that lack ${showValue(version)} will catch up automatically.`);
   // These may have the version already, in which case there is nothing to catch up with.
   if (countInState(nodes, 'still-down') > 0)
     lines.push('Nodes that are still down may not recover by themselves: see "tserf status".');
-  const failed = countInState(nodes, ...failedStates);
-  if (action !== 'rollback' && failed > failureLimit(spec.plan))
+  if (countInState(nodes, ...failedStates) > 0)
     lines.push(
-      `Exiting with 1 because some live nodes are not healthy on this version. To tolerate this, use -max-failures ${failed}.`,
+      'Exiting with 1 because some nodes are not healthy on this version. To leave a broken node out, run "tserf maintenance NODE".',
     );
   return lines;
 }

@@ -8,7 +8,7 @@ import {
   outputsLimit,
   type Progress,
 } from '../protocol/progress.js';
-import { actionOf, failureLimit, type Spec } from '../protocol/spec.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
 /**
@@ -34,20 +34,12 @@ const listedStates: Partial<Record<Outcome['result'], readonly NodeState[]>> = {
 
 /**
  * Judges a rollout that has run to its end. The exit code, the event, the history and the dashboard
- * all follow from this.
- *
- * @param isUrgent Whether every node needs the change, as with the list of operators.
+ * all follow from this. `maxFailures` lets a rollout go on past failures, but doesn't excuse them.
  */
-export function verdictOf(
-  { spec, nodes }: Pick<Progress, 'spec' | 'nodes'>,
-  { isUrgent }: { readonly isUrgent: boolean },
-): Outcome {
-  const inState = (states: readonly NodeState[]) =>
-    nodes.filter(({ state }) => states.includes(state));
-  // These keep going when nodes fail, but they are only complete if none of them did.
-  const allowed = spec.isRollback || isUrgent ? 0 : failureLimit(spec.plan);
-  const failed = inState(failedStates);
-  const [first] = failed.length > allowed ? failed : inState(excludedStates);
+export function verdictOf(nodes: readonly NodeProgress[]): Outcome {
+  const firstIn = (states: readonly NodeState[]) =>
+    nodes.find(({ state }) => states.includes(state));
+  const first = firstIn(failedStates) ?? firstIn(excludedStates);
   if (first === undefined) return { result: 'succeeded' };
   const reason = clipReason(`${first.name}: ${first.reason}`);
   return { result: 'incomplete', code: 'nodes-left-out', reason };

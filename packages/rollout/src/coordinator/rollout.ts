@@ -419,9 +419,7 @@ export class Rollout {
   }
 
   get #verdict(): Outcome {
-    return verdictOf(this.progress, {
-      isUrgent: this.#host.action(this.spec.resource) === 'admin',
-    });
+    return verdictOf(this.progress.nodes);
   }
 
   get #committed(): Envelope {

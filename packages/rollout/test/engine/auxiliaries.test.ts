@@ -54,7 +54,7 @@ test('a node that crashes between storing secrets and restarting its app restart
   await world.until(() => web[2].service().secrets.stored === 's1');
   await clock.run(second / 2);
   web[2].crash();
-  expect((await world.finish(rollout)).end).toMatchObject({ result: 'succeeded' });
+  expect((await world.finish(rollout)).end).toMatchObject({ result: 'incomplete' });
   expect(secrets()).toEqual(['s1', undefined]);
 
   web[2].start();

@@ -64,7 +64,7 @@ describe('a node that goes down after its switch', () => {
 
     const { end, nodes } = await finish();
 
-    expect(end?.result).toBe('succeeded');
+    expect(end?.result).toBe('incomplete');
     expect(nodes.map(({ state }) => state)).toEqual(['done', 'failed', 'done', 'done']);
   });
 

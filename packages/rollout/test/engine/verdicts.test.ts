@@ -2,24 +2,18 @@ import { expect, test } from 'vitest';
 import { rolloutResult } from '../../src/commands/follow.js';
 import { verdictOf } from '../../src/coordinator/report.js';
 import type { NodeState } from '../../src/protocol/progress.js';
-import type { Spec } from '../../src/protocol/spec.js';
 import { second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 
-test.for<[change: string, NodeState, maxFailures: number, result: string]>([
-  ['update', 'unchanged', 0, 'succeeded'],
-  ['update', 'skipped', 0, 'succeeded'],
-  ['update', 'unreachable', 1, 'incomplete'],
-  ['update', 'rejected', 1, 'incomplete'],
-  ['update', 'still-down', 0, 'incomplete'],
-  ['update', 'failed', 1, 'succeeded'],
-  ['rollback', 'failed', 1, 'incomplete'],
-  ['revocation', 'failed', 1, 'incomplete'],
-])('%s with a node that is %s and -max-failures=%i: %s', ([change, state, maxFailures, result]) => {
-  const spec = { plan: { maxFailures }, isRollback: change === 'rollback' } as Spec;
-  const nodes = [{ name: 'web-1', state }];
-
-  expect(verdictOf({ spec, nodes }, { isUrgent: change === 'revocation' }).result).toBe(result);
+test.for<[NodeState, result: string]>([
+  ['unchanged', 'succeeded'],
+  ['skipped', 'succeeded'],
+  ['unreachable', 'incomplete'],
+  ['rejected', 'incomplete'],
+  ['still-down', 'incomplete'],
+  ['failed', 'incomplete'],
+])('a committed rollout with a node that is %s: %s', ([state, result]) => {
+  expect(verdictOf([{ name: 'web-1', state }]).result).toBe(result);
 });
 
 test('lasting rejections stop a rollout before its migration, as its dry run predicts', async () => {
