@@ -207,6 +207,21 @@ test('a node that is still down is not said to lack the version', async () => {
   ]);
 });
 
+test.for([
+  ['turn', 'The change was not started'],
+  ['start', 'may still take effect: see "tserf deploy status shop"'],
+] as const)(
+  'losing the agent during %s says what became of the change',
+  async ([request, text]) => {
+    const agent = agentWith({ [request]: [new RpcError('CLOSED', 'client closed')] });
+
+    expect(await run(shop, agent)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(text),
+    });
+  },
+);
+
 test('unreachable members are listed', async () => {
   const nodes = [node('web-1', 'done'), node('web-2', 'skipped', { reason: 'it has failed' })];
   const unknown = { count: 3, names: ['web-4'] };

@@ -144,7 +144,9 @@ export class Submitter {
         ),
       );
     let ignoreSignal: (() => void) | undefined;
+    let mayHaveStarted = false;
     const onWait = (holder: LeaseHolder) => {
+      mayHaveStarted = false;
       leaving.signal.throwIfAborted();
       ignoreSignal ??= this.options.context.io.onSignal('SIGINT', leaveQueue);
       const text = waitText(holder);
@@ -156,6 +158,7 @@ export class Submitter {
       leaving.signal.throwIfAborted();
       ignoreSignal?.();
       ignoreSignal = undefined;
+      mayHaveStarted = true;
       if (change.type !== 'rollback') return;
       this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
       if (keepers === undefined) return;
@@ -168,6 +171,8 @@ export class Submitter {
     const { isAttached, ...rollout } = await abortable(leaving.signal, submit)
       .finally(() => ignoreSignal?.())
       .catch((error) => {
+        if (isUnanswered(error))
+          throw new CommandError(lostAgentText(error, this.options, mayHaveStarted));
         if (!(error instanceof TserfError) || error.code !== 'BUSY') throw error;
         throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
       });
@@ -186,6 +191,24 @@ export class Submitter {
 /** Whether a command becomes part of the desired state, which nodes may need much later. */
 function isLasting({ content, renews, isDryRun, isRestart }: CommandFields): boolean {
   return (content ?? renews) !== undefined && !isDryRun && !isRestart;
+}
+
+/** Whether a request has failed without a reply, so that the agent may still have acted on it. */
+function isUnanswered(error: unknown): error is Error {
+  if (!(error instanceof Error) || error.name !== 'RpcError') return false;
+  return 'code' in error && (error.code === 'CLOSED' || error.code === 'TIMEOUT');
+}
+
+function lostAgentText(
+  { message }: Error,
+  { kind, resource }: SubmitterOptions,
+  mayHaveStarted: boolean,
+): string {
+  const status = `tserf ${kind.command} status ${shellWord(ownerOf(kind, resource) ?? resource)}`;
+  const outcome = mayHaveStarted
+    ? `The change may have started, and may still take effect: see "${status}" on any agent`
+    : 'The change was not started: repeat the command on any agent';
+  return `the agent stopped responding (${message}). ${outcome}`;
 }
 
 function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): string {
