@@ -246,7 +246,7 @@ export class Migration {
 
   async #run(node: Participant, sources: readonly string[]): Promise<void> {
     // Retrying is safe, because a node runs the migration at most once per rollout.
-    const end = await node.drive('migrate', {
+    const end = await node.steps.drive('migrate', {
       sources,
       isRepeated: true,
       isWanted: () => this.#record?.state === 'running',

@@ -10,39 +10,23 @@ import {
   renewMs,
   z,
 } from '@tserf/agent/plugin';
-import type { Answer, RolloutHost } from '../host/host.js';
+import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { isLasting } from '../protocol/authorize.js';
 import { clipReason } from '../protocol/limits.js';
-import type {
-  GrantType,
-  MessageReply,
-  Rejection,
-  StepName,
-  StepOutcome,
-} from '../protocol/messages.js';
+import type { MessageReply, Rejection, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
-import {
-  type ActiveStep,
-  type EndedStep,
-  initialStepState,
-  nextStepState,
-  pluginSilenceMs,
-  type StepEvent,
-  type StepReply,
-} from './step-machine.js';
+import { retryMs, StepDriver } from './step-driver.js';
+import { type EndedStep, pluginSilenceMs } from './step-machine.js';
 import { afterObservation, unobserved } from './watch.js';
 
 /** Maximum age of a node's report for it to be used when deciding to start a step. */
 const recentMs = 3_000;
-
-/** Polling interval for a node that is unresponsive, busy, or about to change state. */
-const retryMs = 500;
 
 /** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
@@ -102,14 +86,6 @@ export interface ParticipantContext {
   inBackground(work: Promise<void>): void;
 }
 
-interface DriveOptions {
-  readonly sources: readonly string[];
-  /** Whether the node may already have received the request for this step. */
-  readonly isRepeated: boolean;
-  isWanted(): boolean;
-  onReply(reply: StepReply): void;
-}
-
 /**
  * The coordinator's view of one node in a rollout. It keeps the node's lease alive and drives one
  * step at a time.
@@ -118,6 +94,7 @@ export class Participant implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
   readonly lease: NodeLease;
+  readonly steps: StepDriver;
   state: NodeState | undefined;
   isCanary: boolean;
   isRefusing: boolean;
@@ -165,6 +142,11 @@ export class Participant implements PlanNode {
     this.needsLease = record.needsLease;
     this.lease = new NodeLease(host, record.name, scope, holder);
     this.lease.token = record.token;
+    this.steps = new StepDriver(this, {
+      ...context,
+      signal: this.#stopping.signal,
+      canSpare: () => context.canSpare(this),
+    });
     this.#context = context;
     this.#wakeup = new Wakeup(host);
     this.wasDown = record.wasDown;
@@ -298,18 +280,11 @@ export class Participant implements PlanNode {
     this.#wakeup.notify();
   }
 
-  /** Returns the fencing token and proof that bind a message to the node's current lease. */
-  #grant(type: GrantType) {
-    const { key, spec } = this.#context;
-    const fencingToken = this.lease.token ?? 'none';
-    return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
-  }
-
   /** Asks a target to verify the spec, and records whether it needs to change. */
   async admit(): Promise<'answered' | 'verifying' | 'silent'> {
     const { host, spec } = this.#context;
     const verifies = this.state === 'queued';
-    const input = { envelope: spec.envelope, verifies, ...this.#grant('admit') };
+    const input = { envelope: spec.envelope, verifies, ...this.steps.grant('admit') };
     const { reply } = await host.ask(this.name, 'admit', input);
     if (reply === undefined) return 'silent';
     if (reply.status === 'verifying') return 'verifying';
@@ -356,24 +331,6 @@ export class Participant implements PlanNode {
   run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
     if (step !== undefined) this.#context.inBackground(this.#run(step, sources, isRepeated));
-  }
-
-  /**
-   * Performs the tasks of the step machine until the step ends. Resolves to undefined if the
-   * participant is stopped or the step is no longer wanted before then.
-   */
-  async drive(
-    step: StepName,
-    { sources, isRepeated, isWanted, onReply }: DriveOptions,
-  ): Promise<EndedStep | undefined> {
-    let state = initialStepState(step, isRepeated);
-    while (!this.#stopping.signal.aborted && isWanted()) {
-      if (state.status !== 'active') return state;
-      const event = await this.#perform(state, sources);
-      if (event.type === 'replied' && isWanted()) onReply(event.reply);
-      state = nextStepState(state, event);
-    }
-    return undefined;
   }
 
   /**
@@ -438,8 +395,9 @@ export class Participant implements PlanNode {
   }
 
   async #run(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {
-    const end = await this.drive(step, {
+    const end = await this.steps.drive(step, {
       sources,
+      failure: this.#reason,
       isRepeated,
       isWanted: () => this.step === step,
       onReply: (reply) => {
@@ -450,47 +408,6 @@ export class Participant implements PlanNode {
     if (end !== undefined) await this.#conclude(step, end);
     this.refresh();
     this.#context.changed();
-  }
-
-  async #perform({ step, task }: ActiveStep, sources: readonly string[]): Promise<StepEvent> {
-    const { host, spec } = this.#context;
-    const name = { resource: spec.resource, rollout: spec.id, step };
-    const eventOf = ({ reply }: Answer<StepReply>): StepEvent =>
-      reply === undefined
-        ? { type: 'silent', nowMs: host.nowMs(), isGone: this.isGone }
-        : { type: 'replied', reply };
-    switch (task.type) {
-      case 'send': {
-        const input = {
-          ...name,
-          ...this.#grant(step),
-          sources: [...sources],
-          failure: this.#reason,
-        };
-        return eventOf(await host.ask(this.name, 'step', input));
-      }
-      case 'poll':
-        if (step === 'apply' && this.#context.isUndoing()) await this.#halt();
-        return eventOf(await host.ask(this.name, 'poll', name));
-      case 'decide':
-        return { type: 'decided', isSpare: await this.#context.canSpare(this) };
-      case 'fence':
-        await this.lease.release();
-        if (!this.#stopping.signal.aborted) await this.keepLease();
-        return { type: 'fenced', isFenced: this.lease.isFresh };
-      case 'pause':
-        this.refresh();
-        await host.pause(retryMs);
-        return { type: 'paused' };
-    }
-  }
-
-  /** This precedes every poll, so a lost message or a restart of the node only delays it. */
-  async #halt(): Promise<void> {
-    const { host, spec, canSpare } = this.#context;
-    const type = (await canSpare(this)) ? 'halt' : 'halt-unless-serving';
-    const name = { resource: spec.resource, rollout: spec.id };
-    await host.ask(this.name, 'halt', { ...name, type, ...this.#grant(type) });
   }
 
   async #conclude(step: NodeStep, end: EndedStep): Promise<void> {
