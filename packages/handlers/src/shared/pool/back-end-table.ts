@@ -8,8 +8,8 @@ import { Losses } from './losses.js';
  * Derives a pool's servers from the cluster's members. It is pure: the members and the time are
  * inputs.
  *
- * Members that leave or are drained are removed. Members that fail or whose service is down are
- * also removed, unless too many fail at once. The pool is never emptied.
+ * Members that leave or are drained are removed. So are members that fail, unless too many fail at
+ * once, and those whose service is down, unless no other can serve. The pool is never emptied.
  */
 export class BackEndTable {
   readonly #options: BackEndOptions;
@@ -46,7 +46,10 @@ export class BackEndTable {
       problems,
     );
     const out = new Set([...failed, ...down.map(({ name }) => name)]);
-    const lost = this.#losses.update(this.#backEnds, alive.length, out, nowMs);
+    // A failure may be the fault of this node's network, but a member that is down says so itself.
+    const lost = this.#losses
+      .update(this.#backEnds, alive.length, out, nowMs)
+      .filter(({ name }) => alive.length === 0 || failed.includes(name));
     if (lost.length > 0) {
       const isGone = lost.some(({ name }) => failed.includes(name));
       const remedy = isGone ? ' (if they are gone for good, run tserf force-leave NAME)' : '';

@@ -53,7 +53,7 @@ export const backEndOptions = {
     .max(1)
     .default(0.5)
     .describe(
-      'If more than this fraction of the servers fail or go down within a minute, they stay in the pool. Set it to `1` to always remove failed servers.',
+      'If more than this fraction of the servers are lost within a minute, the unreachable ones stay in the pool. Set it to `1` to always remove failed servers.',
     ),
 };
 

@@ -98,7 +98,7 @@ test('keeps failed members when most fail within a minute, even one after anothe
   expect(pool.problems).toEqual([]);
 });
 
-test('a member whose service is down leaves the pool, unless it is down on most members', () => {
+test('a member whose service is down leaves the pool, unless it is down on all members', () => {
   const select = { role: 'web' };
   const update = (table: BackEndTable, ...down: string[]) =>
     table.update(
@@ -119,10 +119,12 @@ test('a member whose service is down leaves the pool, unless it is down on most 
   ]);
   expect(pools[0]?.problems).toEqual([]);
 
-  const pool = update(byRole, 'web', 'web', '');
+  expect(names(update(byRole, 'web', 'web', ''))).toEqual(['web-2']);
+
+  const pool = update(byRole, 'web', 'web', 'web');
   expect(names(pool)).toEqual(['web-0', 'web-1', 'web-2']);
   expect(pool.problems).toEqual([
-    '2 of 3 servers failed at the same time, so they are being kept in the pool',
+    '3 of 3 servers failed at the same time, so they are being kept in the pool',
   ]);
 
   expect(names(update(byRole, '', 'web', ''))).toEqual(['web-0', 'web-2']);
@@ -178,7 +180,8 @@ test('max_loss does not keep a server that is drained as well as down', () => {
   const table = new BackEndTable({ ...options, service: 'shop', max_loss: 0 });
   table.update(tagged({}, {}, {}), 0);
 
-  const pool = table.update(tagged({}, { down: 'shop' }, { down: 'shop', drain: 'shop' }), 1);
+  const down = { down: 'shop' };
+  const pool = table.update(tagged(down, down, { ...down, drain: 'shop' }), 1);
 
   expect(names(pool)).toEqual(['web-1', 'web-2']);
 });
