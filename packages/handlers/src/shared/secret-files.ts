@@ -10,6 +10,12 @@ const privateKeys = [
   /AGE-SECRET-KEY-1[A-Z\d]{58}/,
 ];
 
+/** A gossip key in a keyring file, or in the settings of an agent. */
+const keyringFile = /keyring[^/]*$/;
+const keyring = /^\s*\[\s*"[A-Za-z\d+/=]{24,44}"/;
+const agentSettingsFile = /\.(ya?ml|json)$/;
+const encryptKeySetting = /\bencrypt_key"?: *["']?[A-Za-z\d+/=]{24}/;
+
 /** Files whose only purpose is to hold credentials. The last two are the keys of a Rails app. */
 const credentialsFile =
   /(^|\/)(\.netrc|\.pgpass|\.git-credentials|\.aws\/credentials|config\/master\.key|config\/credentials\/\w+\.key)$/;
@@ -38,8 +44,14 @@ const publicName = /PUBLI(C|SHABLE)_|^(VITE|REACT_APP)_/;
 export function describeSecret(path: string, content: Uint8Array): string | undefined {
   const text = withoutByteOrderMark(content).toString('latin1');
   if (privateKeys.some((format) => format.test(text))) return 'contains a private key';
+  if (hasGossipKey(path, text)) return 'contains a gossip key';
   if (privateEnvFile.test(path) && text.search(assignment) >= 0) return 'is an env file';
   return hasCredentials(path, text) ? 'contains credentials' : undefined;
+}
+
+function hasGossipKey(path: string, text: string): boolean {
+  if (keyringFile.test(path)) return keyring.test(text);
+  return agentSettingsFile.test(path) && encryptKeySetting.test(text);
 }
 
 function hasCredentials(path: string, text: string): boolean {

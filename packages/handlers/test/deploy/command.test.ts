@@ -66,6 +66,8 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     ['.env.production', 'contains credentials', 'DB=postgres://shop:hunter2@db/shop'],
     ['prod.env', 'contains credentials', 'A=1\r\nAPI_TOKEN="hunter2"'],
     ['.npmrc', 'contains credentials', '//registry.npmjs.org/:_authToken=hunter2'],
+    ['keyring', 'contains a gossip key', `["${'hunter2'.padEnd(43, 'A')}="]`],
+    ['agent.yaml', 'contains a gossip key', `encrypt_key: ${'hunter2'.padEnd(43, 'A')}=`],
     ['config/master.key', 'contains credentials', 'hunter2'],
     ['ci', 'contains a private key', `${key}`],
     ['account.json', 'contains a private key', JSON.stringify({ key })],
