@@ -226,6 +226,18 @@ test('nginx is not reloaded for every weight change, but immediately for a drain
   expect(upstream()).toContain('weight=4');
 });
 
+test('a reload that nginx ignores is reported, and repeated until it works', async () => {
+  const config = join(baseDir, 'nginx.conf');
+  // The test of the configuration passes even if a port is taken.
+  writeFileSync(config, nginxConfig().replace('listen', `listen ${balancer.rpc}; listen`));
+
+  await startBackEnd('web-late');
+  await balancer.process.printed(/nginx has not reloaded/);
+
+  writeFileSync(config, nginxConfig());
+  await balancersUse('web-late');
+});
+
 /** Waits until the agent has told HAProxy and nginx to use these servers. */
 async function balancersUse(servers: string): Promise<void> {
   await eventually(() => {

@@ -10,8 +10,11 @@ import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-end
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
-import { observeNginx } from './observe-nginx.js';
+import { expectNginxReload } from './nginx-reload.js';
+import { observeNginx, usualPidFile } from './observe-nginx.js';
 import { throttleWeights } from './throttle-weights.js';
+
+const usualReload = 'nginx -s reload';
 
 /** Matches names that HAProxy and nginx accept without quotes. */
 const name = z.string().regex(/^[\w.:-]+$/, 'expected letters, digits and . : _ -');
@@ -52,7 +55,7 @@ const options = z
           .describe(
             'A command that validates the configuration. If it fails, the last good file is restored.',
           ),
-        reload: z.string().default('nginx -s reload').describe('A command that reloads nginx.'),
+        reload: z.string().default(usualReload).describe('A command that reloads nginx.'),
         pid: localPath()
           .min(1)
           .optional()
@@ -91,7 +94,12 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const targets: PoolTarget[] = [];
     if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
     if (nginx !== undefined) {
-      const file = poolFile('nginx', nginx, (backEnds) => upstreamFile(nginx.upstream, backEnds));
+      // A custom command may reload another nginx than the one in the usual PID file.
+      const pidFile = nginx.pid ?? (nginx.reload === usualReload ? usualPidFile : undefined);
+      const expectReload = pidFile === undefined ? undefined : () => expectNginxReload(pidFile);
+      const file = poolFile('nginx', { ...nginx, expectReload }, (backEnds) =>
+        upstreamFile(nginx.upstream, backEnds),
+      );
       targets.push(observeNginx(throttleWeights(file, nginx.weight_interval), nginx.pid));
     }
     return keepPool(context, targets);

@@ -5,7 +5,7 @@ import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { isRunning } from './is-running.js';
 
-const usualPidFile = '/run/nginx.pid';
+export const usualPidFile = '/run/nginx.pid';
 
 /** Adds the little that is known about nginx: whether it runs, and which servers it was given. */
 export function observeNginx(target: PoolTarget, pidFile: string | undefined): PoolTarget {

@@ -17,6 +17,8 @@ interface CheckedFile {
   readonly check?: string | undefined;
   /** A command that makes the service reload the file. */
   readonly reload?: string | undefined;
+  /** Called before the commands. The function that it returns rejects if no reload has followed. */
+  readonly expectReload?: (() => Promise<(signal: AbortSignal) => Promise<void>>) | undefined;
 }
 
 /** A command that takes longer is assumed to be hung. */
@@ -48,7 +50,7 @@ export function poolFile(
  * This lets the next call complete an update that was interrupted, even by an agent crash.
  */
 export async function writeChecked(
-  { file, check, reload }: CheckedFile,
+  { file, check, reload, expectReload }: CheckedFile,
   content: string,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -61,6 +63,7 @@ export async function writeChecked(
   if (previous === undefined) await replace(backup, current);
   if (content !== current) await replace(file, content);
   const limits = { file, signal, timeoutMs: commandLimitMs };
+  const reloaded = await expectReload?.();
   try {
     if (check !== undefined) await runCommand(check, limits);
   } catch (error) {
@@ -69,6 +72,7 @@ export async function writeChecked(
     throw error;
   }
   if (reload !== undefined) await runCommand(reload, limits);
+  await reloaded?.(signal);
   await withDiskTimeout(file, () => rm(backup));
   return true;
 }
