@@ -50,6 +50,7 @@ export async function startHandlers(
     warnOfPools: (message) => void status.warn('pool', message),
     members: () => agent.members(),
     nodesWith: (service) => status.nodesWith(service),
+    nodesLeftOut: (service) => status.nodesLeftOut(service),
     setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
     flushTags: () => agent.flushTags(),
     changed: () => status.servicesChanged(),

@@ -11,7 +11,7 @@ import { hungTag } from '../node/tags/hung-tag.js';
 import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
 import { nodeStates } from './node-states.js';
-import { isRunning, type PlacedPool, poolVerdict } from './pool-verdicts.js';
+import { isRunning, isUnselected, type PlacedPool, poolVerdict } from './pool-verdicts.js';
 import type {
   ClusterStatus,
   InventoryNode,
@@ -257,7 +257,8 @@ function summarizeService(
     }))
     .sort(worstFirst(instanceStates, ({ node }) => node));
   const nodes = instances.map(({ published, ...instance }) => instance);
-  const state = serviceState(nodes);
+  const pools = placements[0]?.pools ?? [];
+  const state = serviceState(nodes, pools);
   return {
     name,
     state,
@@ -266,7 +267,7 @@ function summarizeService(
     serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
     versions: versionsOf(nodes),
-    warnings: serviceWarnings({ name, instances, pools: placements[0]?.pools ?? [] }, facts),
+    warnings: serviceWarnings({ name, instances, pools }, facts),
     nodes,
   };
 }
@@ -282,14 +283,25 @@ function instanceOf(
   const { state } = verdict;
   const offline = state === 'offline' ? absence : undefined;
   const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);
-  const isPlanned = state === 'drained' || offline?.cause === 'stopped';
-  const mayBeRestarting = state === 'rejected' && placement.pools.some(isRunning);
+  // A node that only a pool leaves out, such as a worker, is not about to come back.
+  const isPlanned =
+    (state === 'drained' && isDrained(placement.node.tags, placement.service.name)) ||
+    offline?.cause === 'stopped';
+  const mayBeRestarting =
+    state === 'rejected' && placement.pools.some(isRunning) && !hasRelapsed(previous, facts);
   const isInGrace =
     state === 'starting' ||
     (state === 'unknown' && facts.nowMs - sinceMs < unknownGraceMs) ||
     (mayBeRestarting && facts.nowMs - sinceMs < rejectedGraceMs) ||
     (isPlanned && !isOverdue({ sinceMs }, facts));
   return { node, ...verdict, ...(version !== undefined && { version }), sinceMs, isInGrace };
+}
+
+/** Whether a rejected instance had served only briefly, which doesn't earn it a grace period. */
+function hasRelapsed(previous: ServiceInstance | undefined, { nowMs }: StatusFacts): boolean {
+  if (previous?.state === 'rejected') return !previous.isInGrace;
+  const hasServed = previous?.state === 'serving' || previous?.state === 'unchecked';
+  return hasServed && nowMs - previous.sinceMs < rejectedGraceMs;
 }
 
 /**
@@ -334,7 +346,10 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
 }
 
-function serviceState(nodes: readonly ServiceInstance[]): ServiceSummary['state'] {
+function serviceState(
+  nodes: readonly ServiceInstance[],
+  pools: readonly PlacedPool[],
+): ServiceSummary['state'] {
   const states = new Set(nodes.map(({ state }) => state));
   const isBroken = states.has('down') || states.has('rejected') || states.has('offline');
   if (states.has('serving')) return isBroken ? 'degraded' : 'ok';
@@ -342,6 +357,9 @@ function serviceState(nodes: readonly ServiceInstance[]): ServiceSummary['state'
   if (states.has('unknown')) return 'unknown';
   if (isBroken) return 'outage';
   if (states.has('starting')) return 'starting';
+  // One node's maintenance doesn't explain why another one that could serve is drained.
+  if (nodes.some(({ node, state }) => state === 'drained' && !isUnselected(node, pools)))
+    return 'outage';
   if (states.has('maintenance')) return 'maintenance';
   return states.has('drained') ? 'outage' : 'undeployed';
 }

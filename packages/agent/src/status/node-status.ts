@@ -72,6 +72,14 @@ export class NodeStatus {
       .map(({ node }) => node);
   }
 
+  /** The names of the nodes that any pool of a service lists as rejected or excluded. */
+  nodesLeftOut(service: string): string[] {
+    const servers = (this.#inventory?.nodes() ?? [])
+      .flatMap(({ pools = [] }) => pools.filter((pool) => pool.service === service))
+      .flatMap(({ unused }) => unused.filter(({ state }) => state !== 'unselected'));
+    return [...new Set(servers.map(({ node }) => node))];
+  }
+
   /** The nodes that maintain pools, and are alive or expected back. */
   balancers(): Balancer[] {
     return this.#inventory?.hasPools ? balancerNodes(this.#facts()) : [];

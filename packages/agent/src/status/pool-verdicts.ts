@@ -1,7 +1,7 @@
 // What the published pools mean for the status. See docs/internals/protocol/pools.md, "Status".
 
 import { shortList } from '@tserf/core/internal';
-import type { PublishedPool } from '../health/pools/pool.js';
+import { type PublishedPool, withSay } from '../health/pools/pool.js';
 import { overrulingHint } from '../health/pools/routing.js';
 import type { ServiceInstance } from './protocol.js';
 
@@ -19,7 +19,7 @@ export function poolVerdict(
   all: readonly PlacedPool[],
 ): Pick<ServiceInstance, 'state' | 'reason'> | undefined {
   if (all.length === 0) return undefined;
-  const pools = decidingPools(all);
+  const pools = withSay(all);
   const running = pools.filter(isRunning);
   if (running.length === 0) {
     const reason = shortList(pools.map(troubleOf), 2);
@@ -45,7 +45,7 @@ export function poolVerdict(
  * warning, because its node is reported already.
  */
 export function balancerWarning(all: readonly PlacedPool[]): string | undefined {
-  const pools = decidingPools(all).filter(({ isAbsent }) => !isAbsent);
+  const pools = withSay(all).filter(({ isAbsent }) => !isAbsent);
   const running = pools.filter(isRunning);
   const problems = [
     ...pools.filter((it) => !isRunning(it) && !it.isInMaintenance).map(troubleOf),
@@ -58,10 +58,12 @@ export function isRunning({ state, isAbsent }: PlacedPool): boolean {
   return state === 'up' && !isAbsent;
 }
 
-/** A balancer in maintenance has a say only if there is no other. */
-function decidingPools(pools: readonly PlacedPool[]): readonly PlacedPool[] {
-  const active = pools.filter(({ isInMaintenance }) => !isInMaintenance);
-  return active.length > 0 ? active : pools;
+/** Whether all running pools say that a node is not one of their servers, as for a worker. */
+export function isUnselected(node: string, all: readonly PlacedPool[]): boolean {
+  const running = withSay(all).filter(isRunning);
+  const saysSo = ({ unused }: PlacedPool) =>
+    unused.some((server) => server.node === node && server.state === 'unselected');
+  return running.length > 0 && running.every(saysSo);
 }
 
 /** Describes the servers that a pool rejects although another one has nothing against them. */

@@ -84,3 +84,46 @@ test('a balancer in maintenance has no say while there is another', () => {
   ]);
   expect(statusOf([{}, dead], { records }).services).toMatchObject([{ state: 'outage' }]);
 });
+
+const listing = (node: string, state: 'excluded' | 'unselected'): Pool => ({
+  unused: [{ node, state }],
+});
+
+test('a node that only an unrelated pool has nothing against is rejected', () => {
+  expect(statusOf([rejects('web-1'), listing('web-1', 'unselected')]).services).toMatchObject([
+    { state: 'degraded', serving: 1, warnings: [] },
+  ]);
+});
+
+test('a worker that no pool selects gives an outage no grace period', () => {
+  const members = ['web-1', 'web-2', 'lb-0'].map((name) => ({
+    name,
+    status: name === 'web-1' ? 'failed' : 'alive',
+    tags: {},
+  }));
+
+  expect(statusOf([listing('web-2', 'unselected')], { members }).services).toMatchObject([
+    { state: 'outage', isInGrace: false },
+  ]);
+});
+
+test.each([
+  ['excluded', 'outage'],
+  ['unselected', 'maintenance'],
+] as const)('with one node in maintenance and the other %s, the state is %s', (listed, state) => {
+  const records = [{ type: 'maintenance', node: 'web-1', by: 'ada', atMs: 0, untilMs: 1 }] as const;
+
+  expect(statusOf([listing('web-2', listed)], { records }).services).toMatchObject([{ state }]);
+});
+
+test.each([
+  [12_000, false],
+  [40_000, true],
+])('after serving for %i ms, whether a rejection has a grace period is %s', (forMs, isInGrace) => {
+  const served = statusOf([{}], { previous: statusOf([rejects(...webs)]) });
+  const previous = statusOf([rejects(...webs)], { previous: served, nowMs: forMs });
+
+  const later = statusOf([rejects(...webs)], { previous, nowMs: forMs + 1_000 });
+
+  expect(later.services).toMatchObject([{ state: 'outage', isInGrace }]);
+});

@@ -103,6 +103,7 @@ test.for([
 
 test('a rejection may be a restart for 30 seconds, but a dead balancer is reported at once', async () => {
   const cluster = await start('lb-1');
+  await seconds(30);
   cluster.node('lb-1').pools = [rejecting(webServers)];
   await seconds(28);
   cluster.node('lb-1').pools = [running];

@@ -2,7 +2,7 @@ import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
 import { after, errorText, type Timer } from '@tserf/core/internal';
 import { isLoopbackOnly } from './loopback.js';
-import { mayRoute, type PoolAnswer, type PublishedPool } from './pool.js';
+import { mayRoute, type PoolAnswer, type PublishedPool, withSay } from './pool.js';
 import {
   isWithdrawn,
   type ObservedRouting,
@@ -16,9 +16,13 @@ export interface Balancer {
   readonly name: string;
   readonly isAlive: boolean;
   readonly hasShutDown?: boolean | undefined;
-  /** Its pools then have no say, although they may still route requests. */
   readonly isInMaintenance?: boolean | undefined;
   readonly pools: readonly PublishedPool[];
+}
+
+interface AskedBalancer extends Balancer {
+  /** A balancer without a say may still route requests. */
+  readonly hasSay: boolean;
 }
 
 export interface BalancersHost extends Pick<Asker, 'ask'> {
@@ -175,18 +179,22 @@ export class Balancers {
 }
 
 /** The service's own balancers, and then, if there are any, those that may route it as well. */
-function balancersOf(service: string, all: readonly Balancer[]): Balancer[] {
-  const isOwn = ({ pools, isInMaintenance }: Balancer) =>
-    !isInMaintenance && pools.some((pool) => pool.service === service);
+function balancersOf(service: string, all: readonly Balancer[]): AskedBalancer[] {
   const possible = all.filter(({ pools }) => pools.some((pool) => mayRoute(pool, service)));
-  const own = possible.filter(isOwn);
-  return own.length === 0 ? [] : [...own, ...possible.filter((each) => !isOwn(each))];
+  const own = withSay(
+    possible.filter(({ pools }) => pools.some((pool) => pool.service === service)),
+  );
+  if (own.length === 0) return [];
+  return [...new Set([...own, ...possible])].map((each) => ({
+    ...each,
+    hasSay: own.includes(each),
+  }));
 }
 
 /** A pool that is listed but hasn't answered, as while its plugin restarts, is `unknown`. */
 function viewsOf(
   service: string,
-  { name: balancer, pools, isInMaintenance }: Balancer,
+  { name: balancer, pools, hasSay }: AskedBalancer,
   answers: readonly PoolAnswer[] = [],
 ): PoolView[] {
   const silent = pools
@@ -194,7 +202,7 @@ function viewsOf(
     .map((pool): PoolAnswer => ({ name: pool.name, service: pool.service, state: 'unknown' }));
   return [...answers, ...silent]
     .filter((pool) => mayRoute(pool, service))
-    .map((pool) => ({ ...pool, balancer, service: isInMaintenance ? undefined : pool.service }));
+    .map((pool) => ({ ...pool, balancer, service: hasSay ? pool.service : undefined }));
 }
 
 function isLeftOut({ state }: Routing): boolean {

@@ -26,6 +26,8 @@ export interface NodePoolsHost {
   members(): readonly Pick<SerfMember, 'name' | 'tags' | 'status'>[];
   /** The names of the nodes that run a service. */
   nodesWith?(service: string): readonly string[];
+  /** The names of the nodes that any pool of a service lists as rejected or excluded. */
+  nodesLeftOut?(service: string): readonly string[];
   /** Called when the result of `list` may have changed. */
   changed?(): void;
   /** Raises the warning about pools without a service, or resolves it. */
@@ -202,6 +204,7 @@ class WatchedPool {
     this.#summary.add(reading, {
       nowMs: performance.now(),
       serving: new Set(serving.map(({ name }) => name)),
+      nodesLeftOut: () => (service && this.#host.nodesLeftOut?.(service)) || [],
       nodesWithService: () => (service && this.#host.nodesWith?.(service)) || [],
     });
     if (!isDeepStrictEqual(this.published, before)) this.#host.changed?.();

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/pools.md, "Status".
 
+import { FlappingServers } from './flapping.js';
 import type { PoolReading, PoolServer, PublishedPool } from './pool.js';
 
 /** Trouble is published once it has lasted this long, which a restart or reload doesn't. */
@@ -14,6 +15,8 @@ export interface PoolSurroundings {
   readonly serving: ReadonlySet<string>;
   /** Returns the nodes that run the pool's service. */
   nodesWithService(): readonly string[];
+  /** Returns those of them that any pool lists as rejected or excluded. */
+  nodesLeftOut(): readonly string[];
 }
 
 /** Reduces the readings of one pool to what lasts, which the other nodes are told. It is pure. */
@@ -21,6 +24,7 @@ export class PoolSummary {
   /** Undefined until there is something to say. */
   published: Omit<PublishedPool, 'isTruncated'> | undefined;
   readonly #name: string;
+  readonly #flapping = new FlappingServers();
   #lastUpMs: number;
   #unusedSinceMs: ReadonlyMap<string, number> = new Map();
   /** Whether the balancer has judged its servers since it, or this agent, has started. */
@@ -41,7 +45,8 @@ export class PoolSummary {
       return;
     }
     this.#lastUpMs = nowMs;
-    const candidates = reading.servers.filter(({ node }) => serving.has(node));
+    const offered = reading.servers.filter(({ node }) => serving.has(node));
+    const candidates = this.#flapping.steady(offered, nowMs);
     const unused = this.#lasting(this.#unusedAmong(candidates, reading, surroundings), nowMs);
     const listed = new Set(unused.map(({ node }) => node));
     const isDecided = candidates.every(({ node }) => listed.has(node));
@@ -69,7 +74,7 @@ export class PoolSummary {
   #unusedAmong(
     candidates: readonly PoolServer[],
     { service, servers }: Extract<PoolReading, { state: 'up' }>,
-    { serving, nodesWithService }: PoolSurroundings,
+    { serving, nodesWithService, nodesLeftOut }: PoolSurroundings,
   ): Unused[] {
     const unused = candidates.flatMap(({ node, state, reason }): Unused[] => {
       if (state === 'used') return [];
@@ -77,11 +82,13 @@ export class PoolSummary {
       if (state === 'removed') return [{ node, state: 'rejected', reason: notAdded }];
       return [{ node, state, ...(reason && { reason }) }];
     });
-    if (service === undefined || unused.length < candidates.length) return unused;
-    // Nodes that the pool doesn't select are only worth listing while they would hide an outage.
-    const others = nodesWithService()
+    if (service === undefined) return unused;
+    // Nodes that the pool doesn't select are only worth listing while they would hide an outage, or
+    // while its silence would overrule another pool.
+    const hasUsableServer = unused.length < candidates.length;
+    const others = (hasUsableServer ? nodesLeftOut() : nodesWithService())
       .filter((node) => serving.has(node) && !servers.some(isNamed(node)))
-      .map((node): Unused => ({ node, state: 'excluded', reason: 'it is not in the pool' }));
+      .map((node): Unused => ({ node, state: 'unselected', reason: 'it is not in the pool' }));
     return [...unused, ...others];
   }
 

@@ -61,7 +61,8 @@ export interface PublishedPool extends PoolHeader {
   /** The servers that have been unused for a while, although their tags say that they serve. */
   readonly unused: readonly {
     readonly node: string;
-    readonly state: 'excluded' | 'rejected';
+    /** An `unselected` node runs the service, but is not one of the pool's servers. */
+    readonly state: 'excluded' | 'rejected' | 'unselected';
     readonly reason?: string | undefined;
   }[];
   /** Whether there are more of them than an entry may list. */
@@ -70,6 +71,14 @@ export interface PublishedPool extends PoolHeader {
 
 /** `pools` and `unused` are totals for one node. */
 export const poolLimits = { pools: 100, unused: 100, reasonLength: 200 };
+
+/** Filters a service's balancers or pools. One in maintenance has a say only if there is no other. */
+export function withSay<T extends { readonly isInMaintenance?: boolean | undefined }>(
+  all: readonly T[],
+): readonly T[] {
+  const active = all.filter(({ isInMaintenance }) => !isInMaintenance);
+  return active.length > 0 ? active : all;
+}
 
 /** Whether a pool may send requests to a service. */
 export function mayRoute(pool: Pick<PoolHeader, 'service'>, service: string): boolean {

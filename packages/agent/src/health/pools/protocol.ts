@@ -42,7 +42,7 @@ export function checkedReading(reading: PoolReading): PoolReading {
 
 const unusedSchema = z.object({
   node,
-  state: z.enum(['excluded', 'rejected']),
+  state: z.enum(['excluded', 'rejected', 'unselected']),
   reason: reason.optional(),
 });
 

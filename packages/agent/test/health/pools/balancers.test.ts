@@ -129,6 +129,11 @@ test('a balancer that disagrees is overruled by its maintenance, but a drain wai
   expect(await balancers.ask('shop')).toMatchObject({ isIdle: false });
 });
 
+test('the only balancer keeps its say in maintenance, since visitors have no other way', async () => {
+  [said, inMaintenance] = [[rejected], 'lb-0'];
+  expect(await availability()).toBe('down');
+});
+
 test('a node that a pool lists as unused follows up on it without being probed', async () => {
   const poll = async () => {
     await vi.advanceTimersByTimeAsync(2_000);

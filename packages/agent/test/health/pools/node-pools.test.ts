@@ -8,9 +8,20 @@ afterEach(() => vi.useRealTimers());
 
 const names = Array.from({ length: 150 }, (_, index) => `web-${index}`);
 
-async function watch(read: PoolReader, tags = {}, running: readonly string[] = []) {
+async function watch(
+  read: PoolReader,
+  tags = {},
+  running: readonly string[] = [],
+  rejected: readonly string[] = [],
+) {
   const members = () => names.map((name) => ({ name, status: 'alive' as const, tags }));
-  const host = { members, nodesWith: () => running, changed: vi.fn(), warnOfPools: vi.fn() };
+  const host = {
+    members,
+    nodesWith: () => running,
+    nodesLeftOut: () => rejected,
+    changed: vi.fn(),
+    warnOfPools: vi.fn(),
+  };
   const pools = new NodePools(host);
   pools.watch(host, 'proxy', read);
   await vi.advanceTimersByTimeAsync(0);
@@ -63,7 +74,7 @@ test('a rejection is published once it has lasted, and only once', async () => {
 test.each<[PoolServer['state'][], number]>([
   [['rejected', 'checking'], 1],
   [['removed'], 1],
-  [['rejected', 'checking', 'used'], 0],
+  [['rejected', 'checking', 'used'], 1],
   [['checking'], 0],
 ])('for a server that cycles through %j, %i rejections are published', async (states, count) => {
   const stateNow = () => states[Math.floor(performance.now() / 1_000) % states.length] ?? 'used';
@@ -90,6 +101,20 @@ test.each<[PoolServer['state'], string[]]>([
   const { pools } = await watch(() => reading, {}, ['web-0', 'web-1']);
   await vi.advanceTimersByTimeAsync(6_000);
   expect(pools.list()?.[0]?.unused.map(({ node }) => node)).toEqual(unused);
+});
+
+test('a pool says that it does not select a node that another pool leaves out', async () => {
+  const { pools } = await watch(playing('used'), {}, names, ['web-0', 'web-7']);
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(pools.list()?.[0]?.unused).toMatchObject([{ node: 'web-7', state: 'unselected' }]);
+});
+
+test('a server that has flapped is listed until it has been used for ten seconds', async () => {
+  const { pools } = await watch(playing(...Array(4).fill(['rejected', 'used']).flat()));
+  await vi.advanceTimersByTimeAsync(14_000);
+  expect(pools.list()?.[0]?.unused).toHaveLength(1);
+  await vi.advanceTimersByTimeAsync(4_000);
+  expect(pools.list()?.[0]?.unused).toEqual([]);
 });
 
 test('the list is cut to what peers accept', async () => {
