@@ -231,6 +231,18 @@ test('a reboot does not resolve a warning', async () => {
   expect(cluster.takeMessages()).toEqual(['resolved: warning on web-1 (disk)']);
 });
 
+test("a reload does not resolve a handler's warning, which takes a while to return", async () => {
+  const cluster = await start();
+  const warnings = [{ ...fullDisk, name: 'handler.dns' }];
+  cluster.node('web-1').warnings = warnings;
+  await minutes(1);
+  cluster.node('web-1').warnings = [];
+  await seconds(20);
+  cluster.node('web-1').warnings = warnings;
+  await minutes(1);
+  expect(cluster.takeMessages()).toEqual([expect.stringMatching(/^warning on web-1/)]);
+});
+
 test('an outage that ends while the channel is unreachable is still mentioned', async () => {
   const cluster = await start();
   cluster.node('balancer').routeError = new Error('no route to host');

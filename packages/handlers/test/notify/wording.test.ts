@@ -39,6 +39,23 @@ test('many nodes with the same change share a line', () => {
   ]);
 });
 
+test('an alert also names the nodes that were already down', () => {
+  const down = { down: 'shop' };
+  const members = [{}, down, down].map((tags, index) => ({
+    name: `web-${index}`,
+    status: 'alive',
+    tags,
+  }));
+  const services = [{ name: 'shop', condition: 'ready' }] as const;
+  const inventory = members.map(({ name }) => ({ node: name, services }));
+  const status = clusterStatus({ nowMs: 0, graceMs: 0, members, inventory, records: [] });
+  const subject = { type: 'service', service: 'shop', node: 'web-2' } as const;
+
+  expect(alertLines([{ subject, isFlapping: false }], status, new Map())).toEqual([
+    'shop: 1 of 3 serving; down on web-2; also down on web-1',
+  ]);
+});
+
 test('the failure of thousands of nodes is one alert, and neither blocks the agent nor overflows the ledger', () => {
   const startedUs = process.cpuUsage().user;
   const { lines, ledger, rest } = alertAbout(webServers(10_000));

@@ -42,6 +42,9 @@ const stragglerMs = 60_000;
  */
 const repeatedFailures = 3;
 
+/** After a reload or a restart, the agent takes a while to raise a handler's warning again. */
+const handlerReturnMs = 30_000;
+
 /** The number of ledger entries reserved for outages. */
 const outageReserve = 1_000;
 
@@ -163,7 +166,9 @@ export class Alerter {
     this.#closing.run(keysOf(gone), now);
     const overdueMs = ({ subject, alert, outcome }: (typeof gone)[number]) => {
       const stableMs = alert?.isFlapping && outcome === 'recovered' ? repeatWindowMs : 0;
-      return this.#closing.ageMs(keyOf(subject), now) - Math.max(groupWaitMs, stableMs);
+      const isOfHandler = subject.type === 'warning' && subject.warning.startsWith('handler.');
+      const waitMs = Math.max(groupWaitMs, stableMs, isOfHandler ? handlerReturnMs : 0);
+      return this.#closing.ageMs(keyOf(subject), now) - waitMs;
     };
     const ready = gone.filter((entry) => overdueMs(entry) >= 0);
 

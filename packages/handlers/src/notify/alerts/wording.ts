@@ -57,10 +57,11 @@ export function alertLines(
   );
   const instanceLines = [...instances]
     .filter(([service]) => !isOut(service))
-    .map(
-      ([service, all]) =>
-        `${plainName(service)}: ${serving(status, service)}; down on ${nameList(nodesOf(all))}${because(all)}${flapping(all)}`,
-    );
+    .map(([service, all]) => {
+      const names = nodesOf(all);
+      const change = `down on ${nameList(names)}${because(all)}${flapping(all)}`;
+      return `${plainName(service)}: ${serving(status, service)}; ${change}${alsoDown(status, service, names)}`;
+    });
   const warningLines = batches(ofType(opened, 'warning'), ({ subject }) => subject.warning).map(
     (all) => `${warningAbout(all)}${message(all)}`,
   );
@@ -155,7 +156,10 @@ export function recoveryLines(
 }
 
 /** The subjects of the nodes on which a service is failing. */
-export function downInstances({ services }: ClusterStatus, service: string): Subject[] {
+export function downInstances(
+  { services }: ClusterStatus,
+  service: string,
+): About<'service'>['subject'][] {
   return (services.find(({ name }) => name === service)?.nodes ?? [])
     .filter(isFailing)
     .map(({ node }) => ({ type: 'service', service, node }));
@@ -201,6 +205,13 @@ function warningAbout(all: readonly [About<'warning'>, ...About<'warning'>[]]): 
 
 function serviceWarningAbout({ subject }: About<'service-warning'>): string {
   return `warning for ${plainName(subject.service)} (${plainName(subject.warning)})`;
+}
+
+/** Names the failing nodes whose alerts are already open, and so are not part of this message. */
+function alsoDown(status: ClusterStatus, service: string, listed: readonly string[]): string {
+  const others = new Set(downInstances(status, service).map(({ node }) => node));
+  for (const node of listed) others.delete(node);
+  return others.size === 0 ? '' : `; also down on ${nameList([...others])}`;
 }
 
 function flapping(all: readonly { readonly isFlapping: boolean }[]): string {
