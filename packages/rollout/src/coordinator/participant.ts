@@ -247,8 +247,7 @@ export class Participant implements PlanNode {
     if (this.isGone) this.skip();
     else if (trouble !== undefined)
       this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
-    else if (reason !== undefined && (availability === 'unrouted' || availability === 'serving'))
-      this.#note = clipReason(reason);
+    else if (reason !== undefined && !isUnsettled(availability)) this.#note = clipReason(reason);
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */

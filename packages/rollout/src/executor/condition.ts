@@ -163,6 +163,14 @@ export class Condition {
     return `the rollback did not finish, so the failed change may still be in effect: ${startFailure} (fix that, then roll out ${actual.version} again)`;
   }
 
+  /** Why no load balancer confirmed a service that passes its check, when they were last asked. */
+  get routingDoubt(): string | undefined {
+    const service = this.#resource?.service;
+    const report = service === undefined ? undefined : this.#host.leases.availability(service);
+    const passes = report?.availability === 'serving' || report?.availability === 'drained';
+    return passes ? report.reason : undefined;
+  }
+
   /** Whether the installed version has no drift, and passes its check and the load balancers' now. */
   async isIntact(): Promise<boolean> {
     await this.#integrity.settled();

@@ -241,6 +241,7 @@ export class Executors {
       isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,
+      executor.condition.routingDoubt,
       this.isConfirmed && this.#isOnStandby(name) ? 'drained until it has caught up' : undefined,
     ]);
     const warning = warnings.filter((each) => each !== undefined).join('; ') || undefined;

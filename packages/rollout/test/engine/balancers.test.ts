@@ -61,13 +61,14 @@ test("a silent balancer does not roll back a service's only node", async () => {
   expect(await deploy(1, { 2: stranded })).toMatchObject({ result: 'succeeded' });
 });
 
-test.each<Routing>([stranded, { ...used, state: 'unknown', reason: 'lb is silent' }])(
-  'the result says that no balancer has confirmed a node that is $state',
-  async (routing) => {
-    const { nodes } = await deploy(1, { 2: routing });
-    expect(nodes).toMatchObject([{ state: 'done', reason: routing.reason }]);
-  },
-);
+test.each<Routing>([
+  stranded,
+  { ...used, state: 'excluded', reason: 'lb leaves it out', isUnused: true },
+  { ...used, state: 'unknown', reason: 'lb is silent' },
+])('the result says that no balancer has confirmed a node that is $state', async (routing) => {
+  const { nodes } = await deploy(1, { 2: routing });
+  expect(nodes).toMatchObject([{ state: 'done', reason: routing.reason }]);
+});
 
 test('a node that a balancer rejects is not in sync, and repeating the deploy restarts it', async () => {
   const { world, web, deploy } = await runningCluster(2);
@@ -78,4 +79,13 @@ test('a node that a balancer rejects is not in sync, and repeating the deploy re
   expect(state?.problem).toBe('lb rejects it');
   expect((await deploy('1')).end?.result).toBe('succeeded');
   expect(started).toEqual(['1', '1']);
+});
+
+test('the status of a node says that no balancer confirms it', async () => {
+  const { world, web } = await runningCluster(1);
+  web[0].routing = () => ({ ...used, state: 'unknown', reason: 'lb is not running' });
+
+  const state = await world.finish(web[0].engine().parts.executors.stateOf('shop'));
+
+  expect(state?.warning).toBe('lb is not running');
 });
