@@ -217,7 +217,7 @@ test.for([
 
     expect(await run(shop, agent)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining(text),
+      stdout: expect.stringContaining(text),
     });
   },
 );

@@ -163,7 +163,10 @@ export class Submitter {
       this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
       if (keepers === undefined) return;
       const stays = keepers.count > 0 ? `stays on ${sampleText(keepers)}, and ` : '';
-      this.#report(`Note: the version being undone ${stays}may still be installed on new nodes`);
+      const remedy = `until the next "tserf ${this.options.kind.command}" without -to`;
+      this.#report(
+        `Note: the version being undone ${stays}may still be installed on new nodes, ${remedy}`,
+      );
     };
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
     const submit = () =>

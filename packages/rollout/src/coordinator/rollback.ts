@@ -100,14 +100,16 @@ export function rollbackChoices(fleet: Fleet): RollbackProposal[] {
   const choices = [...groups].slice(0, limits.choices).flatMap(([version, group]) => {
     const propose = (to: Spec['to'], nodes: readonly string[]) => {
       const decision = decideRollback({ version, to, selected: new Set(nodes) }, fleet);
-      return decision.type === 'rollback' ? [decision.proposal] : [];
+      return decision.type === 'rollback' ? decision : undefined;
     };
     const forAll = propose({}, fleet.nodes);
     const to = selectorFor(group, fleet.specs);
-    if (to === undefined || forAll[0]?.nodes.count === group.length) return forAll;
-    return [...forAll, ...propose(to, group)];
+    const forGroup = to && propose(to, group);
+    if (forAll?.proposal.nodes.count !== group.length) return [forAll, forGroup];
+    // Both change the same nodes, but only the one with -to still works after another group's choice.
+    return groups.size > 1 && forGroup && !forGroup.keepers ? forGroup : forAll;
   });
-  return choices.slice(0, limits.choices);
+  return choices.flatMap((choice) => choice?.proposal ?? []).slice(0, limits.choices);
 }
 
 /** Returns the specs that are the desired state of at least one of these nodes, oldest first. */

@@ -12,7 +12,7 @@ import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
-import type { Spec } from '../protocol/spec.js';
+import { isForAll, type Spec } from '../protocol/spec.js';
 import type { ResourceState, Status } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 
@@ -106,7 +106,8 @@ export async function clusterStatus(
       (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
     );
     const compared = withDifferingSettings(host, resource, lines, answers);
-    const nodes = (await withRemovedSigners(parts, resource, compared)).map((line) =>
+    const warned = withUnusedVersion(parts, resource, compared);
+    const nodes = (await withRemovedSigners(parts, resource, warned)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
     );
     const shown = nodes.filter(({ output }) => withOutput && output).slice(0, outputsLimit);
@@ -173,6 +174,18 @@ function withDifferingSettings(
     if (names === undefined || !line.isCurrent || line.problem !== undefined) return line;
     return { ...line, problem: clipReason(`settings differ between nodes: ${names.join(', ')}`) };
   });
+}
+
+/** Warns if the version for all nodes no longer applies to any, as after rollbacks with `-to`. */
+function withUnusedVersion(
+  { host, store }: EngineParts,
+  resource: string,
+  lines: readonly NodeStatus[],
+): readonly NodeStatus[] {
+  const forAll = store.of(resource).find((spec) => isForAll(spec) && spec.content !== undefined);
+  if (forAll === undefined || lines.some(({ desired }) => desired === forAll.version)) return lines;
+  const warning = `new nodes may get ${forAll.version}, until the next "tserf ${host.kind.command}" without -to`;
+  return lines.map((line) => ({ ...line, warning: line.warning ?? warning }));
 }
 
 function whyUnreachable(host: RolloutHost, { name, status }: Member): string {

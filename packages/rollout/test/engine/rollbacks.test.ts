@@ -144,6 +144,27 @@ describe('after rollouts to different nodes, a rollback', () => {
     expect(results).toEqual(given.choices);
   });
 
+  test('is refused with commands that also work one after the other', async () => {
+    const { rollback, versions } = await clusterAfter('1 zone=a, 1 zone=b, 2, trial name=web-1');
+
+    const { refusal } = await rollback('1').catch((error) => error);
+    for (const { version, to } of refusal.choices.toReversed()) await rollback(version, to);
+
+    expect(versions()).toEqual(['2', '1', '1']);
+  });
+
+  test('of every node with -to leaves a warning about new nodes, until the next deploy', async () => {
+    const { world, client, deploy, rollback } = await clusterAfter('1, 2');
+    const warning = async () =>
+      (await world.finish(client.requests.status({}))).resources[0]?.nodes[0]?.warning;
+
+    await rollback('1', { role: 'web' });
+    expect(await warning()).toContain('new nodes may get 2');
+
+    await deploy('1', { to: {} });
+    expect(await warning()).toBeUndefined();
+  });
+
   test('counts a node that is down', async () => {
     const { web, clock, rollback } = await clusterAfter('1, trial name=web-3, 2');
     web[2].crash();
