@@ -131,7 +131,8 @@ export class NodeLease {
     const { token } = this;
     if (!this.#isGranted || token === undefined) return undefined;
     this.#seq += 1;
-    const { reply } = await this.#host.askAgent(this.node, 'renew', { token, seq: this.#seq });
+    const input = { token, seq: this.#seq, isPaused: this.#holder.isPaused };
+    const { reply } = await this.#host.askAgent(this.node, 'renew', input);
     if (reply === undefined) return { status: 'silent' };
     if (reply.status === 'renewed') {
       this.#services = reply.services;

@@ -62,7 +62,7 @@ type Output<Name extends keyof Queries> = OutputOf<Queries[Name]>;
 
 /** A lease, or a waiter's position in the queue. */
 interface Claim {
-  readonly holder: LeaseHolder;
+  holder: LeaseHolder;
   readonly keys: readonly string[];
   expiresMs: number;
   /** The highest `seq` seen, so that a replayed message cannot extend the claim. */
@@ -158,9 +158,10 @@ export class LeaseTable implements LocalLeases {
     return reports ? { status: 'granted', services: reports } : { status: 'expired' };
   }
 
-  async #renew({ token, seq }: Input<'renew'>): Promise<Output<'renew'>> {
+  async #renew({ token, seq, isPaused }: Input<'renew'>): Promise<Output<'renew'>> {
     this.#expire();
     const lease = this.#leases.get(token);
+    if (lease !== undefined && seq > lease.seq) lease.holder = { ...lease.holder, isPaused };
     if (lease !== undefined) this.#extend(lease, seq, leaseTtlMs);
     const reports = await this.#probe(token);
     return reports ? { status: 'renewed', services: reports } : { status: 'expired' };

@@ -28,6 +28,8 @@ export const leaseHolderSchema = z.object({
   cancel: z
     .object({ command: z.string().regex(/^[\w-]{1,64}$/), resource: z.string().max(1_024) })
     .optional(),
+  /** Whether it waits for `tserf COMMAND promote RESOURCE`. Each renewal updates this. */
+  isPaused: z.boolean().optional(),
   /** Holders that perform the same operation have the same fingerprint. */
   fingerprint: z.string().max(64).optional(),
   /**
@@ -102,7 +104,7 @@ export const leaseProtocol = defineProtocol({
      */
     renew: {
       permission: 'member',
-      input: z.object({ protocol, token, seq }),
+      input: z.object({ protocol, token, seq, isPaused: z.boolean().optional() }),
       output: z.discriminatedUnion('status', [
         z.object({ status: z.literal('renewed'), services: reports }),
         expired,

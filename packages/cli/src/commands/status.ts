@@ -95,9 +95,16 @@ async function readRollouts(client: RpcClient, status: ClusterStatus) {
   for (const { holder, services } of [...outputs.values()].flat()) {
     // A preemptible lease belongs to a single reconciling node, not to a rollout.
     if (holder.isPreemptible) continue;
-    const { id, description, coordinator, sinceMs } = holder;
+    const { id, description, coordinator, sinceMs, isPaused = false, cancel } = holder;
     const all = new Set([...(byId.get(id)?.services ?? []), ...services]);
-    byId.set(id, { description, coordinator, sinceMs, services: [...all].sort() });
+    byId.set(id, {
+      description,
+      coordinator,
+      sinceMs,
+      isPaused,
+      cancel,
+      services: [...all].sort(),
+    });
   }
   // A member without services may run Serf, which never replies.
   const servers = new Set(
@@ -111,5 +118,6 @@ async function readRollouts(client: RpcClient, status: ClusterStatus) {
 
 function jsonOf({ status, rollouts, silent }: StatusReport) {
   const { atMs, headline, services, nodes } = status;
-  return toJson({ atMs, headline, services, nodes, rollouts, silent });
+  const running = rollouts.map(({ cancel: _, ...rollout }) => rollout);
+  return toJson({ atMs, headline, services, nodes, rollouts: running, silent });
 }

@@ -1,5 +1,6 @@
 import type {
   ClusterStatus,
+  LeaseHolder,
   NodeSummary,
   ServiceInstance,
   ServiceSummary,
@@ -22,6 +23,8 @@ export interface RunningRollout {
   /** According to the coordinator's clock. */
   readonly sinceMs: number;
   readonly services: readonly string[];
+  readonly isPaused: boolean;
+  readonly cancel: LeaseHolder['cancel'];
 }
 
 /** Maximum number of nodes listed as needing attention, so that the status fits on one screen. */
@@ -199,8 +202,12 @@ function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: numb
   };
 }
 
-function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowMs: number): string {
-  return `Running: ${description}, for ${showDuration(nowMs - sinceMs)}, from ${coordinator}`;
+function rolloutText(rollout: RunningRollout, nowMs: number): string {
+  const { description, coordinator, sinceMs, isPaused, cancel } = rollout;
+  if (!isPaused || cancel === undefined)
+    return `Running: ${description}, for ${showDuration(nowMs - sinceMs)}, from ${coordinator}`;
+  const run = (verb: string) => command(`${cancel.command} ${verb}`, cancel.resource);
+  return `Paused: ${description}; to go on: ${run('promote')}; to undo it: ${run('cancel')}`;
 }
 
 /**

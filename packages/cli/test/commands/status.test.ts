@@ -81,6 +81,15 @@ test('services come first, then nodes with a suggested command, then rollouts', 
   ]);
 });
 
+test('a paused rollout is shown with the commands that end the pause', async () => {
+  const paused = { ...holder, isPaused: true, cancel: { command: 'deploy', resource: 'notes' } };
+  const leases = { 'web-1': [{ holder: paused, services: ['notes'] }] };
+
+  const { stdout } = await run(['status'], agentWith({ inventory: [web('web-1')] }, leases));
+
+  expect(stdout).toMatch(/^Paused: .*tserf deploy promote notes.*tserf deploy cancel notes$/m);
+});
+
 test('an outage exits with 2, and says how to clear it if its nodes were ephemeral', async () => {
   const agent = agentWith({ inventory: [db, { ...web('a b'), isEphemeral: true, absence }] });
 

@@ -57,7 +57,7 @@ export function progressOf(
   }: Pick<Progress, 'coordinator' | 'nodes' | 'migration' | 'end'>,
 ): Progress {
   const { id, resource, version } = spec;
-  const { by, beganMs, unknown, pausedUntilMs, isPromoted, stage } = state;
+  const { by, beganMs, unknown } = state;
   return {
     id,
     resource,
@@ -72,9 +72,16 @@ export function progressOf(
     nodes: withFewOutputs(nodes),
     unknown,
     migration,
-    pausedUntilMs: isPromoted || stage !== 'updating' ? undefined : pausedUntilMs,
+    pausedUntilMs: pausedUntilMsOf(state),
     end,
   };
+}
+
+/** Returns when a rollout stops waiting to be promoted, or undefined if it is not waiting. */
+export function pausedUntilMsOf(
+  state: Pick<SavedRollout, 'stage' | 'isPromoted' | 'pausedUntilMs'>,
+): number | undefined {
+  return state.isPromoted || state.stage !== 'updating' ? undefined : state.pausedUntilMs;
 }
 
 /** Builds the history entry for a rollout that finished with this outcome. */

@@ -26,7 +26,7 @@ import {
   provenNodes,
   witnessFor,
 } from './plan.js';
-import { entryOf, progressOf, verdictOf } from './report.js';
+import { entryOf, pausedUntilMsOf, progressOf, verdictOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import type { SavedRollout, SavedRollouts } from './saved-rollout.js';
@@ -98,6 +98,9 @@ export class Rollout {
       holder: {
         ...holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
         cancel: { command: host.kind.command, resource: spec.resource },
+        get isPaused() {
+          return pausedUntilMsOf(state) !== undefined;
+        },
       },
       watchMs: watchIntervalMs(nodes.length),
       canSpare: (node: Participant) => this.#canSpare(node),
@@ -212,7 +215,7 @@ export class Rollout {
     if (this.#state.stage !== 'updating' || this.#state.pausedUntilMs === undefined)
       return rejected('not-paused', 'the rollout is not waiting to be promoted');
     this.#state.isPromoted = true;
-    await this.#save();
+    await this.#savePause();
     this.#wakeup.notify();
     return { status: 'ok' };
   }
@@ -400,9 +403,15 @@ export class Rollout {
     const nowMs = this.#host.clockMs();
     if (this.#state.pausedUntilMs === undefined) {
       this.#state.pausedUntilMs = nowMs + (this.spec.plan.pauseMs ?? 0);
-      await this.#save();
+      await this.#savePause();
     } else if (nowMs >= this.#state.pausedUntilMs)
       throw new RolloutError('canceled', 'pause-expired', 'it was not promoted in time');
+  }
+
+  /** Records the start or end of a pause, and renews the leases so that the status shows it. */
+  async #savePause(): Promise<void> {
+    await this.#save();
+    for (const node of this.#roster.all) node.refresh();
   }
 
   /**

@@ -1,8 +1,9 @@
+import { serviceKey } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';
 import { rolloutResult } from '../../src/commands/follow.js';
 import { verdictOf } from '../../src/coordinator/report.js';
 import type { NodeState } from '../../src/protocol/progress.js';
-import { second } from './world/clock.js';
+import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 
 test.for<[NodeState, result: string]>([
@@ -48,3 +49,15 @@ test.for(['nodes-left-out', 'unconfirmed'])(
     expect(web[0].engine().parts.history.withIds([progress.id])).toMatchObject([incomplete]);
   },
 );
+
+test('the nodes know whether a rollout is paused', async () => {
+  const { world, web, client } = await runningCluster(3);
+  const holders = () =>
+    web.map((machine) => machine.engine().parts.host.leases.holderOf([serviceKey('shop')]));
+  const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: 5 * minute } }));
+
+  await world.until(() => holders().every((holder) => holder?.isPaused), 15 * second);
+  await world.finish(client.operator.control('promote', 'shop', rollout));
+
+  await world.until(() => holders().every((holder) => holder && !holder.isPaused), second);
+});
