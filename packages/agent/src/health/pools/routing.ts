@@ -110,6 +110,9 @@ function verdictOf(
   const pool = `${view.name} on ${balancer}`;
   if (removal === 'restored')
     return { state: removal, reason: `${pool} may not have finished checking it` };
+  // Only a pool whose agent has answered has a reason.
+  if (removal === 'stranded' && view.reason !== undefined)
+    return { state: removal, reason: `${pool} may not have put it back: ${view.reason}` };
   if (removal === 'stranded') {
     const remedy = `start the agent on ${balancer}, or run "tserf force-leave ${balancer}" if it is gone for good`;
     return { state: removal, reason: `${pool} took it out and then went silent: ${remedy}` };

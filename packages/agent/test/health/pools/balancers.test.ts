@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Balancers } from '../../../src/health/pools/balancers.js';
 import { isLoopbackOnly } from '../../../src/health/pools/loopback.js';
 import type { PoolServer, PublishedPool } from '../../../src/health/pools/pool.js';
+import { routingOf } from '../../../src/health/pools/routing.js';
 import { serviceReport } from '../../../src/health/service-report.js';
 
 /** What one balancer says. `dns` has no service, and `other` doesn't select this node. */
@@ -172,6 +173,12 @@ describe('after a drain', () => {
     await vi.waitFor(() => expect(balancers.recent('shop')?.state).toBe('used'));
     said = ['silent'];
     expect(await availability()).toBe('serving');
+  });
+
+  test('a pool that cannot be updated says why, instead of blaming its agent', () => {
+    const view = { name: 'nginx', service: 'shop', balancer: 'lb', reason: 'no reload' };
+    const { reason } = routingOf('shop', {}, [{ ...view, state: 'unknown', removal: 'stranded' }]);
+    expect(reason).toBe('nginx on lb may not have put it back: no reload');
   });
 
   test('removing the silent balancer frees a stranded node', async () => {
