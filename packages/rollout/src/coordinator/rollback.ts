@@ -157,12 +157,9 @@ function namedVersion(
   );
 }
 
-/** A node that got its first version from a spec may go back along with the other targets. */
+/** A node without a previous version doesn't follow the others, whose version may be a trial. */
 function versionsOf(node: string, specs: readonly PlacedSpec[]): Version[] {
-  const desired = assignedTo(node, specs);
-  if (desired === undefined) return [];
-  const previous = previousOf(node, specs);
-  return [desired, ...(previous ? [previous] : desired.before)];
+  return [assignedTo(node, specs), previousOf(node, specs)].filter((each) => each !== undefined);
 }
 
 function previousOf(node: string, specs: readonly PlacedSpec[]): Version | undefined {

@@ -128,6 +128,12 @@ describe('after rollouts to different nodes, a rollback', () => {
       reason: '1 is not the previous version of web-2, web-3',
       choices: { '1 -to zone=a': '1 live live' },
     },
+    {
+      deploys: '1, trial zone=a, 1',
+      version: 'trial',
+      reason: 'trial is not the previous version of web-2, web-3',
+      choices: { 'trial -to zone=a': 'trial 1 1' },
+    },
   ])('is refused with commands that work: $reason', async (given) => {
     const { rollback } = await clusterAfter(given.deploys);
 

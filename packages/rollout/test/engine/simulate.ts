@@ -351,8 +351,7 @@ class Simulation {
       world.count('rollback chosen from a refusal', JSON.stringify(choice));
       return client.rollback(resource, choice.version, choice.to);
     });
-    // Only apps have a version on every server from the start. A node without an earlier version
-    // may go back along with the others.
+    // Only apps have a version on every server from the start.
     if (resource === service && !started.isAttached) this.#checkRollback(started);
     return started;
   }
