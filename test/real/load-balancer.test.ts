@@ -235,7 +235,7 @@ test('a reload that nginx ignores is reported, and repeated until it works', asy
   await balancer.process.printed(/nginx has not reloaded/);
 
   writeFileSync(config, nginxConfig());
-  await balancersUse('web-late');
+  await balancer.process.printed(/nginx: \d+ servers? \(.*web-late/);
 });
 
 /** Waits until the agent has told HAProxy and nginx to use these servers. */
