@@ -50,12 +50,11 @@ export class BackEndTable {
     const lost = this.#losses
       .update(this.#backEnds, alive.length, out, nowMs)
       .filter(({ name }) => alive.length === 0 || failed.includes(name));
-    if (lost.length > 0) {
-      const isGone = lost.some(({ name }) => failed.includes(name));
-      const remedy = isGone ? ' (if they are gone for good, run tserf force-leave NAME)' : '';
+    // If they are only down, the status reports the outage, and a problem would be a second alert.
+    if (lost.some(({ name }) => failed.includes(name))) {
       const size = alive.length + lost.length;
       problems.push(
-        `${lost.length} of ${size} servers failed at the same time, so they are being kept in the pool${remedy}`,
+        `${lost.length} of ${size} servers failed at the same time, so they are being kept in the pool (if they are gone for good, run tserf force-leave NAME)`,
       );
     }
     const next = dedupeByAddress(alive, lost, problems);

@@ -123,9 +123,7 @@ test('a member whose service is down leaves the pool, unless it is down on all m
 
   const pool = update(byRole, 'web', 'web', 'web');
   expect(names(pool)).toEqual(['web-0', 'web-1', 'web-2']);
-  expect(pool.problems).toEqual([
-    '3 of 3 servers failed at the same time, so they are being kept in the pool',
-  ]);
+  expect(pool.problems).toEqual([]);
 
   expect(names(update(byRole, '', 'web', ''))).toEqual(['web-0', 'web-2']);
 });
