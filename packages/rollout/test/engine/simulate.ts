@@ -186,8 +186,9 @@ class Simulation {
   }
 
   /**
-   * An app cannot start, or stays drained, if its file was lost with all the machines that had it.
-   * The operator does only what the status of the app or a node's warning says.
+   * An app cannot start, or stays drained, if its file was lost with all the machines that had it,
+   * or if a bad one was committed while no live node could check it. The operator pushes a good file
+   * only where the status of the app or a node's warning asks for a new rollout.
    */
   async #replaceLostFile(service: string): Promise<void> {
     const world = this.#world;
@@ -195,7 +196,7 @@ class Simulation {
     await this.#watch(30 * second);
     const { requests } = new Client(world.machine('ops'));
     const { resources } = await world.finish(requests.status({ resource: service }));
-    const advice = new RegExp(`${file}.*: .*send it again`);
+    const advice = new RegExp(`${file}.*(send it again|repeat the rollout)`);
     for (const { name, problem = '' } of resources[0]?.nodes ?? []) {
       const warnings = [...(world.machine(name).agent?.warnings.values() ?? [])].flat();
       if (![problem, ...warnings].some((text) => advice.test(text))) continue;
