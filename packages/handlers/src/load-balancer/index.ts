@@ -94,7 +94,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const targets: PoolTarget[] = [];
     if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
     if (nginx !== undefined) {
-      // A custom command may reload another nginx than the one in the usual PID file.
+      // A custom command may reload a different nginx from the one in the usual PID file.
       const pidFile = nginx.pid ?? (nginx.reload === usualReload ? usualPidFile : undefined);
       const expectReload = pidFile === undefined ? undefined : () => expectNginxReload(pidFile);
       const file = poolFile('nginx', { ...nginx, expectReload }, (backEnds) =>

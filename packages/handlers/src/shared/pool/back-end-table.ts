@@ -50,7 +50,7 @@ export class BackEndTable {
     const lost = this.#losses
       .update(this.#backEnds, alive.length, out, nowMs)
       .filter(({ name }) => alive.length === 0 || failed.includes(name));
-    // If they are only down, the status reports the outage, and a problem would be a second alert.
+    // Servers that are down already show as an outage, so reporting them would alert twice.
     if (lost.some(({ name }) => failed.includes(name))) {
       const size = alive.length + lost.length;
       problems.push(
