@@ -29,9 +29,11 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
   await site.open();
   let desired = 'first';
 
+  // A step fails when it is interrupted twice, so that a third kill would never happen.
   for (const [version, phases] of [
-    ['second', ['fetching', 'installing', 'draining']],
-    ['third', ['before', 'after', 'first health check', 'health check in use']],
+    ['second', ['fetching', 'draining', 'before']],
+    ['third', ['installing', 'after', 'first health check']],
+    ['fourth', ['health check in use']],
   ] as const) {
     const [{ code }] = await Promise.all([
       site.release(version),
