@@ -96,7 +96,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     if (nginx !== undefined) {
       // A custom command may reload a different nginx from the one in the usual PID file.
       const pidFile = nginx.pid ?? (nginx.reload === usualReload ? usualPidFile : undefined);
-      const expectReload = pidFile === undefined ? undefined : () => expectNginxReload(pidFile);
+      const expectReload =
+        pidFile === undefined
+          ? undefined
+          : () => expectNginxReload(pidFile, (text) => context.log.warn(text));
       const file = poolFile('nginx', { ...nginx, expectReload }, (backEnds) =>
         upstreamFile(nginx.upstream, backEnds),
       );

@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { pause, TserfError } from '@tserf/agent/plugin';
+import { isRunning } from './is-running.js';
 
 const reloadLimitMs = 10_000;
 const pollMs = 50;
@@ -11,9 +12,14 @@ const pollMs = 50;
  */
 export async function expectNginxReload(
   pidFile: string,
+  warn: (text: string) => void,
 ): Promise<(signal: AbortSignal) => Promise<void>> {
   const masterPid = async () => Number(await visibleText(pidFile));
   const title = await visibleText(`/proc/${await masterPid()}/cmdline`);
+  if (title === '' && isRunning(await masterPid()))
+    warn(
+      'nginx: cannot confirm the reload, because /proc hides nginx (see ProtectProc in the unit)',
+    );
   if (!title.startsWith('nginx: master')) return async () => {};
   const before = new Set(await readdir('/proc'));
   return async (signal) => {

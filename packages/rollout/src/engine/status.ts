@@ -185,7 +185,10 @@ function withUnusedVersion(
   const forAll = store.of(resource).find((spec) => isForAll(spec) && spec.content !== undefined);
   if (forAll === undefined || lines.some(({ desired }) => desired === forAll.version)) return lines;
   const warning = `new nodes may get ${forAll.version}, until the next "tserf ${host.kind.command}" without -to`;
-  return lines.map((line) => ({ ...line, warning: line.warning ?? warning }));
+  return lines.map((line) => ({
+    ...line,
+    warning: line.warning === undefined ? warning : clipReason(`${line.warning}; ${warning}`),
+  }));
 }
 
 function whyUnreachable(host: RolloutHost, { name, status }: Member): string {

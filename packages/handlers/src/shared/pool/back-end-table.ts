@@ -52,7 +52,7 @@ export class BackEndTable {
       .filter(({ name }) => alive.length === 0 || failed.includes(name));
     // Servers that are down already show as an outage, so reporting them would alert twice.
     if (lost.some(({ name }) => failed.includes(name))) {
-      const size = alive.length + lost.length;
+      const size = new Set([...alive, ...down, ...lost].map(({ name }) => name)).size;
       problems.push(
         `${lost.length} of ${size} servers failed at the same time, so they are being kept in the pool (if they are gone for good, run tserf force-leave NAME)`,
       );
