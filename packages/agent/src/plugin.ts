@@ -136,6 +136,7 @@ export {
   isOutOfService,
   isUnsettled,
   lastNodeRemedy,
+  mayBeInPool,
   mayGoDown,
   type OtherNode,
   type Takedown,

@@ -293,6 +293,7 @@ export class NodeServices {
       sinceReturnMs: performance.now() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
       fresh,
       routing: this.#host.balancers?.recent(name),
+      pools: this.#host.balancers?.poolsOf(name),
     });
   }
 

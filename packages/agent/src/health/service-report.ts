@@ -64,6 +64,11 @@ export interface ServiceReport {
   readonly reason?: string | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
   readonly isFailing?: boolean | undefined;
+  /**
+   * The service's pools, such as `haproxy on lb-1`, except those that have said that they don't select
+   * this node. Undefined if the service has none.
+   */
+  readonly pools?: string[] | undefined;
 }
 
 /** Maximum length of `ServiceReport.reason`. */
@@ -105,6 +110,7 @@ export interface ServiceFacts {
   readonly sinceReturnMs: number;
   readonly fresh: FreshCheck;
   readonly routing?: ObservedRouting | undefined;
+  readonly pools?: ServiceReport['pools'];
 }
 
 /** How long load balancers may take to learn that a service is back. */
@@ -121,7 +127,11 @@ const routingWaitMs = 30_000;
  * "Availability".
  */
 export function serviceReport(facts: ServiceFacts): ServiceReport {
-  return { ...availabilityOf(facts), ...(isBehind(facts.declarations) && { isBehind: true }) };
+  return {
+    ...availabilityOf(facts),
+    ...(isBehind(facts.declarations) && { isBehind: true }),
+    ...(facts.pools && { pools: facts.pools }),
+  };
 }
 
 export function isBehind(declarations: ServiceFacts['declarations']): boolean {

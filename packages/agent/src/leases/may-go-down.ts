@@ -10,6 +10,8 @@ export interface OtherNode {
   readonly availability: ObservedAvailability;
   /** The node's own explanation of its availability. */
   readonly reason?: string | undefined;
+  /** See `ServiceReport.pools`. A node that hasn't reported them may be in any pool. */
+  readonly pools?: readonly string[] | undefined;
   /**
    * Set if the deciding node has a maintenance or retirement record for it. This overrides its
    * report, because a node that has just come back may not have received its own record yet.
@@ -28,42 +30,71 @@ export interface Takedown {
   readonly allowDowntime: boolean;
   /** The availability on the node that would go down. */
   readonly own: ObservedAvailability;
-  /** In order of preference as a witness. They are read only as far as the first witness. */
+  /** The pools that this node is in. Each has its own visitors, so the rule applies to each. */
+  readonly pools?: readonly string[] | undefined;
+  /**
+   * In order of preference as a witness. They are read once for the service and once for each pool,
+   * as far as the first witness.
+   */
   readonly others: Iterable<OtherNode>;
 }
 
 export type TakedownVerdict =
-  /** `witness` is the node that keeps serving, if the answer depends on one. */
-  | { readonly answer: 'yes'; readonly witness?: string }
+  /** The answer depends on the `witnesses`, which keep serving. */
+  | { readonly answer: 'yes'; readonly witnesses: readonly string[] }
   /** No other node is serving, but the `unsettled` ones may be soon. */
   | { readonly answer: 'wait'; readonly unsettled: readonly OtherNode[] }
-  | { readonly answer: 'no' };
+  /** `pool` is set if the service could do without the node, but that pool cannot. */
+  | { readonly answer: 'no'; readonly pool?: string | undefined };
 
 /**
  * Decides whether a service can do without a node. Rollouts, reconciliation and maintenance all use
- * this pure function. The answer holds only while the caller has leases on the node and its witness.
+ * this pure function. The answer holds only while the caller has leases on the node and its witnesses.
  *
  * @example
  * const others = [{ name: 'web-2', availability: 'down', recordType: undefined }] as const;
  * mayGoDown({ purpose: 'restart', allowDowntime: false, own: 'serving', others }); // { answer: 'no' }
  */
-export function mayGoDown({ purpose, allowDowntime, own, others }: Takedown): TakedownVerdict {
-  if (allowDowntime || isOutOfService(own)) return { answer: 'yes' };
+export function mayGoDown(takedown: Takedown): TakedownVerdict {
+  const { allowDowntime, own, pools = [] } = takedown;
+  if (allowDowntime || isOutOfService(own)) return { answer: 'yes', witnesses: [] };
+  const verdicts = [undefined, ...pools].map((pool) => verdictWithin(pool, takedown));
+  const objection =
+    verdicts.find(({ answer }) => answer === 'no') ??
+    verdicts.find(({ answer }) => answer === 'wait');
+  const witnesses = verdicts.flatMap((each) => (each.answer === 'yes' ? each.witnesses : []));
+  return objection ?? { answer: 'yes', witnesses: [...new Set(witnesses)] };
+}
+
+/** Whether a node may be a server of `pool`, where undefined stands for the whole service. */
+export function mayBeInPool(
+  { pools }: Pick<OtherNode, 'pools'>,
+  pool: string | undefined,
+): boolean {
+  return pool === undefined || pools === undefined || pools.includes(pool);
+}
+
+function verdictWithin(
+  pool: string | undefined,
+  { purpose, own, others }: Takedown,
+): TakedownVerdict {
   const unsettled: OtherNode[] = [];
   let isOnlyNode = true;
   let fellow: OtherNode | undefined;
   for (const other of others) {
+    if (!mayBeInPool(other, pool)) continue;
     isOnlyNode = false;
     if (other.recordType !== undefined) continue;
-    if (other.availability === 'serving') return { answer: 'yes', witness: other.name };
+    if (other.availability === 'serving') return { answer: 'yes', witnesses: [other.name] };
     if (isUnsettled(other.availability)) unsettled.push(other);
     if (other.availability === 'rejected') fellow ??= other;
   }
-  if (isOnlyNode && purpose === 'restart') return { answer: 'yes' };
+  if (isOnlyNode && purpose === 'restart') return { answer: 'yes', witnesses: [] };
   // If one balancer rejects every node, a fix must still get through. The nodes then take turns, for
   // the sake of the balancers that use them.
-  if (own === 'rejected' && fellow !== undefined) return { answer: 'yes', witness: fellow.name };
-  return unsettled.length > 0 ? { answer: 'wait', unsettled } : { answer: 'no' };
+  if (own === 'rejected' && fellow !== undefined)
+    return { answer: 'yes', witnesses: [fellow.name] };
+  return unsettled.length > 0 ? { answer: 'wait', unsettled } : { answer: 'no', pool };
 }
 
 /** Whether a node has reported that it gets no requests. An unreachable one may still get some. */

@@ -1,5 +1,6 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
+import { reportedPoolLimits } from '../health/pools/pool.js';
 import { behindOnLimits, reportReasonLimit } from '../health/service-report.js';
 import { availabilities } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
@@ -51,6 +52,10 @@ const serviceReportSchema = z.object({
   behindOn: z.array(z.string().max(behindOnLimits.nameLength)).max(behindOnLimits.count).optional(),
   reason: z.string().max(reportReasonLimit).optional(),
   isFailing: z.boolean().optional(),
+  pools: z
+    .array(z.string().max(reportedPoolLimits.nameLength))
+    .max(reportedPoolLimits.count)
+    .optional(),
 });
 
 const reports = z.array(serviceReportSchema).max(leaseLimits.services);

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
-import { byCodePoint, shortList } from '@tserf/core/internal';
+import { byCodePoint, printable, shortList } from '@tserf/core/internal';
 import type { ServiceReport } from '../health/service-report.js';
 import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
@@ -8,6 +8,7 @@ import { leaseLimits } from '../leases/limits.js';
 import {
   describeOtherNodes,
   lastNodeRemedy,
+  mayBeInPool,
   mayGoDown,
   type OtherNode,
 } from '../leases/may-go-down.js';
@@ -17,7 +18,7 @@ import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
 import type { Obstacle } from './protocol.js';
 
 /**
- * Number of other nodes to lease per service. More than one is leased because a fresh check may
+ * Number of other nodes to lease per service and pool. More than one is leased because a fresh check may
  * reveal that a chosen node has stopped serving.
  */
 const witnessLimit = 3;
@@ -27,6 +28,7 @@ interface ServiceNodes {
   readonly service: string;
   /** Availability on the node that is being taken out of service. */
   readonly own: ObservedAvailability;
+  readonly pools: OtherNode['pools'];
   readonly others: readonly OtherNode[];
 }
 
@@ -72,7 +74,9 @@ export class Clearance {
       const obstacle = await this.#surveyGroup(remaining.splice(0, leaseLimits.services));
       if (obstacle !== undefined) return obstacle;
     }
-    const obstacle = this.#obstacleAmong(this.#groups.flatMap(({ services }) => services));
+    // What the nodes remember about their pools may be outdated, so it is no reason to refuse yet.
+    const surveyed = this.#groups.flatMap(({ services }) => services);
+    const obstacle = this.#obstacleAmong(surveyed.map((nodes) => ({ ...nodes, pools: [] })));
     // Don't report an `unsettled` obstacle yet, because the fresh checks in `acquire` may clear it.
     return obstacle?.status === 'unsettled' ? undefined : obstacle;
   }
@@ -150,13 +154,14 @@ export class Clearance {
     silentOf: Group['silentOf'],
   ): ServiceNodes[] {
     const names = members.filter((name) => name !== this.#node).sort(byCodePoint);
-    const other = (name: string, report: Pick<OtherNode, 'availability' | 'reason'> | undefined) =>
+    const other = (name: string, report: Omit<OtherNode, 'name' | 'recordType'> | undefined) =>
       report === undefined
         ? []
         : { ...report, name, recordType: this.#host.store.effectOn(name)?.type };
     return services.map((service) => ({
       service,
       own: reportOf(this.#node, service)?.availability ?? 'unknown',
+      pools: reportOf(this.#node, service)?.pools,
       others: [
         ...names.flatMap((name) => other(name, reportOf(name, service))),
         ...silentOf(service).flatMap((name) => other(name, { availability: 'unknown' })),
@@ -170,7 +175,7 @@ export class Clearance {
       ...nodes,
       ...mayGoDown({ ...nodes, purpose: 'maintenance', allowDowntime }),
     }));
-    const lost = verdicts.filter(({ answer }) => answer === 'no');
+    const lost = verdicts.filter((verdict) => verdict.answer === 'no');
     if (lost.length > 0) return lastServing(this.#node, lost);
     const delays = verdicts
       .filter((verdict) => verdict.answer === 'wait')
@@ -188,10 +193,14 @@ function waitingFor({ description }: LeaseHolder): Obstacle {
   return { status: 'waiting', reason: `${description} is in progress` };
 }
 
-function lastServing(node: string, services: readonly ServiceNodes[]): Obstacle {
-  const described = services.map(
-    ({ service, others }) =>
-      `${service} (${describeOtherNodes(others) || 'no other live node runs it'})`,
+function lastServing(
+  node: string,
+  services: readonly (ServiceNodes & { readonly pool?: string | undefined })[],
+): Obstacle {
+  const described = services.map(({ service, pool, others }) =>
+    pool === undefined
+      ? `${service} (${describeOtherNodes(others) || 'no other live node runs it'})`
+      : `${service} through ${printable(pool)}`,
   );
   const remedy = lastNodeRemedy(services.flatMap(({ others }) => others));
   const reason = `${node} is the last node that serves ${shortList(described, 3)}. ${remedy}`;
@@ -205,14 +214,14 @@ function delayFor(service: string, unsettled: readonly OtherNode[]): Obstacle {
   return { status: 'unsettled', reason };
 }
 
-function witnessesOf({ others }: ServiceNodes): string[] {
+function witnessesOf({ pools = [], others }: ServiceNodes): string[] {
   const eligible = others.filter(({ recordType }) => recordType === undefined);
   const withState = (state: ServiceAvailability) =>
-    eligible.flatMap(({ name, availability }) => (availability === state ? name : []));
-  return [...withState('serving'), ...withState('pending'), ...withState('rejected')].slice(
-    0,
-    witnessLimit,
-  );
+    eligible.filter(({ availability }) => availability === state);
+  const ranked = [...withState('serving'), ...withState('pending'), ...withState('rejected')];
+  return [undefined, ...pools]
+    .flatMap((pool) => ranked.filter((other) => mayBeInPool(other, pool)).slice(0, witnessLimit))
+    .map(({ name }) => name);
 }
 
 function leaseAsker(host: MaintenanceHost): LeaseAsker {

@@ -1,7 +1,7 @@
 // What the published pools mean for the status. See docs/internals/protocol/pools.md, "Status".
 
 import { shortList } from '@tserf/core/internal';
-import { type PublishedPool, withSay } from '../health/pools/pool.js';
+import { type PublishedPool, titleOf, withSay } from '../health/pools/pool.js';
 import { overrulingHint } from '../health/pools/routing.js';
 import type { ServiceInstance } from './protocol.js';
 
@@ -77,7 +77,7 @@ function disputeOf(pool: PlacedPool, running: readonly PlacedPool[]): string | u
   if (first === undefined) return undefined;
   const nodes = disputed.map(({ node }) => node);
   const detail = first.reason === undefined ? '' : `: ${first.reason}`;
-  return `${titleOf(pool)} rejects ${shortList(nodes, 3)}${detail}; ${overrulingHint(pool.balancer)}`;
+  return `${titleOf(pool)} rejects ${shortList(nodes, 3)}${detail}${overrulingHint(pool, running)}`;
 }
 
 function isDown({ state, isAbsent }: PlacedPool): boolean {
@@ -89,8 +89,4 @@ function troubleOf(pool: PlacedPool): string {
   if (pool.isAbsent) return `${titleOf(pool)} is silent, because its agent is gone or hangs`;
   const trouble = isDown(pool) ? 'is not running' : 'is in an unknown state';
   return `${titleOf(pool)} ${trouble}${pool.reason === undefined ? '' : `: ${pool.reason}`}`;
-}
-
-function titleOf({ name, balancer }: PlacedPool): string {
-  return `${name} on ${balancer}`;
 }

@@ -47,7 +47,20 @@ test('the only node of a service may restart, but not go into maintenance', () =
 });
 
 test('the witness is the first node that can be relied on', () => {
-  expect(decide(['serving maintenance', 'serving', 'serving'])).toMatchObject({ witness: 'web-3' });
+  expect(decide(['serving maintenance', 'serving', 'serving'])).toMatchObject({
+    witnesses: ['web-3'],
+  });
+});
+
+test('a node needs a witness in each of its pools', () => {
+  const among = (...texts: string[]) => {
+    const others = nodesOf(texts).map((node, index) => ({ ...node, pools: [`lb-${index}`] }));
+    return decide([], { pools: ['lb-0', 'lb-1'], others });
+  };
+
+  expect(among('serving', 'serving')).toEqual({ answer: 'yes', witnesses: ['web-2', 'web-3'] });
+  expect(among('serving', 'changing').answer).toBe('wait');
+  expect(among('pending', 'down', 'serving')).toEqual({ answer: 'no', pool: 'lb-1' });
 });
 
 test('a refusal names three nodes and counts the rest', () => {

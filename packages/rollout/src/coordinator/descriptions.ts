@@ -1,10 +1,16 @@
-import { describeOtherNodes, type LeaseHolder, lastNodeRemedy } from '@tserf/agent/plugin';
+import {
+  describeOtherNodes,
+  type LeaseHolder,
+  lastNodeRemedy,
+  mayBeInPool,
+  printable,
+} from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
 import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
-import type { FailureCode } from './plan.js';
+import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 
@@ -87,7 +93,7 @@ export function admissionFailure(
 
 /** Converts the planner's failure decision into an error for the operator. */
 export function failureOf(
-  { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
+  { code, node: name, pool }: Failure,
   roster: Roster,
   spec: Spec,
   { kind }: RolloutHost,
@@ -122,10 +128,12 @@ export function failureOf(
   const others = roster.all.flatMap((other) => {
     const availability = other.availability(node?.service);
     if (other === node || availability === undefined) return [];
+    if (!mayBeInPool({ pools: other.pools(node?.service) }, pool)) return [];
     const reason = node?.service && other.lease.report(node.service)?.reason;
     return { name: other.name, availability, reason, recordType: other.recordType };
   });
-  const problem = `${name} is the last node that serves ${node?.service} (${describeOtherNodes(others)})`;
+  const route = pool === undefined ? '' : ` through ${printable(pool)}`;
+  const problem = `${name} is the last node that serves ${node?.service}${route} (${describeOtherNodes(others)})`;
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0

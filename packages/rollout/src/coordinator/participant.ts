@@ -222,6 +222,10 @@ export class Participant implements PlanNode {
     return this.isGone ? 'gone' : 'unknown';
   }
 
+  pools(service: string | undefined): readonly string[] | undefined {
+    return service === undefined ? undefined : this.lease.report(service)?.pools;
+  }
+
   /**
    * Whether the health of a node that has the version is known as of `ms`. A slow check or a lost
    * renewal doesn't void an earlier report, but a failed check or a stopped agent does.

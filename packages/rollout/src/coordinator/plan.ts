@@ -3,6 +3,7 @@
 
 import {
   isUnsettled,
+  mayBeInPool,
   mayGoDown,
   type ObservedAvailability,
   type OtherNode,
@@ -38,6 +39,7 @@ export interface PlanNode {
    * target counts as `serving`.
    */
   availability(service: string | undefined): ObservedAvailability | undefined;
+  pools(service: string | undefined): OtherNode['pools'];
 }
 
 export interface Limits {
@@ -75,11 +77,18 @@ export type Action =
 
 export type FailureCode = 'node-failed' | 'rejected' | 'last-serving-node' | 'no-healthy-node';
 
+export interface Failure {
+  readonly code: FailureCode;
+  readonly node?: string | undefined;
+  /** Set if `node` is the last serving node of this pool, but not of its service. */
+  readonly pool?: string | undefined;
+}
+
 export type UpdateDecision =
   | Action
   | { readonly type: 'pause' }
   | { readonly type: 'commit' }
-  | { readonly type: 'fail'; readonly code: FailureCode; readonly node?: string | undefined };
+  | ({ readonly type: 'fail' } & Failure);
 
 type UndoDecision = Action | { readonly type: 'finish' };
 
@@ -115,8 +124,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
     return { type: 'fail', code: 'rejected', node: refusing[0]?.name };
   const revert = nextRollback('revert', limits, nodes);
   if (revert.type !== 'wait') return revert;
-  const last = irreplaceableNode(limits, nodes);
-  if (last !== undefined) return { type: 'fail', code: 'last-serving-node', node: last.name };
+  const outage = limits.allowDowntime ? undefined : unavoidableOutage(nodes);
+  if (outage !== undefined) return { type: 'fail', ...outage };
 
   // Don't change any node until all nodes have accepted the content, except that nodes that are
   // unresponsive or busy with an earlier change don't hold up the others.
@@ -162,13 +171,10 @@ export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDeci
   return decideRollback(['revert', 'undo'], limits, nodes);
 }
 
-/** Returns a node that keeps serving while `node` changes, preferring one with a recent report. */
-export function witnessFor<Node extends PlanNode>(
-  node: Node,
-  nodes: readonly Node[],
-): Node | undefined {
-  const witness = new Servers(nodes).witness(node.service, new Set([node]));
-  return nodes.find((each) => each === witness);
+/** Returns the nodes that keep serving while `node` changes, preferably with recent reports. */
+export function witnessesFor<Node extends PlanNode>(node: Node, nodes: readonly Node[]): Node[] {
+  const witnesses = new Servers(nodes).witnessesOf(node, new Set());
+  return nodes.filter((each) => witnesses.includes(each));
 }
 
 /**
@@ -181,8 +187,8 @@ export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
   const recent = (each: PlanNode) => (each.isRecent && each.availability(service)) || 'unknown';
   const others = serversOf(nodes, service)
     .filter((other) => other !== node)
-    .map((other) => asOther(other, isChanging(other) ? 'changing' : recent(other)));
-  return mayRestart({ own: recent(node), others, allowDowntime: false }).answer === 'yes';
+    .map((other) => asOther(other, service, isChanging(other) ? 'changing' : recent(other)));
+  return mayRestart({ own: recent(node), pools: node.pools(service), others }).answer === 'yes';
 }
 
 /** Whether a node has gone down or disappeared after its switch. */
@@ -242,22 +248,25 @@ function nextBatch(
   const taking = new Set(starting);
   for (const node of isOthersTurn ? [] : inOrderOf(candidates, 'rejected', 'unrouted', 'serving')) {
     if (room(Math.max(1, batch - servers.outOfService(node.service, taking))) === 0) break;
-    const others = servers.others(node.service, taking, node);
-    if (mayRestart({ own: ownOf(node), others, allowDowntime }).answer !== 'yes') continue;
+    if (!allowDowntime && servers.verdictOn(node, taking).answer !== 'yes') continue;
     starting.push(node);
     taking.add(node);
   }
 
-  // The availability invariant is only as reliable as the reports behind it. For each service,
-  // require a recent report from a node that keeps serving. If there is no such node, require one
-  // from each node that is about to change, to confirm that it is not serving.
-  const services = new Set(starting.map(({ service }) => service));
-  const witnesses = new Map([...services].map((each) => [each, servers.witness(each, taking)]));
-  const reliedOn = (node: PlanNode) => witnesses.get(node.service) ?? node;
+  // The availability invariant is only as reliable as the reports behind it, so require recent ones
+  // from a node's witnesses. If it has none, require its own, to confirm that it is not serving.
+  const outdated = (node: PlanNode) => {
+    const witnesses = servers.witnessesOf(node, taking);
+    return (witnesses.length > 0 ? witnesses : [node]).filter(({ isRecent }) => !isRecent);
+  };
   // Start the nodes that are ready without waiting for the rest. In a cluster of a thousand nodes,
   // the reports would never all be recent at the same time.
-  const ready = starting.filter((node) => node.service === undefined || reliedOn(node).isRecent);
-  return ready.length > 0 ? act(step, ready) : act('refresh', [...new Set(starting.map(reliedOn))]);
+  const ready = starting.filter(
+    (node) => node.service === undefined || outdated(node).length === 0,
+  );
+  return ready.length > 0
+    ? act(step, ready)
+    : act('refresh', [...new Set(starting.flatMap(outdated))]);
 }
 
 /** Indexes the nodes of each service, starting with those that have a recent report. */
@@ -269,36 +278,31 @@ class Servers {
     this.#nodes = nodes;
   }
 
-  /**
-   * Returns a node that keeps serving while the nodes in `taking` change, preferring one with a
-   * recent report.
-   */
-  witness(service: string | undefined, taking: ReadonlySet<PlanNode>): PlanNode | undefined {
-    const others = this.others(service, taking);
-    const isRejected = [...taking].some((node) => node.availability(service) === 'rejected');
-    const own = isRejected ? 'rejected' : 'serving';
-    const verdict = mayRestart({ own, others, allowDowntime: false });
-    if (verdict.answer !== 'yes') return undefined;
-    return this.#of(service).all.find(({ name }) => name === verdict.witness);
+  /** Decides whether the service can do without `node` while the nodes in `taking` change. */
+  verdictOn(node: PlanNode, taking: ReadonlySet<PlanNode>): TakedownVerdict {
+    const others = { [Symbol.iterator]: () => this.#othersOf(node, taking) };
+    return mayRestart({ own: ownOf(node), pools: node.pools(node.service), others });
   }
 
-  /** Yields a service's nodes as they will be while those in `taking` change. */
-  *others(
-    service: string | undefined,
-    taking: ReadonlySet<PlanNode>,
-    except?: PlanNode,
-  ): Generator<OtherNode> {
-    if (service === undefined) return;
-    for (const node of this.#of(service).all) {
-      if (node === except) continue;
-      const isTaken = taking.has(node) || isChanging(node);
-      yield asOther(node, isTaken ? 'changing' : node.availability(service));
-    }
+  witnessesOf(node: PlanNode, taking: ReadonlySet<PlanNode>): PlanNode[] {
+    const verdict = this.verdictOn(node, taking);
+    if (verdict.answer !== 'yes') return [];
+    return verdict.witnesses.flatMap((name) => this.#of(node.service).byName.get(name) ?? []);
   }
 
   /** Counts the nodes that are unavailable for reasons other than this rollout's steps. */
   outOfService(service: string | undefined, taking: ReadonlySet<PlanNode>): number {
     return this.#of(service).out.filter((node) => !taking.has(node)).length;
+  }
+
+  *#othersOf(node: PlanNode, taking: ReadonlySet<PlanNode>): Generator<OtherNode> {
+    const { service } = node;
+    if (service === undefined) return;
+    for (const other of this.#of(service).all) {
+      if (other === node) continue;
+      const isTaken = taking.has(other) || isChanging(other);
+      yield asOther(other, service, isTaken ? 'changing' : other.availability(service));
+    }
   }
 
   #of(service: string | undefined): ServerLists {
@@ -307,16 +311,23 @@ class Servers {
     const all = serversOf(this.#nodes, service);
     const stable = all.filter((node) => !isChanging(node));
     const isServing = (node: PlanNode) => node.availability(service) === 'serving';
+    const isWorker = (node: PlanNode) =>
+      node.availability(service) === 'unrouted' && node.pools(service)?.length === 0;
     const lists = {
+      byName: new Map(all.map((node) => [node.name, node])),
       all: all.toSorted((a, b) => Number(b.isRecent) - Number(a.isRecent)),
-      out: stable.filter((node) => !isServing(node) && !node.wasGone),
+      out: stable.filter((node) => !isServing(node) && !isWorker(node) && !node.wasGone),
     };
     this.#known.set(service, lists);
     return lists;
   }
 }
 
-type ServerLists = Readonly<Record<'all' | 'out', readonly PlanNode[]>>;
+interface ServerLists {
+  readonly byName: ReadonlyMap<string, PlanNode>;
+  readonly all: readonly PlanNode[];
+  readonly out: readonly PlanNode[];
+}
 
 /** The nodes that run a service. A bystander without a release does not count. */
 export function serversOf(nodes: readonly PlanNode[], service: string | undefined): PlanNode[] {
@@ -326,40 +337,51 @@ export function serversOf(nodes: readonly PlanNode[], service: string | undefine
   });
 }
 
-/**
- * Finds a target that still has to be changed but cannot be taken out of service, because no other
- * node of its service is serving or might start serving.
- */
-function irreplaceableNode(
-  { allowDowntime }: Limits,
-  nodes: readonly PlanNode[],
-): PlanNode | undefined {
+/** Finds a service, or one of its pools, that the remaining changes would leave without a server. */
+function unavoidableOutage(nodes: readonly PlanNode[]): Failure | undefined {
   for (const service of new Set(nodes.flatMap((node) => node.service ?? []))) {
-    const unstarted = nodes.filter((node) => node.service === service && isUnstarted(node));
-    const due = inOrderOf(unstarted, 'serving', 'rejected', 'unrouted');
-    // Checking one of them is enough, provided that it can be the witness for the rest.
-    const next = due.find(({ recordType }) => recordType === undefined) ?? due[0];
-    if (next === undefined) continue;
-    // Unless this node is serving, the others that are due cannot rely on it to get repaired first.
-    const blocked = new Set(isIn(next, 'serving') ? [] : due);
-    const mayRecover = (node: PlanNode) => !blocked.has(node) && mayBeRepaired(node, service);
-    const others = serversOf(nodes, service)
-      .filter((node) => node !== next)
-      .map((node) => asOther(node, mayRecover(node) ? 'changing' : node.availability(service)));
-    if (mayRestart({ own: ownOf(next), others, allowDowntime }).answer === 'no') return next;
+    const servers = serversOf(nodes, service);
+    const pools = new Set(servers.flatMap((node) => node.pools(service) ?? []));
+    for (const pool of [undefined, ...pools]) {
+      const members = servers.filter((node) => mayBeInPool({ pools: node.pools(service) }, pool));
+      const last = irreplaceableNode(service, members);
+      if (last !== undefined) return { code: 'last-serving-node', node: last.name, pool };
+    }
   }
   return undefined;
 }
 
-function mayRestart(takedown: Omit<Takedown, 'purpose'>): TakedownVerdict {
-  return mayGoDown({ ...takedown, purpose: 'restart' });
+/**
+ * Finds a target that still has to be changed but cannot be taken out of service, because none of
+ * the other `servers` is serving or might start serving.
+ */
+function irreplaceableNode(service: string, servers: readonly PlanNode[]): PlanNode | undefined {
+  const unstarted = servers.filter((node) => node.service === service && isUnstarted(node));
+  const due = inOrderOf(unstarted, 'serving', 'rejected', 'unrouted');
+  // Checking one of them is enough, provided that it can be the witness for the rest.
+  const next = due.find(({ recordType }) => recordType === undefined) ?? due[0];
+  if (next === undefined) return undefined;
+  // Unless this node is serving, the others that are due cannot rely on it to get repaired first.
+  const blocked = new Set(isIn(next, 'serving') ? [] : due);
+  const mayRecover = (node: PlanNode) => !blocked.has(node) && mayBeRepaired(node, service);
+  const others = servers
+    .filter((node) => node !== next)
+    .map((node) =>
+      asOther(node, service, mayRecover(node) ? 'changing' : node.availability(service)),
+    );
+  return mayRestart({ own: ownOf(next), others }).answer === 'no' ? next : undefined;
+}
+
+function mayRestart(takedown: Omit<Takedown, 'purpose' | 'allowDowntime'>): TakedownVerdict {
+  return mayGoDown({ ...takedown, purpose: 'restart', allowDowntime: false });
 }
 
 function asOther(
-  { name, recordType }: PlanNode,
+  node: PlanNode,
+  service: string,
   availability: ObservedAvailability = 'unknown',
 ): OtherNode {
-  return { name, availability, recordType };
+  return { name: node.name, availability, pools: node.pools(service), recordType: node.recordType };
 }
 
 /** Whether a running or future step of this rollout may leave the node serving. */
@@ -410,8 +432,9 @@ function inOrderOf(
   return availabilities.flatMap((each) => nodes.filter((node) => isIn(node, each)));
 }
 
+/** The availability with which a node asks for witnesses, as if it were getting requests. */
 function ownOf(node: PlanNode): ObservedAvailability {
-  return node.availability(node.service) ?? 'unknown';
+  return isIn(node, 'rejected') ? 'rejected' : 'serving';
 }
 
 function isIn(node: PlanNode, ...availabilities: readonly ObservedAvailability[]): boolean {

@@ -24,7 +24,7 @@ import {
   type Limits,
   limitsOf,
   provenNodes,
-  witnessFor,
+  witnessesFor,
 } from './plan.js';
 import { entryOf, pausedUntilMsOf, progressOf, verdictOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
@@ -395,7 +395,7 @@ export class Rollout {
   async #canSpare(node: Participant): Promise<boolean> {
     const { stage, isFirstRelease } = this.#state;
     if (this.#limits.allowDowntime || (stage === 'undoing' && isFirstRelease)) return true;
-    await witnessFor(node, this.#roster.all)?.keepLease();
+    await Promise.all(witnessesFor(node, this.#roster.all).map((each) => each.keepLease()));
     return isSpare(node, this.#roster.all);
   }
 

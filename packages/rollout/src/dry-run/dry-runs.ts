@@ -165,7 +165,13 @@ function nodesOf(
       state: result && statesByResult[result],
       isRefusing: result === 'rejected',
       reports:
-        reports && new Map(reports.map((each) => [each.name, availabilityFor(host, spec, each)])),
+        reports &&
+        new Map(
+          reports.map((each) => [
+            each.name,
+            { ...each, availability: availabilityFor(host, spec, each) },
+          ]),
+        ),
     };
   });
 }

@@ -1,4 +1,4 @@
-import { isFaulty, type ObservedAvailability } from '@tserf/agent/plugin';
+import { isFaulty, type ObservedAvailability, type ServiceReport } from '@tserf/agent/plugin';
 import { decideUpdate, type Limits, type PlanNode } from '../coordinator/plan.js';
 import type { NodeState } from '../protocol/progress.js';
 
@@ -6,7 +6,7 @@ import type { NodeState } from '../protocol/progress.js';
 export interface PredictedNode
   extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType' | 'isRefusing'> {
   /** Keyed by service. Undefined for a node that is down or unresponsive. */
-  readonly reports: ReadonlyMap<string, ObservedAvailability> | undefined;
+  readonly reports: ReadonlyMap<string, ServiceReport> | undefined;
 }
 
 export interface Prediction {
@@ -73,11 +73,15 @@ export class IdealNode implements PlanNode {
     const isOwn = this.state !== undefined && service === this.service;
     if (this.#reports === undefined)
       return isOwn || (this.state === undefined && service !== undefined) ? 'gone' : undefined;
-    const reported = service === undefined ? undefined : this.#reports.get(service);
+    const reported = service === undefined ? undefined : this.#reports.get(service)?.availability;
     if (reported === 'drained' || reported === 'unrouted') return reported;
     if (isFaulty(reported) || reported === 'behind' || reported === 'empty')
       return this.state === 'done' ? 'serving' : reported;
     // The rollout would wait for a pending check or a running change to finish.
     return reported !== undefined || isOwn ? 'serving' : undefined;
+  }
+
+  pools(service: string | undefined): readonly string[] | undefined {
+    return service === undefined ? undefined : this.#reports?.get(service)?.pools;
   }
 }

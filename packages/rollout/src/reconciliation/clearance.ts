@@ -5,10 +5,12 @@ import {
   isUnsettled,
   type LeaseHolder,
   type LeaseScope,
+  mayBeInPool,
   mayGoDown,
   NodeLease,
   nodesWithRelease,
   type OtherNode,
+  printable,
   renewMs,
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
@@ -37,8 +39,9 @@ export interface Deferral {
   readonly reason: string;
 }
 
-interface Escort {
-  readonly name: string;
+type Server = Pick<OtherNode, 'name' | 'pools'>;
+
+interface Escort extends Server {
   readonly offer: string;
   readonly isServing: boolean;
 }
@@ -119,7 +122,8 @@ export class ReconciliationLeases {
     if (isUnsettled(own)) return busy(`${service} to settle on this node`);
     if (this.#isLocal || isOutOfService(own)) return undefined;
 
-    const found = await this.#findEscorts();
+    const pools = (service && this.#own.report(service)?.pools) || [];
+    const found = await this.#findEscorts(pools);
     if ('code' in found) return found;
     this.#escorts = found.escorts.map(({ name, offer }) => this.#leaseOn(name, offer));
     const results = await Promise.all(this.#escorts.map((lease) => this.#settled(lease)));
@@ -129,25 +133,31 @@ export class ReconciliationLeases {
 
     const others = [
       ...this.#escorts.map((lease) =>
-        this.#other(lease.node, lease.availability(service) ?? 'unknown'),
+        this.#other(
+          { name: lease.node, pools: lease.report(service)?.pools },
+          lease.availability(service) ?? 'unknown',
+        ),
       ),
-      ...found.lost.map((name) => this.#other(name, 'gone')),
+      // Without a lease, a node can't be relied on, but it shows that this one is not the only one.
+      ...found.unleased.map((server) => this.#other(server, 'gone')),
     ];
     // The spec's `allowDowntime` applied to its rollout, and not to an unattended restart later on.
-    const { answer } = mayGoDown({
+    const verdict = mayGoDown({
       purpose: 'restart',
       allowDowntime: false,
       own: own ?? 'unknown',
+      pools,
       others,
     });
-    if (answer === 'yes') return undefined;
-    if (answer === 'wait') return busy(`${service} to settle on another node`);
-    const reason = `waiting, because this is the last node that serves ${service} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;
-    return { code: 'last-serving-node', reason };
+    if (verdict.answer === 'yes') return undefined;
+    if (verdict.answer === 'wait') return busy(`${service} to settle on another node`);
+    const route = verdict.pool === undefined ? '' : ` through ${printable(verdict.pool)}`;
+    const reason = `waiting, because this is the last node that serves ${service}${route} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;
+    return { code: 'last-serving-node', reason: clipReason(reason) };
   }
 
-  #other(name: string, availability: OtherNode['availability']): OtherNode {
-    return { name, availability, recordType: this.#host.leases.recordOf(name)?.type };
+  #other({ name, pools }: Server, availability: OtherNode['availability']): OtherNode {
+    return { name, availability, pools, recordType: this.#host.leases.recordOf(name)?.type };
   }
 
   /** Acquires a lease, and resolves to the availability of the service on that node. */
@@ -165,12 +175,12 @@ export class ReconciliationLeases {
   }
 
   /**
-   * Surveys random members until there are enough escorts. If there are none, `lost` lists the
-   * unreachable nodes that also run the service.
+   * Surveys random members until there are enough escorts, with a serving one for each of `pools`.
+   * `unleased` lists the remaining nodes of the service.
    */
-  async #findEscorts(): Promise<
-    { escorts: readonly Escort[]; lost: readonly string[] } | Deferral
-  > {
+  async #findEscorts(
+    pools: readonly string[],
+  ): Promise<{ escorts: readonly Escort[]; unleased: readonly Server[] } | Deferral> {
     const host = this.#host;
     const service = this.#service;
     const others = host.members().filter(({ name }) => name !== host.self.name);
@@ -188,8 +198,10 @@ export class ReconciliationLeases {
 
     const found: Escort[] = [];
     const reported = new Set<string>();
+    const witnessIn = (pool?: string) =>
+      found.find((each) => each.isServing && mayBeInPool(each, pool));
     const isEnough = () =>
-      found.length >= wanted && (service === undefined || found.some((each) => each.isServing));
+      found.length >= wanted && (service === undefined || [undefined, ...pools].every(witnessIn));
     for (let start = 0; start < candidates.length && !isEnough(); start += searchWidth) {
       const batch = candidates.slice(start, start + searchWidth);
       // One try is enough, because a silent server counts as lost, and reconciliation is retried.
@@ -209,12 +221,20 @@ export class ReconciliationLeases {
         reported.add(member.name);
         if (availability === 'empty' && !isTarget(member)) continue;
         const isServing = availability === 'serving' && !host.leases.recordOf(member.name);
-        found.push({ name: member.name, offer, isServing });
+        found.push({ name: member.name, pools: services[0]?.pools, offer, isServing });
       }
     }
     found.sort((one, other) => Number(other.isServing) - Number(one.isServing));
-    const lost = [...servers].filter((name) => name !== host.self.name && !reported.has(name));
-    return { escorts: found.slice(0, wanted), lost: found.length > 0 ? [] : lost };
+    const escorts = new Set([
+      ...found.slice(0, wanted),
+      ...pools.flatMap((pool) => witnessIn(pool) ?? []),
+    ]);
+    const unheard = [...servers].filter((name) => name !== host.self.name && !reported.has(name));
+    const unleased = [
+      ...found.filter((each) => !escorts.has(each)),
+      ...unheard.map((name) => ({ name })),
+    ];
+    return { escorts: [...escorts], unleased };
   }
 
   #keepRenewing(): void {

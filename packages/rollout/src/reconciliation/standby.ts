@@ -5,6 +5,7 @@ import {
   isDrained,
   isOutOfService,
   mayBeDown,
+  mayBeInPool,
   nodesWithRelease,
   type ServiceAvailability,
   serviceKey,
@@ -28,13 +29,14 @@ interface StandbyFacts {
   readonly isOut: boolean;
   /** Whether a rollout, a command or another node has leased this one, and may count on it. */
   readonly isReliedOn: boolean;
-  /** Fresh reports from other nodes of the service. */
+  /** Fresh reports from other nodes of the service that are in all of this node's pools. */
   readonly others: readonly PeerReport[];
 }
 
 interface PeerReport {
   readonly node: string;
   readonly availability: ServiceAvailability;
+  readonly pools: readonly string[] | undefined;
   readonly isBehind: boolean;
   /** Whether its tags keep it in rotation. */
   readonly isRouted: boolean;
@@ -165,10 +167,11 @@ export class Standby {
     await executors.publish();
   }
 
-  #choose(service: string, others: readonly PeerReport[]): string | undefined {
+  #choose(service: string, reports: readonly PeerReport[]): string | undefined {
     const { host, executors } = this.#parts;
     const lag = executors.lags().get(service)?.worst;
-    const own = host.leases.availability(service)?.availability;
+    const { availability: own, pools = [] } = host.leases.availability(service) ?? {};
+    const others = reports.filter((other) => pools.every((pool) => mayBeInPool(other, pool)));
     const isOut = executors.onStandby.has(service) || isOutOfService(own);
     const holder = host.leases.holderOf([serviceKey(service)]);
     const isOwnLease = holder?.isPreemptible && holder.coordinator === host.self.name;
@@ -196,9 +199,9 @@ export class Standby {
     const tries = this.#parts.executors.onStandby.has(service) ? 3 : 1;
     const { replies } = await askEach(names, ask, { tries });
     return [...replies].flatMap(([node, { reply }]) => {
-      const { availability, isBehind = false } = reply?.services[0] ?? {};
+      const { availability, pools, isBehind = false } = reply?.services[0] ?? {};
       const isRouted = this.#isRouted(node, service);
-      return availability === undefined ? [] : { node, availability, isBehind, isRouted };
+      return availability === undefined ? [] : { node, availability, pools, isBehind, isRouted };
     });
   }
 

@@ -20,7 +20,16 @@ import {
 
 const limits: Limits = { canary: 1, batch: 2, maxFailures: 0, allowDowntime: false, pauses: false };
 
-const availabilities = ['pending', 'down', 'drained', 'empty', 'changing', 'unknown', 'gone'];
+const availabilities = [
+  'pending',
+  'down',
+  'drained',
+  'unrouted',
+  'empty',
+  'changing',
+  'unknown',
+  'gone',
+];
 
 /**
  * Builds nodes a, b, c … from a list such as `done canary, waiting down, bystander`. Nodes are
@@ -41,6 +50,7 @@ function nodesOf(list: string): PlanNode[] {
       wasGone: state === 'skipped',
       recordType: words.find((word) => word === 'maintenance'),
       isRecent: !words.includes('stale'),
+      pools: () => (words.includes('worker') ? [] : undefined),
       availability: (service) =>
         service === 'shop' ? (availability as ObservedAvailability) : undefined,
     };
@@ -83,6 +93,11 @@ describe('an update', () => {
       'done canary down unfixed, waiting, waiting, waiting',
       'apply b',
       { batch: 3 },
+    ],
+    [
+      'does not count a worker as lost capacity',
+      'done canary, waiting, waiting, bystander unrouted worker',
+      'apply b c',
     ],
     ['then changes a batch', 'done canary, waiting, waiting, waiting', 'apply b c'],
     [

@@ -1,8 +1,15 @@
 import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
-import { after, errorText, type Timer } from '@tserf/core/internal';
+import { after, byCodePoint, errorText, type Timer } from '@tserf/core/internal';
 import { isLoopbackOnly } from './loopback.js';
-import { mayRoute, type PoolAnswer, type PublishedPool, withSay } from './pool.js';
+import {
+  mayRoute,
+  type PoolAnswer,
+  type PublishedPool,
+  reportedPoolLimits,
+  titleOf,
+  withSay,
+} from './pool.js';
 import {
   isWithdrawn,
   type ObservedRouting,
@@ -56,6 +63,8 @@ interface Memory {
     | undefined;
   /** When this node's tags last began or ceased to withdraw the service. */
   turnedMs: number;
+  /** The titles of the pools whose last answer was that they don't select this node. */
+  outside?: ReadonlySet<string>;
   followUp?: Timer;
   isRefreshing?: boolean;
 }
@@ -105,6 +114,20 @@ export class Balancers {
     };
   }
 
+  /** See `ServiceReport.pools`. */
+  poolsOf(service: string): string[] | undefined {
+    const titles = balancersOf(service, this.#host.balancers())
+      .flatMap((balancer) => viewsOf(service, balancer))
+      .filter((view) => view.service === service)
+      .map(titleOf);
+    if (titles.length === 0) return undefined;
+    return titles
+      .sort(byCodePoint)
+      .slice(0, reportedPoolLimits.count)
+      .filter((title) => !this.#memories.get(service)?.outside?.has(title))
+      .map((title) => title.slice(0, reportedPoolLimits.nameLength));
+  }
+
   /** Asks the service's balancers now. Takes at most 1.5 s, and never rejects. */
   async ask(service: string): Promise<Routing> {
     const balancers = balancersOf(service, this.#host.balancers());
@@ -121,6 +144,9 @@ export class Balancers {
     const own = views.filter((view) => view.service === service);
     const isOut = isWithdrawn(this.#tags, service);
     noteRemovals(memory, own, isOut);
+    memory.outside = new Set(
+      own.filter(({ state, server }) => state === 'up' && server === undefined).map(titleOf),
+    );
     const routing = routingOf(
       service,
       this.#tags,

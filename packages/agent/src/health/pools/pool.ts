@@ -72,6 +72,14 @@ export interface PublishedPool extends PoolHeader {
 /** `pools` and `unused` are totals for one node. */
 export const poolLimits = { pools: 100, unused: 100, reasonLength: 200 };
 
+/** Bounds `ServiceReport.pools`. Only the first pools of a service, by name, are reported. */
+export const reportedPoolLimits = { count: 16, nameLength: 100 };
+
+/** Names a pool within the cluster. */
+export function titleOf({ name, balancer }: Record<'name' | 'balancer', string>): string {
+  return `${name} on ${balancer}`;
+}
+
 /** Filters a service's balancers or pools. One in maintenance has a say only if there is no other. */
 export function withSay<T extends { readonly isInMaintenance?: boolean | undefined }>(
   all: readonly T[],

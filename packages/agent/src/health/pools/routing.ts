@@ -3,7 +3,7 @@
 import type { Tags } from '@tserf/core';
 import { downServices } from '../../node/tags/down-tag.js';
 import { drainedServices, isDrained } from '../../node/tags/drain-tag.js';
-import type { PoolAnswer, PoolServer } from './pool.js';
+import { type PoolAnswer, type PoolServer, titleOf } from './pool.js';
 
 /** What the load balancers do with one of this node's services. */
 export type Routing = {
@@ -63,9 +63,9 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
   const isOut = ({ server }: PoolView) => isIn(server, 'removed', 'excluded');
   const sendsNothing = (view: PoolView) =>
     view.state === 'down' || view.isLoopbackOnly || isOut(view) || isIn(view.server, 'rejected');
-  const isAccepted = own.some(({ server }) => isIn(server, 'used', 'checking'));
+  const accepting = own.filter(({ server }) => isIn(server, 'used', 'checking'));
   const verdicts = own.map((view) =>
-    verdictOf(view, { isWithdrawn: isWithdrawn(tags, service), isAccepted }),
+    verdictOf(view, { isWithdrawn: isWithdrawn(tags, service), accepting }),
   );
   const [worst = { state: 'unknown' }] = verdicts.sort(
     (one, other) => worstFirst.indexOf(one.state) - worstFirst.indexOf(other.state),
@@ -85,9 +85,13 @@ export function isWithdrawn(tags: Tags, service: string | undefined): boolean {
   return drained === 'all' || drained.length > 0 || downServices(tags).length > 0;
 }
 
-/** Says how to go on without a balancer that disagrees with the others. */
-export function overrulingHint(balancer: string): string {
-  return `if ${balancer} is at fault, run "tserf maintenance ${balancer}"`;
+/** Returns a clause on how to go on without a pool's balancer, if `others` include another one. */
+export function overrulingHint(
+  { balancer }: Pick<PoolView, 'balancer'>,
+  others: readonly Pick<PoolView, 'balancer'>[],
+): string {
+  if (others.every((other) => other.balancer === balancer)) return '';
+  return `; if ${balancer} is at fault, run "tserf maintenance ${balancer}"`;
 }
 
 const worstFirst: readonly Routing['state'][] = [
@@ -101,13 +105,16 @@ const worstFirst: readonly Routing['state'][] = [
   'used',
 ];
 
-/** @param facts `isAccepted` means that another pool has nothing against the node. */
+/** @param facts `accepting` lists the pools that have nothing against the node. */
 function verdictOf(
   view: PoolView,
-  { isWithdrawn, isAccepted }: { readonly isWithdrawn: boolean; readonly isAccepted: boolean },
+  {
+    isWithdrawn,
+    accepting,
+  }: { readonly isWithdrawn: boolean; readonly accepting: readonly PoolView[] },
 ): RoutingVerdict {
   const { balancer, server, removal } = view;
-  const pool = `${view.name} on ${balancer}`;
+  const pool = titleOf(view);
   if (removal === 'restored')
     return { state: removal, reason: `${pool} may not have finished checking it` };
   // Only a pool whose agent has answered has a reason.
@@ -120,7 +127,7 @@ function verdictOf(
   if (server === undefined) {
     const trouble = view.state === 'down' ? 'is not running' : 'is silent';
     const reason = `${pool} ${trouble}, so it is unknown whether visitors can reach this node`;
-    return { state: 'unknown', reason: isAccepted ? undefined : reason };
+    return { state: 'unknown', reason: accepting.length > 0 ? undefined : reason };
   }
   if (view.isLoopbackOnly) {
     const problem = `${pool} cannot connect to port ${server.address?.port} of ${server.address?.host}`;
@@ -140,7 +147,7 @@ function verdictOf(
     case 'excluded':
       return { state: 'excluded', reason: `${pool} leaves it out${detail}` };
     case 'rejected': {
-      const remedy = isAccepted ? `; ${overrulingHint(balancer)}` : '';
+      const remedy = overrulingHint(view, accepting);
       return { state: 'rejected', reason: `${pool} rejects it${detail}${remedy}` };
     }
   }

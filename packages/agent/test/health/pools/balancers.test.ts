@@ -106,6 +106,15 @@ test.each<[Said[], string]>([
   expect(await availability()).toBe(expected);
 });
 
+test('a node is in every pool of its service that has not said otherwise', async () => {
+  said = [used, 'other', 'silent', 'dns'];
+  await balancers.ask('shop');
+  said = [...said, used];
+
+  expect(balancers.poolsOf('shop')).toEqual(['proxy on lb-0', 'proxy on lb-2', 'proxy on lb-4']);
+  expect(balancers.poolsOf('blog')).toBeUndefined();
+});
+
 test.each<[Said[], boolean]>([
   [[idle, idle, 'other'], true],
   [[], false],

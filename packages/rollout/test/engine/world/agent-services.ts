@@ -134,6 +134,7 @@ export class AgentServices {
       declarations: [...entry.declared.values()],
       sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       fresh: this.#recent(entry) ?? { status: 'none' },
+      pools: this.#agent.machine.pools,
       routing: {
         ...this.#agent.machine.routing(),
         forMs: this.#agent.clock.nowMs - entry.returnedMs,

@@ -69,6 +69,7 @@ export class Machine {
   #isDrained = false;
   /** What the load balancers say about the machine's services. */
   routing = (): Routing => ({ state: 'unknown', isIdle: false, isUnused: false });
+  pools: string[] | undefined;
 
   constructor(
     world: World,
