@@ -88,10 +88,12 @@ test('powering off a web server causes one alert and one recovery', async () => 
 
 test('killing the balancer, which is the current sender, causes one alert and one recovery', async () => {
   docker('kill', site.container('balancer'));
-  expect(await onlyMessage()).toMatch(/^balancer failed \d+ \w+ ago$/);
+  expect(await onlyMessage()).toMatch(
+    /^notes is in an unknown state.*\nbalancer failed \d+ \w+ ago$/,
+  );
 
   await powerOn(site.container('balancer'));
-  expect(await nextMessage()).toBe('balancer is back');
+  expect(await nextMessage()).toMatch(/^balancer is back$/m);
 });
 
 test.each(['web-1', 'balancer'] as const)(
