@@ -68,10 +68,16 @@ export class NodePools {
   list(): PublishedPool[] | undefined {
     const listed: PublishedPool[] = [];
     let room = poolLimits.unused;
-    for (const { published } of this.#pools) {
+    for (const pool of this.#pools) {
+      const { published } = pool;
       if (published === undefined) return undefined;
       const unused = published.unused.slice(0, room);
-      listed.push({ ...published, unused, isTruncated: published.unused.length > room });
+      listed.push({
+        ...published,
+        name: this.#nameOf(pool),
+        unused,
+        isTruncated: published.unused.length > room,
+      });
       room -= unused.length;
     }
     return listed;
@@ -79,7 +85,9 @@ export class NodePools {
 
   /** Reads all pools now, by name. */
   async read(): Promise<Record<string, PoolReading>> {
-    const reading = this.#pools.map(async (pool) => [pool.name, await pool.read()] as const);
+    const reading = this.#pools.map(
+      async (pool) => [this.#nameOf(pool), await pool.read()] as const,
+    );
     return Object.fromEntries(await Promise.all(reading));
   }
 
@@ -88,11 +96,22 @@ export class NodePools {
     const pools = this.#pools.filter(({ published }) => mayRoute(published ?? {}, service));
     const answering = pools.map(async (pool): Promise<PoolAnswer> => {
       const reading = await pool.read();
-      if (reading.state !== 'up') return { name: pool.name, ...reading };
+      const name = this.#nameOf(pool);
+      if (reading.state !== 'up') return { name, ...reading };
       const { servers, ...rest } = reading;
-      return { name: pool.name, ...rest, server: servers.find(({ node }) => node === member) };
+      return { name, ...rest, server: servers.find(({ node }) => node === member) };
     });
     return Promise.all(answering);
+  }
+
+  /** Numbers the pools of a service that have the same name, so that its nodes can tell them apart. */
+  #nameOf(pool: WatchedPool): string {
+    const namesakes = this.#pools.filter(
+      ({ name, published }) => name === pool.name && published?.service === pool.published?.service,
+    );
+    const index = namesakes.indexOf(pool);
+    // A name has at most 64 characters.
+    return index > 0 ? `${pool.name.slice(0, 60)}-${index + 1}` : pool.name;
   }
 
   #removeIf(isRemoved: (pool: WatchedPool) => boolean): void {

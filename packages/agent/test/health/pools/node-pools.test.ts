@@ -144,3 +144,16 @@ test('servers that ask together share one new reading', async () => {
   expect((await answers).map(([pool]) => pool?.server?.node)).toEqual(names);
   expect(read).toHaveBeenCalledTimes(2);
 });
+
+test('two pools of one service get different names', async () => {
+  const { pools } = await watch(() => rejecting(0));
+  pools.watch({}, 'proxy', () => ({ ...rejecting(0), service: 'blog' }));
+  pools.watch({}, 'proxy', () => rejecting(0));
+  await vi.advanceTimersByTimeAsync(100);
+
+  expect(pools.list()?.map(({ name }) => name)).toEqual(['proxy', 'proxy', 'proxy-2']);
+  expect(await pools.answer('shop', 'web-1')).toMatchObject([
+    { name: 'proxy' },
+    { name: 'proxy-2' },
+  ]);
+});
