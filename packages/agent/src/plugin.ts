@@ -24,6 +24,7 @@
 
 export { z } from 'zod';
 export { duration, durationOrZero } from './config/duration-schema.js';
+export { parseOptionsFile } from './config/options-file.js';
 export { localPath } from './config/path-schema.js';
 export type { ScheduleEvent } from './node/events/event-pattern.js';
 export {

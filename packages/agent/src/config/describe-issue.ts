@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import { aboutKey, expectation, kindOf, typeText } from './issue-text.js';
 import type { Setting } from './setting.js';
-import { childOf, type Problem, type SourceValue } from './source-tree.js';
+import { locate, type Problem, type SourceValue } from './source-tree.js';
 
 export interface IssueContext {
   readonly root: SourceValue;
@@ -103,21 +103,4 @@ function pathText(path: Path, { settingOf }: IssueContext): string {
       return typeof step === 'number' || isTag ? `[${step}]` : `.${step}`;
     })
     .join('');
-}
-
-/**
- * Finds the value at a path, along with the positions of the value and its key. If the value is
- * missing, the positions are those of its nearest ancestor.
- */
-function locate(path: Path, root: SourceValue) {
-  let found: SourceValue | undefined = root;
-  let { at } = root;
-  let keyAt = at;
-  for (const step of path) {
-    const next = childOf(found, String(step));
-    keyAt = next?.keyAt ?? keyAt;
-    found = next?.value;
-    at = found?.at ?? at;
-  }
-  return { found, at, keyAt };
 }

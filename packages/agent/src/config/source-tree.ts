@@ -45,6 +45,23 @@ export function childOf(
   return entry === undefined ? undefined : { keyAt: entry.at, value: entry.value };
 }
 
+/**
+ * Finds the value at a path, along with the positions of the value and its key. If the value is
+ * missing, the positions are those of its nearest ancestor.
+ */
+export function locate(path: readonly (string | number)[], root: SourceValue) {
+  let found: SourceValue | undefined = root;
+  let { at } = root;
+  let keyAt = at;
+  for (const step of path) {
+    const next = childOf(found, String(step));
+    keyAt = next?.keyAt ?? keyAt;
+    found = next?.value;
+    at = found?.at ?? at;
+  }
+  return { found, at, keyAt };
+}
+
 /** The text is not valid JSON or YAML. */
 export class SourceSyntaxError extends Error {
   override readonly name = 'SourceSyntaxError';

@@ -1,0 +1,63 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { printable } from '@tserf/core/internal';
+import { TserfError } from '../system/tserf-error.js';
+import { aboutKey } from './issue-text.js';
+import { optionProblems } from './option-problems.js';
+import { placeText } from './origin.js';
+import { locate, type Problem, SourceSyntaxError, type SourceValue } from './source-tree.js';
+
+const shownLimit = 20;
+
+/**
+ * Parses a plugin's own YAML file by the rules of the agent's configuration, and validates it.
+ *
+ * @param name The name of the file in errors.
+ * @returns The data as it is written, which is valid input for the schema and can be stored as JSON.
+ * @throws {TserfError} With the code `INVALID`, and a line such as `app.yaml:3:1: …` per problem.
+ */
+export async function parseOptionsFile(
+  name: string,
+  text: string,
+  schema: StandardSchemaV1,
+): Promise<unknown> {
+  const root = await syntaxTreeOf(name, text);
+  const data = plainOf(root) ?? {};
+  const { issues } = await schema['~standard'].validate(data);
+  if (issues === undefined) return data;
+  const problems = optionProblems(issues, schema, data).map(({ path, message }) => ({
+    at: locate(path, root).keyAt,
+    text: path.length === 0 ? `the file ${message}` : aboutKey(path.join('.'), message),
+  }));
+  throw invalidFile(name, problems);
+}
+
+async function syntaxTreeOf(name: string, text: string): Promise<SourceValue> {
+  // Loaded on demand, because most plugins read no YAML.
+  const { readSource } = await import('./yaml-source.js');
+  try {
+    return readSource(text, { isYaml: true });
+  } catch (error) {
+    if (!(error instanceof SourceSyntaxError)) throw error;
+    throw invalidFile(name, [{ at: error.at, text: error.message }]);
+  }
+}
+
+function plainOf(node: SourceValue): unknown {
+  if (node.type === 'list') return node.items.map(plainOf);
+  if (node.type === 'map')
+    return Object.fromEntries(node.entries.map(({ key, value }) => [key, plainOf(value)]));
+  const { value, source } = node;
+  // `1.10`, `007` and `False` stay text, or a variable would get another value than was written.
+  return value === null || typeof value === 'string' || String(value) === source ? value : source;
+}
+
+function invalidFile(name: string, problems: readonly Problem[]): TserfError {
+  const lines = problems
+    .toSorted(({ at: one }, { at: other }) => one.line - other.line || one.column - other.column)
+    .map(({ at, text }) => printable(`${placeText(name, at)}: ${text}`));
+  const more = lines.splice(shownLimit).length;
+  return new TserfError(
+    'INVALID',
+    [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),
+  );
+}
