@@ -25,6 +25,10 @@ export class StoredFiles implements Files {
     return this.#jobs.run('readEntries', { manifest: this.manifest });
   }
 
+  readFile(path: string, limitBytes: number): ReturnType<Files['readFile']> {
+    return this.#jobs.run('readFile', { manifest: this.manifest, path, limitBytes });
+  }
+
   changesSince(since: string | undefined): ReturnType<Files['changesSince']> {
     return this.#jobs.run('listChanges', { manifest: this.manifest, since });
   }

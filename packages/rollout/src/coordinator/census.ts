@@ -73,10 +73,11 @@ export class CensusTaker {
    */
   async take({
     resource,
+    content,
     to,
     isRestart,
     restartsOwner,
-  }: Pick<Spec, 'resource' | 'to' | 'isRestart' | 'restartsOwner'>): Promise<Census> {
+  }: Pick<Spec, 'resource' | 'content' | 'to' | 'isRestart' | 'restartsOwner'>): Promise<Census> {
     const host = this.#host;
     const { plugin } = host.kind;
     const isSelected = await memberSelector(to);
@@ -90,7 +91,7 @@ export class CensusTaker {
       return plugins === undefined && isExplicit ? tries.selected : tries.other;
     };
     const inspected = await askNodes(live.filter(isSelected), inspectTries, (name) =>
-      host.ask(name, 'inspect', { resource, restartsOwner }),
+      host.ask(name, 'inspect', { resource, content, restartsOwner }),
     );
     const targets = new Map(
       [...inspected.replies].flatMap(([name, { reply }]) =>

@@ -189,7 +189,7 @@ export class Migration {
     const { host, spec, changed } = this.#context;
     this.#surveyBeganMs ??= host.nowMs();
     const isWithinTimeout = host.nowMs() - this.#surveyBeganMs < pluginSilenceMs;
-    const input = { resource: spec.resource, versionKey: versionKey(spec) };
+    const input = { resource: spec.resource, content: spec.content, versionKey: versionKey(spec) };
     const inspections = nodes.map(async (node) => {
       const { reply, failure } = await host.ask(node.name, 'inspect', input);
       const target = reply?.status === 'target' ? reply : undefined;

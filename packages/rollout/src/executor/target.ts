@@ -47,7 +47,7 @@ export class Target {
   }
 
   inspect(message: MessageInput<'inspect'>): MessageReply<'inspect'> {
-    const { resource: name, versionKey: asked } = message;
+    const { resource: name } = message;
     const { host, store, executors } = this.#parts;
     const resource = host.resource(name);
     if (resource === undefined)
@@ -61,7 +61,7 @@ export class Target {
       digest: store.digest,
       release: isInstalled ? 'installed' : isExpected ? 'expected' : 'none',
       postdated: postdatedSpecs(host, store, name),
-      ...this.#migrationsOf(name, resource, asked),
+      ...this.#migrationsOf(resource, message),
     };
   }
 
@@ -192,7 +192,8 @@ export class Target {
     return host.resource(restartedOwner(host.kind, spec) ?? spec.resource)?.service;
   }
 
-  #migrationsOf(name: string, resource: ManagedResource, asked: string | undefined) {
+  #migrationsOf(resource: ManagedResource, message: MessageInput<'inspect'>) {
+    const { resource: name, versionKey: asked, content = {} } = message;
     const { store, executors } = this.#parts;
     const executor = executors.find(name);
     const { migrated, last } = store.migrations.of(name);
@@ -203,8 +204,9 @@ export class Target {
         ? known.filter((key) => !listed.has(key)).slice(-migratedLimit)
         : [asked].filter((key) => listed.has(key) || known.includes(key));
     const state = last?.hasExited === false ? 'interrupted' : 'idle';
+    const migrate = resource.hasMigration?.(content) === false ? undefined : resource.migrate;
     return {
-      migration: executor?.isMigrating ? 'running' : resource.migrate && state,
+      migration: executor?.isMigrating ? 'running' : migrate && state,
       migrated: keys.length > 0 ? keys : undefined,
     } as const;
   }

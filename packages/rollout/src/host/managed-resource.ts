@@ -17,6 +17,7 @@ export interface ManagedResource {
   refuses(spec: Spec): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
+  hasMigration?(content: NonNullable<Spec['content']>): boolean;
   activate(spec: Spec | undefined, step: EngineStep): Promise<void>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
   readonly service: string | undefined;

@@ -56,6 +56,7 @@ export function manageResource(
     get migrate() {
       return resource.migrate && migrate;
     },
+    hasMigration: (content) => resource.hasMigration?.(content) ?? true,
     activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
     get service() {

@@ -168,6 +168,8 @@ export const engineMessages = {
        * already lists it.
        */
       versionKey: versionKeySchema.optional(),
+      /** If set, the reply's `migration` is about a version with this content. */
+      content: z.record(z.string(), z.unknown()).optional(),
       /** If set, the reply names the service of the resource's owner. */
       restartsOwner: z.boolean().optional(),
     },

@@ -25,6 +25,12 @@ export interface Files {
    */
   read(): Promise<readonly StoredEntry[]>;
   /**
+   * Reads one file. Resolves to undefined if the manifest has nothing at this path.
+   *
+   * @throws {TserfError} If the entry is a link or a directory, or larger than `limitBytes`.
+   */
+  readFile(path: string, limitBytes: number): Promise<Uint8Array | undefined>;
+  /**
    * Lists the changes since another manifest, or resolves to undefined if this node does not have
    * that manifest. If `manifest` is undefined, all files count as added.
    */

@@ -44,6 +44,11 @@ export interface Resource<C extends Content = Content> {
    */
   readonly migrate?: ((spec: AcceptedSpec<C>, step: StepContext) => MaybePromise<void>) | undefined;
   /**
+   * Whether a version needs `migrate`. By default, all do. The content has been neither validated nor
+   * authenticated yet.
+   */
+  hasMigration?(content: Content): boolean;
+  /**
    * Makes a version current, atomically if possible. If `spec` is undefined, restores the state
    * from before the first rollout.
    */

@@ -111,11 +111,27 @@ export function listChanges(
 
 export function readEntries(input: JobInput): StoredEntry[] {
   const { store, manifest } = open(input);
-  return manifest.entries.map((entry) => {
-    const chunks = entry.type === 'file' ? chunksOf(entry) : [];
-    const parts = chunks.map((chunk) => Buffer.from(store.readSized(chunk)));
-    return { ...entry, bytes: Buffer.concat(parts) };
-  });
+  return manifest.entries.map((entry) => ({ ...entry, bytes: bytesOf(store, entry) }));
+}
+
+export function readFile(
+  input: JobInput & { readonly path: string; readonly limitBytes: number },
+): Uint8Array | undefined {
+  const { path, limitBytes } = input;
+  const { store, manifest } = open(input);
+  const entry = manifest.entries.find((each) => each.path === path);
+  if (entry === undefined) return undefined;
+  if (entry.type !== 'file' || entry.size > limitBytes)
+    throw new TserfError(
+      'INVALID',
+      `${path} must be a regular file of at most ${limitBytes} bytes`,
+    );
+  return bytesOf(store, entry);
+}
+
+function bytesOf(store: ChunkStore, entry: Entry): Uint8Array {
+  const chunks = entry.type === 'file' ? chunksOf(entry) : [];
+  return Buffer.concat(chunks.map((chunk) => Buffer.from(store.readSized(chunk))));
 }
 
 export interface InstallInput extends JobInput {
