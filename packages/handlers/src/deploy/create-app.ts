@@ -1,10 +1,10 @@
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { AppContext } from './app/app.js';
 import { App } from './app/life-cycle.js';
-import type { AppOptions } from './app/options.js';
+import type { Layer } from './app/options.js';
 import { type Location, runtimeKey } from './app/release.js';
 import { ReleaseList, releasesFormat } from './app/release-list.js';
-import type { Runtime } from './app/runtime.js';
+import type { Runtime, RuntimeContext } from './app/runtime.js';
 import { AppSettings, settingsFormat } from './app/settings.js';
 import { ContainerRuntime } from './container/container-runtime.js';
 import { lookupFormat } from './container/images.js';
@@ -25,11 +25,19 @@ export async function openAppFiles(context: Pick<HandlerContext, 'stateFile'>, a
 }
 
 /** Connects an app's life cycle to its files and runtimes. Each reload creates the app again. */
-export function createApp(context: AppContext, options: AppOptions, files: AppFiles): App {
+export function createApp(context: AppContext, entry: Layer, files: AppFiles): App {
   const { name, log } = context;
   const list = new ReleaseList(files.releases);
-  const settings = new AppSettings(context, options, files.settings);
-  const runtimeContext = { name, log, options, masking: settings.masking };
+  const settings = new AppSettings(context, entry, files.settings);
+  const runtimeContext: RuntimeContext = {
+    name,
+    log,
+    masking: settings.masking,
+    get options() {
+      return settings.options;
+    },
+    optionsOf: (release) => settings.optionsOf(release),
+  };
   const runtimes = new Map<string, Runtime>();
 
   function createRuntime(location: Location): Runtime {
@@ -50,5 +58,5 @@ export function createApp(context: AppContext, options: AppOptions, files: AppFi
     return runtime;
   }
 
-  return new App(context, options, { list, settings, runtimeAt });
+  return new App(context, entry, { list, settings, runtimeAt });
 }

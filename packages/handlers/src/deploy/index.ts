@@ -5,7 +5,8 @@ import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
 import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
-import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
+import { appNameSchema, nameSchema } from './app/names.js';
+import { optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
 import { hasSettings } from './app/settings.js';
 import { containerProtocol } from './container/protocol.js';
@@ -133,9 +134,9 @@ async function appsOf(
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
   const identity = [context.self.name, hostname(), ...ownAddresses()];
-  for (const [name, options] of Object.entries(context.options.apps)) {
+  for (const [name, entry] of Object.entries(context.options.apps)) {
     const appContext = { name, identity, log: context.log, secrets: secrets.of(name) };
-    apps.set(name, createApp(appContext, options, await openAppFiles(context, name)));
+    apps.set(name, createApp(appContext, entry, await openAppFiles(context, name)));
   }
   return apps;
 }

@@ -30,8 +30,7 @@ test.each([
 
 test.each([
   [{ keep: 3, apps: { blog: { dir: '/srv/blog' } } }, 'Unrecognized key'],
-  [{ apps: { shop: {} } }, "needs exactly one of 'run'"],
-  [{ apps: { shop: { dir: '/srv/shop', run: './shop' } } }, "needs exactly one of 'run'"],
+  [{ apps: { shop: { dir: '/srv/shop', run: './shop' } } }, "can have only one of 'run'"],
   [{ apps: { shop: { image: 'shop', run: '-p 80:80' } } }, "belong in 'docker_options'"],
   [{ apps: { shop: { dir: '/srv/shop', command: 'serve' } } }, "is only for apps with 'image'"],
   [{ apps: { shop: { image: 'shop', build: 'make' } } }, "only for apps with 'run' or 'dir'"],
@@ -45,7 +44,7 @@ test.each([
   [{ apps: { shop: { run: './shop', shared: ['../up'] } } }, 'a directory in the release'],
   [{ apps: { shop: { run: './shop', shared: ['/up'] } } }, 'a directory in the release'],
   [{ apps: { shop: { run: './shop', shared: ['.'] } } }, 'a directory in the release'],
-  [{ apps: { shop: { run: './shop', shared: ['var', 'var/log'] } } }, 'already shared'],
+  [{ apps: { shop: { run: './shop', shared: ['var', 'var/log'] } } }, 'already covered by var'],
   [{ apps: { shop: { image: 'shop', shared: ['data'] } } }, 'a directory in the container'],
   [{ apps: { shop: { image: 'localhost:5000/shop:1.7' } } }, 'must not have a tag'],
 ])('refuses %j', (options, message) => {

@@ -108,7 +108,16 @@ test.for([
 ] as const)(
   "an app that was started with '%s' must be removed before it changes kind",
   async ([key, location]) => {
-    const active = { version: '1', content: {}, location, shared: [], env: {}, secrets: {} };
+    const active = {
+      version: '1',
+      content: {},
+      location,
+      shared: [],
+      writable: [],
+      stop_timeout: 30_000,
+      env: {},
+      secrets: {},
+    };
     await state.settings.write({ active, healthy: [] });
 
     expect(await open().refuses(specFor('2'))).toContain(`shop was started with '${key}'`);

@@ -146,7 +146,7 @@ test('a new health check applies at once, unless the app still has its old optio
 
   expect(open({ health: 'new' }).inEffect.health?.command).toBe('new');
   expect(await open({ health: 'new' }).pendingChange()).toBeUndefined();
-  expect(open({ health: 'new', env: { PORT: 2 } }).inEffect).toStrictEqual(started.inEffect);
+  expect(open({ health: 'new', port: 2 }).inEffect).toStrictEqual(started.inEffect);
 });
 
 test('masking a line does not read the file', async () => {
@@ -181,7 +181,7 @@ test.for<[string, object, object, string[]?]>([
   ['a missing variable', {}, { env: {} }, ['env GREETING']],
   ['another command', {}, { run: './shop --fast' }, ["'run'"]],
   ['one of many variables', { env: many }, { env: { ...many, NAME_7: 'b' } }, ["'env'"]],
-  ['ports', { env: { PORT: 81 }, run: 'shop -p 81' }, { env: { PORT: 82 }, run: 'shop -p 82' }],
+  ['ports', { port: 81, run: 'shop -p 81' }, { port: 82, run: 'shop -p 82' }],
   ["the node's name", { env: { URL: 'http://web-1/' } }, { env: { URL: 'http://web-2/' } }],
   ['per_node', {}, { run: './worker', env: {}, per_node: ['run', 'GREETING'] }],
   ['short passwords', { env: { DB_PW: 'one' } }, { env: { DB_PW: 'two' } }],

@@ -16,7 +16,7 @@ test("without systemd, 'run' is refused with a pointer to hooks, unless the file
   const apps = appsOf({ notes: { run: './notes' } });
 
   expect(reviewApps(apps, here, false).problems).toEqual([
-    { path: ['apps', 'notes', 'run'], message: expect.stringMatching(/needs systemd.*'after'/) },
+    { path: ['apps', 'notes'], message: expect.stringMatching(/needs systemd.*'after'/) },
   ]);
   expect(reviewApps(apps, here, true).problems).toEqual([]);
   expect(reviewApps(apps, { isForOtherHost: true }, false).problems).toEqual([]);

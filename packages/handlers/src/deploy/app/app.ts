@@ -12,6 +12,8 @@ export interface LogOptions {
 export interface LogLine {
   /** Milliseconds since the epoch, if the source records the time. */
   readonly atMs?: number | undefined;
+  /** The process or job that printed the line, if tserf runs the app. */
+  readonly process?: string | undefined;
   readonly text: string;
 }
 
@@ -51,6 +53,8 @@ export interface AppContext {
   readonly name: string;
   /** This node's name and addresses. A setting that contains one may differ between nodes. */
   readonly identity: readonly string[];
+  /** The port for an app that tserf runs, unless its entry has one. */
+  readonly assignedPort?: number | undefined;
   readonly secrets: AppSecrets;
   readonly log: HandlerLog;
 }

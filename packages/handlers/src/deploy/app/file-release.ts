@@ -1,7 +1,32 @@
 // Helpers shared by the runtimes that install files.
 
+import { isDeepStrictEqual } from 'node:util';
 import { firstItems } from '@tserf/agent/job';
-import type { FileChange, Files } from '@tserf/rollout';
+import {
+  type FileChange,
+  type Files,
+  type StepContext,
+  StepError,
+  type Version,
+} from '@tserf/rollout';
+import { type Definition, definitionLimitBytes, parseDefinition } from './definition.js';
+import { definitionFile } from './names.js';
+import { definedOptionsOf } from './release.js';
+
+/** Reads a version's definition from the agent's own copy of the signed files. */
+export async function fetchDefinition(
+  version: Version,
+  step: StepContext,
+): Promise<Definition | undefined> {
+  const files = await step.fetchFiles();
+  const bytes = await files.readFile(definitionFile, definitionLimitBytes);
+  const definition = bytes && (await parseDefinition(bytes));
+  if (isDeepStrictEqual(definition && Object.keys(definition), definedOptionsOf(version)))
+    return definition;
+  throw new StepError(
+    `the spec does not match the release's ${definitionFile}: send the files with "tserf deploy"`,
+  );
+}
 
 /**
  * Lists the file changes for a dry run. If this node no longer has the previous manifest, all files

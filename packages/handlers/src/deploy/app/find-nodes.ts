@@ -8,7 +8,7 @@ import {
 } from '@tserf/agent/plugin';
 import { CommandError, findTargets, type Patterns, type RpcClient } from '@tserf/command';
 import { inspectionProtocol } from './inspection.js';
-import { appNameSchema } from './options.js';
+import { appNameSchema } from './names.js';
 
 /** The nodes that have an app. All lists are sorted. */
 export interface AppNodes {

@@ -1,5 +1,5 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
-import { appNameSchema } from './options.js';
+import { appNameSchema } from './names.js';
 
 export const inspectionProtocol = defineProtocol({
   plugin: 'deploy',

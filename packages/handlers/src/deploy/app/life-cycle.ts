@@ -1,17 +1,23 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import {
   type AcceptedSpec,
+  type Content,
   manifestOf,
   type Preview,
   type Resource,
   type ResourceHealth,
   type Spec,
   type StepContext,
+  StepError,
   type Version,
 } from '@tserf/rollout';
 import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
-import { type AppOptions, versionProblem } from './options.js';
+import { combinationProblem, definitionDiff } from './definition.js';
+import { fetchDefinition } from './file-release.js';
+import { definitionFile, versionProblem } from './names.js';
+import type { Layer } from './options.js';
 import {
+  definedOptionsOf,
   isSameRelease,
   isSameVersion,
   type Location,
@@ -23,6 +29,7 @@ import {
   contentProblem,
   expiredReleases,
   hasFailed,
+  ignoredDefinition,
   isComplete,
   preparationFor,
   reuseProblem,
@@ -49,7 +56,7 @@ export class App implements Resource {
   readonly #location: Location;
   readonly #runtimeAt: AppParts['runtimeAt'];
   readonly #context: AppContext;
-  readonly #options: AppOptions;
+  readonly #entry: Layer;
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
   /**
@@ -58,12 +65,12 @@ export class App implements Resource {
    */
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
 
-  constructor(context: AppContext, options: AppOptions, parts: AppParts) {
+  constructor(context: AppContext, entry: Layer, parts: AppParts) {
     this.service = context.name;
-    this.#location = locationOf(options);
+    this.#location = locationOf(entry);
     this.#runtimeAt = parts.runtimeAt;
     this.#context = context;
-    this.#options = options;
+    this.#entry = entry;
     this.#list = parts.list;
     this.#settings = parts.settings;
   }
@@ -93,7 +100,7 @@ export class App implements Resource {
     const step = { ...context, spec };
     // A build or a migration can't be undone, so it must not run with uncommitted secrets.
     if (await this.#isNew(spec)) await this.#context.secrets.awaitCommit(step);
-    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const settings = await this.#desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
     if (!this.#isGood(settings)) await this.#list.recover(await runtime.discover?.());
     const known = this.#list.find(settings);
@@ -104,7 +111,7 @@ export class App implements Resource {
       known,
       exists: await runtime.has(settings),
       isCurrent: await this.#isCurrent(settings),
-      hasBuild: this.#options.build !== undefined,
+      hasBuild: this.#settings.optionsOf(settings).build !== undefined,
     });
     let damage: string | undefined;
     if (preparation === 'install') await this.#install(settings, step);
@@ -114,13 +121,16 @@ export class App implements Resource {
     this.#prepared = { id: spec.id, damage };
   }
 
-  get migrate(): Resource['migrate'] {
-    const { migrate } = this.#options;
-    if (migrate === undefined) return undefined;
-    return async (spec, step) => {
-      const settings = await this.#settings.desired(await this.#releaseFor(spec));
-      await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
-    };
+  hasMigration(content: Content): boolean {
+    const defined = this.#location.runtime === 'systemd' ? definedOptionsOf({ content }) : [];
+    return this.#entry.migrate !== undefined || defined?.includes('migrate') === true;
+  }
+
+  async migrate(spec: AcceptedSpec, step: StepContext): Promise<void> {
+    const settings = await this.#desired(spec, step);
+    const { migrate } = this.#settings.optionsOf(settings);
+    if (migrate === undefined) throw new StepError('the app no longer has a migration configured');
+    await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
   }
 
   async activate(spec: AcceptedSpec | undefined, context: StepContext): Promise<void> {
@@ -129,7 +139,7 @@ export class App implements Resource {
     if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
 
     const step = { ...context, spec };
-    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const settings = await this.#desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
     const current = await runtime.current();
     if (current?.is(settings)) {
@@ -154,7 +164,7 @@ export class App implements Resource {
   async describeUndo(): Promise<string> {
     const current = await this.#runtime.current();
     if (current !== undefined) return `the app is back on ${current.name}`;
-    const mayRun = this.#location.runtime === 'hooks' && this.#options.after !== undefined;
+    const mayRun = this.#location.runtime === 'hooks' && this.#settings.options.after !== undefined;
     return `the node has no release now${mayRun ? ", but whatever 'after' started was not stopped" : ''}`;
   }
 
@@ -168,7 +178,7 @@ export class App implements Resource {
       await this.#settings.confirm();
       await this.#list.put(active, 'good');
     }
-    await this.#delete(expiredReleases(this.#list.all, specs, this.#options.keep));
+    await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
   }
 
   /** A version that has been healthy on this node keeps its content, even if its tag has moved. */
@@ -238,7 +248,7 @@ export class App implements Resource {
   }
 
   get drainMs(): number | undefined {
-    return this.#options.drain ?? this.#runtime.defaultDrainMs;
+    return this.#settings.options.drain ?? this.#runtime.defaultDrainMs;
   }
 
   isEmpty(): Promise<boolean> {
@@ -264,7 +274,12 @@ export class App implements Resource {
   }
 
   async warning(): Promise<string | undefined> {
-    const warnings = await Promise.all([this.#runtime.warning?.(), this.overridden()]);
+    const { active } = this.#settings;
+    const warnings = await Promise.all([
+      this.#runtime.warning?.(),
+      this.overridden(),
+      active && ignoredDefinition(active),
+    ]);
     return warnings.filter((each) => each !== undefined).join('; ') || undefined;
   }
 
@@ -278,9 +293,16 @@ export class App implements Resource {
   }
 
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
-    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const settings = await this.#desired(spec, step);
     const running = (await this.isEmpty()) ? undefined : await this.#runningSettings();
-    return this.#runtimeAt(settings.location).preview?.(settings, running, step) ?? { changes: [] };
+    const preview = await this.#runtimeAt(settings.location).preview?.(settings, running, step);
+    const diff = definitionDiff(running?.definition, settings.definition, this.#entry);
+    const changes = (preview?.changes ?? []).map((change) =>
+      change.path === definitionFile
+        ? { note: ignoredDefinition(settings), ...change, diff }
+        : change,
+    );
+    return { ...preview, changes };
   }
 
   /** Yields the app's output on this node, oldest first, with secrets masked. */
@@ -319,7 +341,10 @@ export class App implements Resource {
   async #rollBack(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
     const failed = this.#settings.active;
     const settings =
-      spec && (await this.#settings.lastHealthy({ ...spec, location: this.#location }));
+      spec &&
+      (await this.#settings.lastHealthy(
+        await this.#defined({ ...spec, location: this.#location }, step),
+      ));
     const runtime = settings && this.#runtimeAt(settings.location);
     const warn = (error: unknown) => this.#warn('cannot record the rollback', error);
     if (failed !== undefined) {
@@ -360,6 +385,27 @@ export class App implements Resource {
     }
   }
 
+  /** Returns the settings that applying a spec leads to. */
+  async #desired(spec: AcceptedSpec, step: StepContext): Promise<Settings> {
+    const release = await this.#defined(await this.#releaseFor(spec), step);
+    const isSupervised = release.location.runtime === 'systemd';
+    const problem = isSupervised ? combinationProblem(this.#entry, release.definition) : undefined;
+    if (problem !== undefined) throw new StepError(problem);
+    return this.#settings.desired(release);
+  }
+
+  /** Adds a release's definition. One that is on record needs no files, so a rollback never waits. */
+  async #defined(release: Release, step: StepContext): Promise<Release> {
+    if (release.location.runtime !== 'systemd') return release;
+    const known = [this.#list.find(release), ...this.#settings.recorded].find(
+      (each) => each && isSameRelease(each, release) && isSameVersion(each, release),
+    );
+    return {
+      ...release,
+      definition: known ? known.definition : await fetchDefinition(release, step),
+    };
+  }
+
   /**
    * Returns the release that applying a spec leads to. Files can be installed anywhere, but a kept
    * image may exist only under the name of the repository that it came from.
@@ -398,7 +444,8 @@ export class App implements Resource {
   }
 
   #settingsOf({ version, content = {} }: Version): Promise<Settings> {
-    return this.#settings.of({ version, content, location: this.#activeLocation });
+    const release = { version, content, location: this.#activeLocation };
+    return this.#settings.of({ ...release, definition: this.#list.find(release)?.definition });
   }
 
   async #runningSettings(): Promise<Settings | undefined> {

@@ -1,49 +1,9 @@
 import { resolve } from 'node:path';
-import { localPath, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { duration, localPath, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
+import { healthPathOf, healthSchema } from './health-path.js';
+import { appNameSchema, processNameSchema, webProcess } from './names.js';
 import { isShared } from './shared-dirs.js';
-
-/** App names and versions are also used as directory names. */
-export const nameSchema = z
-  .string()
-  .regex(
-    /^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$/,
-    'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and start with a letter or digit',
-  );
-
-/** Reserved app names, which `tserf deploy` would parse as subcommands. */
-export const subcommands = [
-  'cancel',
-  'forget',
-  'promote',
-  'remove',
-  'restart',
-  'rollback',
-  'status',
-  'unlock',
-  'sign',
-];
-
-/** By the convention in docs/guides/service.md, the app with this name is the agent itself. */
-export const agentApp = 'tserf';
-
-/** An app is a service, so its name appears in the `down` and `drain` tags. */
-export const appNameSchema = z
-  .string()
-  .refine(
-    (name) => serviceNamePattern.test(name) && nameSchema.safeParse(name).success,
-    "must have 1 to 64 letters, digits, dots, dashes or underscores, start with a letter or digit, and be neither 'true' nor 'false'",
-  )
-  .refine(
-    (name) => !subcommands.includes(name),
-    'is a subcommand of "tserf deploy": choose a different app name',
-  );
-
-/** Returns why a version is invalid. Versions are used in paths and commands. */
-export function versionProblem(version: string): string | undefined {
-  const { error } = nameSchema.safeParse(version);
-  return error && `the version ${error.issues[0]?.message}`;
-}
 
 /**
  * How long an app is drained before a restart, unless it sets the `drain` option. Apps that only
@@ -64,12 +24,87 @@ const variableValueSchema = z
   .transform(String)
   .refine((value) => !value.includes('\0'), 'must not contain a null character');
 
-const commandSchema = z.string().min(1).optional();
+const scriptSchema = z
+  .string()
+  .min(1)
+  .refine((text) => !text.includes('\0'), 'must not contain a null character');
+
+const commandSchema = scriptSchema.optional();
+
+/** Each process is a systemd unit and a service of the node, and each job has a schedule. */
+const limits = { processes: 16, jobs: 32 };
+
+/** The node's shutdown waits for its apps. */
+const stopLimitMs = 600_000;
+
+const runSchema = z
+  .preprocess(
+    (run) => (typeof run === 'string' ? { [webProcess]: run } : run),
+    z
+      .record(processNameSchema, scriptSchema, {
+        error: ({ code }) =>
+          code === 'invalid_type' ? 'must be a command, or commands by name' : undefined,
+      })
+      .refine(
+        (run) => Object.keys(run).length <= limits.processes,
+        `must have at most ${limits.processes} processes`,
+      ),
+  )
+  // The JSON Schema generator cannot tell that a string is accepted.
+  .meta({ type: ['string', 'object'] });
+
+const jobSchema = z.strictObject({
+  cron: z.string().min(1).max(200).describe('When the job runs, such as `0 3 * * *`.'),
+  timezone: z
+    .string()
+    .max(100)
+    .default('UTC')
+    .describe('The time zone of `cron`, such as `Europe/Berlin`.'),
+  run: scriptSchema.describe('The command.'),
+  timeout: duration('1h').describe('The job is stopped, and has failed, if it takes longer.'),
+});
+
+export type Job = Readonly<z.output<typeof jobSchema>>;
+
+const dirsSchema = z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).max(100);
 
 const appFieldsSchema = z.strictObject({
-  run: commandSchema.describe(
-    "The command that runs the app in the foreground. systemd supervises it, under the app's own user.",
-  ),
+  run: runSchema
+    .optional()
+    .describe(
+      "The command that runs the app in the foreground, or several by name, such as `{ web: …, worker: … }`. A single command is named `web`. systemd supervises each process, under the app's own user.",
+    ),
+  processes: z
+    .array(processNameSchema)
+    .min(1)
+    .optional()
+    .describe(
+      'The processes of `run` that this node runs, such as `[worker]`. By default, it runs all.',
+    ),
+  port: z
+    .int()
+    .min(1)
+    .max(65_535)
+    .optional()
+    .describe(
+      'The port on which the app serves. The node publishes it for load balancers and DNS, and passes it on as `PORT`, except to a container. If tserf runs the app, it assigns one by default.',
+    ),
+  stop_timeout: duration()
+    .refine((timeoutMs) => timeoutMs <= stopLimitMs, 'must be at most 10m')
+    .prefault('30s')
+    .describe(
+      'How long a process may take to exit after SIGTERM, before it is killed. Only for apps that tserf runs.',
+    ),
+  jobs: z
+    .record(processNameSchema, jobSchema)
+    .refine(
+      (jobs) => Object.keys(jobs).length <= limits.jobs,
+      `must have at most ${limits.jobs} jobs`,
+    )
+    .default({})
+    .describe(
+      "Commands that run on a schedule, by name, on one of the app's nodes. Only for apps that tserf runs.",
+    ),
   dir: localPath()
     .regex(/^\//, 'must be an absolute path')
     .optional()
@@ -94,7 +129,7 @@ const appFieldsSchema = z.strictObject({
     .record(variableNameSchema, variableValueSchema)
     .default({})
     .describe(
-      'Environment variables for the app and its commands, such as `{ PORT: 8000 }`. In a container, these variables never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them. For passwords, use `tserf secret`.',
+      'Environment variables for the app and its commands, such as `{ CURRENCY: EUR }`. In a container, these variables never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them. For passwords, use `tserf secret`.',
     ),
   per_node: z
     .array(variableNameSchema)
@@ -102,11 +137,20 @@ const appFieldsSchema = z.strictObject({
     .describe(
       'The variables of `env`, and the options, that are meant to differ between nodes, such as `[WORKERS, run]`. `tserf status` warns about other differences.',
     ),
-  shared: z
-    .array(z.string().transform((path) => path.replace(/(?<=.)\/$/, '')))
+  shared: dirsSchema
     .default([])
     .describe(
       "Directories that persist across releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A new volume inherits the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
+    ),
+  writable: dirsSchema
+    .default([])
+    .describe(
+      'Directories that the running app may write to, but that belong to one release, such as `[tmp, bootstrap/cache]`. Only for apps that tserf runs.',
+    ),
+  assets: dirsSchema
+    .default([])
+    .describe(
+      "Directories of files with hashed names, such as `[public/assets]`. The previous release's files stay available in them, for pages that are still open. Only for apps that tserf runs.",
     ),
   before: commandSchema.describe(
     'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the host with `DEPLOY_IMAGE` set. In that case it does not receive `env` or secrets, and neither do `after`, `health` and `log`.',
@@ -127,6 +171,9 @@ const appFieldsSchema = z.strictObject({
     'The arguments that follow the image in `docker run`. Only for apps with `image`.',
   ),
   ...serviceShape,
+  health: healthSchema.describe(
+    "The health check, or just a path on the app's port, such as `/up`. It is retried after a change until it passes, and keeps running between rollouts.",
+  ),
   drain: serviceShape.drain.describe(
     'Removes the app from load balancers before a change, and waits this long for in-flight requests to finish, or until HAProxy has none left. Default: `5s`, or no drain for apps with `dir`.',
   ),
@@ -142,12 +189,39 @@ const appFieldsSchema = z.strictObject({
     ),
 });
 
+/** The options that apply to one release on this node. See `resolveOptions`. */
 export type AppOptions = Readonly<z.output<typeof appFieldsSchema>>;
 
-const kindKeys = ['run', 'dir', 'image'] as const;
+/** The options that a node's entry or a release's definition sets. */
+export type Layer = Partial<AppOptions>;
 
-/** Options that apply only to some kinds of app, mapped to the keys that select those kinds. */
-const kindsWith: Partial<Record<keyof AppOptions, readonly (typeof kindKeys)[number][]>> = {
+export const defaultOptions: AppOptions = appFieldsSchema.parse({});
+
+/** The options without their defaults, which would override the other layer. */
+export const layerShape = Object.fromEntries(
+  Object.entries(appFieldsSchema.shape).map(([key, field]) => [key, withoutDefault(field)]),
+) as { [Key in keyof AppOptions]-?: z.ZodExactOptional<z.ZodType<NonNullable<AppOptions[Key]>>> };
+
+function withoutDefault(field: z.ZodType): z.ZodType {
+  if (!(field instanceof z.ZodDefault || field instanceof z.ZodPrefault)) return field;
+  return z.optional(field.unwrap()).meta({ ...field.meta(), default: field.def.defaultValue });
+}
+
+type Kind = 'run' | 'dir' | 'image';
+
+/** tserf runs an app itself unless the node's entry says otherwise. */
+export function kindOf({ dir, image }: Layer): Kind {
+  if (dir !== undefined) return 'dir';
+  return image === undefined ? 'run' : 'image';
+}
+
+/** Options that apply only to some kinds of app. */
+const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
+  processes: ['run'],
+  stop_timeout: ['run'],
+  jobs: ['run'],
+  writable: ['run'],
+  assets: ['run'],
   build: ['run', 'dir'],
   before: ['dir', 'image'],
   after: ['dir', 'image'],
@@ -157,41 +231,70 @@ const kindsWith: Partial<Record<keyof AppOptions, readonly (typeof kindKeys)[num
   command: ['image'],
 };
 
-const appSchema = appFieldsSchema.superRefine((app, context) => {
-  for (const problem of appProblems(app)) context.addIssue({ code: 'custom', ...problem });
+const entrySchema = z.strictObject(layerShape).superRefine((entry, context) => {
+  for (const problem of layerProblems(entry)) context.addIssue({ code: 'custom', ...problem });
 });
 
-function* appProblems(app: AppOptions): Generator<{ path: PropertyKey[]; message: string }> {
-  const [kind, second] = kindKeys.filter((key) => app[key] !== undefined);
-  if (kind === undefined || second !== undefined) {
+export interface OptionProblem {
+  readonly path: (string | number)[];
+  readonly message: string;
+}
+
+/** Finds options that contradict each other, in one layer or in both together. */
+export function* layerProblems(app: Layer): Generator<OptionProblem> {
+  if ([app.run, app.dir, app.image].filter(Boolean).length > 1) {
     const hint = app.run && app.image ? " (Docker's options belong in 'docker_options')" : '';
-    const message = `needs exactly one of 'run' (tserf runs the app), 'dir' (your hooks run it) and 'image' (it runs in a container)${hint}`;
+    const message = `can have only one of 'run' (tserf runs the app), 'dir' (your hooks run it) and 'image' (it runs in a container)${hint}`;
     yield { path: [], message };
     return;
   }
-  for (const [key, kinds] of Object.entries(kindsWith)) {
-    const value = app[key as keyof AppOptions];
-    const isSet = Array.isArray(value) ? value.length > 0 : value !== undefined;
-    if (isSet && !kinds.includes(kind))
+  const kind = kindOf(app);
+  for (const [key, kinds] of Object.entries(kindsWith))
+    if (app[key as keyof AppOptions] !== undefined && !kinds.includes(kind))
       yield { path: [key], message: `is only for apps with '${kinds.join("' or '")}'` };
-  }
-  for (const [index, path] of app.shared.entries()) {
-    const message = sharedProblem(path, app.shared.toSpliced(index, 1), kind === 'image');
-    if (message !== undefined) yield { path: ['shared', index], message };
+  if (app.env?.['PORT'] !== undefined && (kind === 'run' || (kind === 'dir' && app.port)))
+    yield {
+      path: ['env', 'PORT'],
+      message: "is set by tserf: to choose it, set 'port' in the node's entry",
+    };
+  if (kind !== 'run' && app.port === undefined && healthPathOf(app.health) !== undefined)
+    yield {
+      path: ['health'],
+      message: "is a path, which needs 'port' (to run a program, write { command: … })",
+    };
+  for (const name of Object.keys(app.jobs ?? {}))
+    if (Object.hasOwn(app.run ?? {}, name))
+      yield { path: ['jobs', name], message: 'is also the name of a process' };
+  yield* dirProblems(app);
+}
+
+function* dirProblems(app: Layer): Generator<OptionProblem> {
+  const dirs = (['shared', 'writable', 'assets'] as const).flatMap((key) =>
+    (app[key] ?? []).map((dir, index) => ({ key, dir, path: [key, index] })),
+  );
+  for (const entry of dirs) {
+    const { key, dir, path } = entry;
+    // Data and assets may lie inside a writable directory, as in storage/app and .next/static.
+    const outer = dirs.find(
+      (other) =>
+        other !== entry &&
+        (other.key === 'writable' && key !== 'writable'
+          ? other.dir === dir
+          : isShared(dir, [other.dir])),
+    );
+    const message =
+      pathProblem(dir, kindOf(app) === 'image') ??
+      (outer && `is already covered by ${outer.dir} in '${outer.key}'`);
+    if (message !== undefined) yield { path, message };
   }
 }
 
-function sharedProblem(
-  path: string,
-  others: readonly string[],
-  isInContainer: boolean,
-): string | undefined {
+function pathProblem(path: string, isInContainer: boolean): string | undefined {
   const names = (isInContainer ? path.slice(1) : path).split('/');
   const isPlain = names.every((name) => /^(?!\.\.?$)[^\p{Cc}]+$/u.test(name));
   if (isInContainer && !(isPlain && path.startsWith('/')))
     return 'must be the absolute path of a directory in the container, such as /data';
-  if (!isPlain) return 'must be the path of a directory in the release, such as uploads';
-  return isShared(path, others) ? 'is already shared by another entry' : undefined;
+  return isPlain ? undefined : 'must be the path of a directory in the release, such as uploads';
 }
 
 /** An agent with no apps can still coordinate deploys. */
@@ -215,10 +318,10 @@ export const optionsSchema = z
         'Size limits for the releases of all apps. A release must also fit the limits of the agent that coordinates the deploy.',
       ),
     apps: z
-      .record(appNameSchema, appSchema)
+      .record(appNameSchema, entrySchema)
       .default({})
       .describe(
-        'The apps that may be deployed to this node, by name. Each needs exactly one of `run`, `dir` and `image`. An agent with no apps can only coordinate deploys.',
+        'The apps that may be deployed to this node, by name. Unless an app has `dir` or `image`, tserf runs it as its `tserf.yaml` says, so `shop: {}` is enough. Options that are set here override that file. An agent with no apps can only coordinate deploys.',
       ),
   })
   .refine(
@@ -232,8 +335,8 @@ export const optionsSchema = z
   )
   .superRefine(({ apps }, context) => {
     const message =
-      "an app with 'run' runs as its own system user, so the app name must be up to 21 lowercase letters, digits and dashes, starting with a letter";
-    for (const [name, { run }] of Object.entries(apps))
-      if (run !== undefined && !supervisedNamePattern.test(name))
+      'an app that tserf runs has its own system user, so the app name must be up to 21 lowercase letters, digits and dashes, starting with a letter';
+    for (const [name, entry] of Object.entries(apps))
+      if (kindOf(entry) === 'run' && !supervisedNamePattern.test(name))
         context.addIssue({ code: 'custom', path: ['apps', name], message });
   });

@@ -62,9 +62,12 @@ export class ReleaseList {
   }
 
   /** Adds a release or changes its state, which makes it the newest. */
-  async put({ version, content, location }: Release, state: ListedRelease['state']): Promise<void> {
+  async put(
+    { version, content, location, definition }: Release,
+    state: ListedRelease['state'],
+  ): Promise<void> {
     // The argument may be a release's settings, whose secrets must not end up in the list.
-    const release = { version, content, location, state };
+    const release = { version, content, location, ...(definition && { definition }), state };
     const known = this.find(release);
     if (known?.state === state && isSameVersion(known, release)) return;
     await this.#file.update((all) => [...without(all, release), release]);

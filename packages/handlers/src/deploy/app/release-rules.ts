@@ -1,11 +1,17 @@
 // The decisions of an app's life cycle, as pure functions.
 
-import { z } from '@tserf/agent/plugin';
-import { manifestOf, type Spec, sha256Schema, type Version } from '@tserf/rollout';
-import { imageContentSchema, isSameVersion, type Location, runtimeOptions } from './release.js';
+import { manifestOf, type Spec, type Version } from '@tserf/rollout';
+import { definitionFile } from './names.js';
+import {
+  definedOptionsOf,
+  filesContentSchema,
+  imageContentSchema,
+  isSameVersion,
+  type Location,
+  type Release,
+  runtimeOptions,
+} from './release.js';
 import type { ListedRelease } from './release-list.js';
-
-const filesContentSchema = z.strictObject({ manifest: sha256Schema });
 
 /** Returns why a version's content cannot be installed at a location. */
 export function contentProblem(
@@ -18,6 +24,13 @@ export function contentProblem(
   return runtime === 'container'
     ? `${app} runs in a container, so it takes an image tag instead of files`
     : `${app} is installed from files, but the spec has none`;
+}
+
+/** The hooks of an app with `dir` run as the agent, so they must never come from a release. */
+export function ignoredDefinition(release: Release): string | undefined {
+  if (release.location.runtime === 'systemd' || definedOptionsOf(release) === undefined)
+    return undefined;
+  return `${definitionFile} has no effect, because the app has 'dir' on this node`;
 }
 
 /** An app that tserf runs must be removed before another runtime can take its place. */

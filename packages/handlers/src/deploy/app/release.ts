@@ -1,10 +1,22 @@
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from '@tserf/agent/plugin';
-import { manifestOf, type Version } from '@tserf/rollout';
-import { type AppOptions, nameSchema } from './options.js';
+import { manifestOf, sha256Schema, type Version } from '@tserf/rollout';
+import { writtenDefinitionSchema } from './definition.js';
+import { nameSchema } from './names.js';
+import type { AppOptions } from './options.js';
 
 export const digestSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
+
+/** The content of a spec with files. */
+export const filesContentSchema = z.strictObject({
+  manifest: sha256Schema,
+  /**
+   * The options that the release's definition sets, if it has one. A rollout must know about a
+   * migration before any node has the files. Each node compares this list with the file.
+   */
+  defines: z.array(z.string()).optional(),
+});
 
 /** The content of a container's spec. The same digest means the same image on all nodes. */
 export const imageContentSchema = z.strictObject({
@@ -30,6 +42,8 @@ export const releaseSchema = z.object({
   /** The content of the release's spec. */
   content: z.record(z.string(), z.unknown()),
   location: locationSchema,
+  /** From the signed files, because the app can change its release directory. */
+  definition: writtenDefinitionSchema.optional(),
 });
 
 /** A version of an app on this node. It keeps its location when the app's options change. */
@@ -76,6 +90,13 @@ export function isSameRelease(one: Release, other: Release): boolean {
     digestOf(one) === digestOf(other) &&
     isDeepStrictEqual(one.location, other.location)
   );
+}
+
+/** Returns the options that a version's definition sets, or undefined if it has none. */
+export function definedOptionsOf({
+  content,
+}: Pick<Version, 'content'>): readonly string[] | undefined {
+  return filesContentSchema.safeParse(content).data?.defines;
 }
 
 /** Returns the digest of a version's image, or undefined if it consists of files. */

@@ -2,7 +2,7 @@ import type { HandlerLog } from '@tserf/agent/plugin';
 import type { Preview, ResourceHealth, Spec, StepContext } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
 import type { Masking } from './masking.js';
-import type { AppOptions } from './options.js';
+import type { AppOptions, Job } from './options.js';
 import type { Current, Release } from './release.js';
 import type { Settings } from './settings.js';
 
@@ -57,8 +57,23 @@ export interface Runtime {
   deselect(signal: AbortSignal, replaced: string | undefined): Promise<void>;
   /** Starts or restarts what is selected. */
   start(settings: Settings, step: StepContext): Promise<void>;
-  /** @param running Returns the settings for commands. */
+  /**
+   * The check of the main process. See `mainProcessOf`.
+   *
+   * @param running Returns the settings for commands.
+   */
   health(check: AppOptions['health'], running: RunningSettings): ResourceHealth | undefined;
+  /** The check of one of the other processes, which passes while it keeps running. */
+  processHealth?(name: string): ResourceHealth;
+  /**
+   * Runs a scheduled job to its end, with its output in `logs`. A deploy, a reload or a restart of
+   * the agent neither stops the job nor deletes its release. If the job is still running from an
+   * earlier call, this waits for that run instead of starting another.
+   *
+   * @param signal Ends the wait, but not the job.
+   * @throws {StepError} If the job fails or times out.
+   */
+  runJob?(name: string, job: Job, settings: Settings, signal: AbortSignal): Promise<void>;
   logs(options: LogOptions, running: RunningSettings): AsyncIterable<LogLine>;
 
   /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */
@@ -78,6 +93,10 @@ export interface RuntimeContext {
   readonly name: string;
   readonly log: HandlerLog;
   readonly masking: Masking;
-  /** The configured options, without those that a runtime must take from a release's settings. */
-  readonly options: Omit<AppOptions, keyof Settings | 'dir' | 'image'>;
+  /** The options for the active release. */
+  readonly options: RuntimeOptions;
+  optionsOf(release: Release): RuntimeOptions;
 }
+
+/** The configured options, without those that a runtime must take from a release's settings. */
+type RuntimeOptions = Omit<AppOptions, keyof Settings | 'dir' | 'image'>;

@@ -3,7 +3,7 @@ import { areValidDigests, type SettingDigests } from '@tserf/agent/plugin';
 import type { AppOptions } from './options.js';
 
 /** The options that determine what runs. The others adapt an app to its machine. */
-const comparedOptions = ['run', 'command', 'docker_options', 'shared'] as const;
+const comparedOptions = ['run', 'command', 'docker_options', 'shared', 'writable'] as const;
 
 /** Four hex digits tell values apart, but so many values share them that they confirm no guess. */
 const digestLength = 4;
@@ -22,13 +22,19 @@ interface NodeFacts {
 
 /** Describes an app's settings, so that nodes can compare them without revealing them. */
 export function settingDigests(options: AppOptions, node: NodeFacts): SettingDigests {
-  const own = [...node.identity, options.dir, options.env['PORT'], portOf(options.health)];
+  const own = [
+    ...node.identity,
+    options.dir,
+    options.port?.toString() ?? options.env['PORT'],
+    portOf(options.health),
+  ];
   const digestOf = (name: string, value: string) =>
     own.some((word) => word && mentions(value, word)) ? null : hashOf(name, concealed(name, value));
   const settings: Record<string, string | null> = {};
   const env: typeof settings = {};
   for (const key of comparedOptions) {
-    const value = [options[key] ?? []].flat().sort().join('\n');
+    const option = options[key] ?? [];
+    const value = typeof option === 'string' ? option : Object.values(option).sort().join('\n');
     if (options.per_node.includes(key)) settings[`'${key}'`] = null;
     else if (value !== '') settings[`'${key}'`] = digestOf(key, value);
   }

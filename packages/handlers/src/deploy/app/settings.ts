@@ -11,8 +11,9 @@ import {
   z,
 } from '@tserf/agent/plugin';
 import type { AppContext } from './app.js';
+import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
-import type { AppOptions } from './options.js';
+import { type AppOptions, defaultOptions, type Layer } from './options.js';
 import {
   type Current,
   isSameRelease,
@@ -25,7 +26,15 @@ import {
 import { settingDigests } from './setting-digests.js';
 
 /** The options that take effect when the app starts, apart from `env` and its location. */
-const startOptions = ['run', 'command', 'docker_options', 'shared'] as const;
+const startOptions = [
+  'run',
+  'port',
+  'stop_timeout',
+  'command',
+  'docker_options',
+  'shared',
+  'writable',
+] as const;
 
 /**
  * The options that only have to suit the way the app was started. They normally take effect at
@@ -34,10 +43,15 @@ const startOptions = ['run', 'command', 'docker_options', 'shared'] as const;
 const dependentOptions = ['after', 'health'] as const;
 
 const settingsSchema = releaseSchema.extend({
-  run: z.string().optional(),
+  /** The commands of this node's processes, by name. */
+  run: z.record(z.string(), z.string()).optional(),
+  port: z.int().optional(),
+  /** In milliseconds. */
+  stop_timeout: z.number(),
   command: z.string().optional(),
   docker_options: z.string().optional(),
   shared: z.array(z.string()),
+  writable: z.array(z.string()),
   env: z.record(z.string(), z.string()),
   after: z.string().optional(),
   health: z.preprocess(withDurationTexts, checkSchema).optional(),
@@ -87,18 +101,41 @@ export class AppSettings {
   /** Masks the current secrets, and those in the record. */
   readonly masking = new Masking(() => this.#secretValues());
   readonly #context: AppContext;
-  readonly #options: AppOptions;
+  readonly #entry: Layer;
+  /** By definition, or by the entry for releases that have none. */
+  readonly #resolved = new WeakMap<Definition | Layer, AppOptions>();
   readonly #file: StateFile<SettingsRecord>;
 
-  constructor(context: AppContext, options: AppOptions, file: StateFile<SettingsRecord>) {
+  constructor(context: AppContext, entry: Layer, file: StateFile<SettingsRecord>) {
     this.#context = context;
-    this.#options = options;
+    this.#entry = entry;
     this.#file = file;
   }
 
   /** What the app was last started with. Undefined if it never was, or if that is unknown. */
   get active(): ActiveSettings | undefined {
     return this.#file.salvaged.active;
+  }
+
+  /** The active settings, and those that a rollback may restore. */
+  get recorded(): readonly Settings[] {
+    const { active, healthy } = this.#file.salvaged;
+    return active === undefined ? healthy : [active, ...healthy];
+  }
+
+  /** The configured options for the active release. */
+  get options(): AppOptions {
+    return this.optionsOf(this.active);
+  }
+
+  /** The options that the node's entry and a release's definition add up to. */
+  optionsOf({ definition }: Pick<Release, 'definition'> = {}): AppOptions {
+    const key = definition ?? this.#entry;
+    const options =
+      this.#resolved.get(key) ??
+      resolveOptions(this.#entry, definition, this.#context.assignedPort);
+    this.#resolved.set(key, options);
+    return options;
   }
 
   /**
@@ -109,21 +146,24 @@ export class AppSettings {
     const { active } = this;
     const isBehind =
       active !== undefined && (active.isRestored || this.#pendingOptions(active).length > 0);
-    const { after, health } = isBehind ? active : this.#options;
+    const { after, health } = isBehind ? active : this.options;
     // A check that has been removed from the options never comes back.
-    return { after, health: this.#options.health && health };
+    return { after, health: this.options.health && health };
   }
 
-  /** Describes the configured settings. `pendingChange` says whether they have been applied. */
+  /** Describes the node's entry. `pendingChange` says whether it has been applied. */
   get digests(): SettingDigests {
     const secrets = Object.keys(this.active?.secrets ?? {});
-    return settingDigests(this.#options, { identity: this.#context.identity, secrets });
+    return settingDigests(
+      { ...defaultOptions, ...this.#entry },
+      { identity: this.#context.identity, secrets },
+    );
   }
 
   /** Describes the variables of `env` that have no effect, because secrets override them. */
   async overridden(): Promise<string | undefined> {
     const secrets = await this.#context.secrets.values();
-    const names = Object.keys(this.#options.env).filter((name) => Object.hasOwn(secrets, name));
+    const names = Object.keys(this.options.env).filter((name) => Object.hasOwn(secrets, name));
     if (names.length === 0) return undefined;
     const remedy = `remove it from 'env', or run "tserf secret unset ${this.#context.name} ${names.join(' ')}"`;
     return `env ${names.join(', ')} has no effect, because a secret overrides it (${remedy})`;
@@ -138,7 +178,10 @@ export class AppSettings {
     const secrets = await this.#context.secrets.values();
     // The version of an adopted app is the name of its directory, which may be anything.
     const { version } = release;
-    return { ...unversionedSchema.parse({ ...release, ...this.#options, secrets }), version };
+    return {
+      ...unversionedSchema.parse({ ...release, ...this.optionsOf(release), secrets }),
+      version,
+    };
   }
 
   /** Returns the settings that a release runs with, or would run with if it is not active. */
@@ -169,7 +212,8 @@ export class AppSettings {
 
   /** Records that a rollback is about to start the app with these settings. Never rejects. */
   async restore(settings: Settings): Promise<void> {
-    const isRestored = changedOptions(dependentOptions, settings, this.#options).length > 0;
+    const isRestored =
+      changedOptions(dependentOptions, settings, this.optionsOf(settings)).length > 0;
     await this.#file.save({ ...this.#file.salvaged, active: { ...settings, isRestored } });
   }
 
@@ -219,7 +263,7 @@ export class AppSettings {
     if (active === undefined) return `restart pending: its settings are unknown (${remedy})`;
     const secrets = await this.#context.secrets.values();
     const changes = [
-      ...changedOptions(dependentOptions, this.inEffect, this.#options),
+      ...changedOptions(dependentOptions, this.inEffect, this.options),
       ...this.#pendingOptions(active),
       ...changedNames(active.secrets, secrets).map((name) => `secret ${name}`),
     ];
@@ -242,21 +286,20 @@ export class AppSettings {
   }
 
   #pendingOptions(active: Settings): string[] {
-    const isMoved = runtimeKey(active.location) !== runtimeKey(locationOf(this.#options));
+    const isMoved = runtimeKey(active.location) !== runtimeKey(locationOf(this.options));
     return [
       ...(isMoved ? ["'dir'"] : []),
-      ...changedOptions(startOptions, active, this.#options),
-      ...changedNames(active.env, this.#options.env)
+      ...changedOptions(startOptions, active, this.options),
+      ...changedNames(active.env, this.options.env)
         .filter((name) => !Object.hasOwn(active.secrets, name))
         .map((name) => `env ${name}`),
     ];
   }
 
   async #secretValues(): Promise<string[]> {
-    const recorded = [this.active, ...this.#file.salvaged.healthy];
     const all = [
       await this.#context.secrets.values(),
-      ...recorded.map((each) => each?.secrets ?? {}),
+      ...this.recorded.map(({ secrets }) => secrets),
     ];
     return all.flatMap(Object.values);
   }
@@ -267,11 +310,14 @@ export function hasSettings(stateDir: string, app: string): boolean {
   return existsSync(join(stateDir, `settings-${app}.json`));
 }
 
-/** The environment for an app and its commands. Secrets override `env`. */
+/** The environment for an app and its commands. Secrets override `env`, but not the port. */
 export function environmentOf(app: string, settings: Settings): Record<string, string> {
+  // Inside a container, the app may listen on another port than the published one.
+  const port = settings.location.runtime === 'container' ? undefined : settings.port;
   return {
     ...settings.env,
     ...settings.secrets,
+    ...(port !== undefined && { PORT: String(port) }),
     DEPLOY_APP: app,
     DEPLOY_VERSION: settings.version,
   };

@@ -1,10 +1,11 @@
 import { bool, CommandError, commandTable, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
-import { subcommands } from '../app/options.js';
+import { subcommands } from '../app/names.js';
 import { imageContentSchema } from '../app/release.js';
 import { kind } from '../protocol.js';
 import { appOf, secretsResourceOf } from '../secrets/names.js';
+import { definitionContent } from './definition.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
@@ -78,7 +79,7 @@ export const command = defineRolloutCommand(kind, {
       const { refusal, warnings } = reviewFiles(files);
       if (refusal !== undefined) throw new CommandError(refusal);
       for (const warning of warnings) printNote(`Warning: ${warning}`);
-      return { version: nameOf(files), files };
+      return { version: nameOf(files), files, content: await definitionContent(files) };
     } catch (error) {
       files.close();
       throw error;

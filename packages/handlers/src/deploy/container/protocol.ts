@@ -1,5 +1,5 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
-import { appNameSchema, nameSchema } from '../app/options.js';
+import { appNameSchema, nameSchema } from '../app/names.js';
 import { digestSchema } from '../app/release.js';
 
 const lookupReplySchema = z.discriminatedUnion('status', [

@@ -13,7 +13,7 @@ import {
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince, touchScript } from '../app/file-release.js';
-import { versionProblem } from '../app/options.js';
+import { versionProblem } from '../app/names.js';
 import { type Current, isSameRelease, type Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';

@@ -1,7 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import type { Subject } from '@tserf/signing';
 import { pollReplySchema, pollSchema } from '../../shared/sessions/protocol.js';
-import { appNameSchema } from '../app/options.js';
+import { appNameSchema } from '../app/names.js';
 
 /** Reading an app's output needs the role `logs.APP@tserf`. */
 export function logsSubject(app: string): Subject {

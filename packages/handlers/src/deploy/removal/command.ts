@@ -18,7 +18,7 @@ import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
 import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
-import { agentApp } from '../app/options.js';
+import { agentApp } from '../app/names.js';
 import { kind } from '../protocol.js';
 import { grantResourceOf, secretsResourceOf } from '../secrets/names.js';
 import { secretsProtocol } from '../secrets/protocol.js';

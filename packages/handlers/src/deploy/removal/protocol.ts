@@ -1,7 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import type { Subject } from '@tserf/signing';
 import { pollReplySchema, pollSchema } from '../../shared/sessions/protocol.js';
-import { appNameSchema } from '../app/options.js';
+import { appNameSchema } from '../app/names.js';
 import { kind } from '../protocol.js';
 
 const requestSchema = z.object({ app: appNameSchema, deletesData: z.boolean() });

@@ -10,7 +10,8 @@ import {
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince } from '../app/file-release.js';
-import { defaultDrainMs, versionProblem } from '../app/options.js';
+import { versionProblem } from '../app/names.js';
+import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
@@ -144,7 +145,8 @@ export class SystemdRuntime implements Runtime {
   }
 
   async select(settings: Settings, { signal }: StepContext): Promise<void> {
-    const { version, shared, run } = settings;
+    const { version, shared } = settings;
+    const [run] = Object.values(settings.run ?? {});
     if (run === undefined)
       throw new TserfError('MISCONFIGURED', `the settings of ${version} have no command`);
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
@@ -202,7 +204,7 @@ export class SystemdRuntime implements Runtime {
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {
-    const { build } = this.#context.options;
+    const { build } = this.#context.optionsOf(settings);
     const { enter, signal, spec } = step;
     await this.#jobs.copy(spec, settings.shared, step);
     if (build !== undefined) {
@@ -223,8 +225,8 @@ export class SystemdRuntime implements Runtime {
     settings: Settings,
     job: Omit<UnitJobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
   ): Promise<void> {
-    const { masking, options } = this.#context;
-    const timeoutMs = job.timeoutMs ?? options.command_timeout;
+    const { masking, optionsOf } = this.#context;
+    const timeoutMs = job.timeoutMs ?? optionsOf(settings).command_timeout;
     await masking.masked(this.#units.run(this.#script(command, settings), { ...job, timeoutMs }));
   }
 

@@ -1,0 +1,163 @@
+// The options that travel with a release, in its `tserf.yaml`. See docs/reference/app-definition.md.
+
+import { parseOptionsFile, z } from '@tserf/agent/plugin';
+import { healthPathOf, withPort } from './health-path.js';
+import { definitionFile, webProcess } from './names.js';
+import {
+  type AppOptions,
+  defaultOptions,
+  kindOf,
+  type Layer,
+  layerProblems,
+  layerShape,
+  type OptionProblem,
+} from './options.js';
+
+export const definitionLimitBytes = 64 * 1_024;
+
+/**
+ * Whoever may deploy an app can run any code as the app's user, and must get nothing more. Only
+ * options whose effect stays within the app's sandbox and its own rollouts belong here.
+ */
+export const definableOptions: readonly string[] = [
+  'build',
+  'migrate',
+  'run',
+  'jobs',
+  'env',
+  'shared',
+  'writable',
+  'assets',
+  'health',
+  'health_timeout',
+  'healthy_for',
+  'drain',
+  'stop_timeout',
+  'command_timeout',
+] satisfies (keyof AppOptions)[];
+
+/** A release must not keep the agent busy with its checks. */
+const minCheckIntervalMs = 1_000;
+
+const onlyForNodes = "is not allowed here: set it in the app's entry in the nodes' configuration";
+
+export const definitionSchema = z.strictObject(layerShape).superRefine((layer, context) => {
+  const forbidden = [...forbiddenIn(layer)];
+  for (const problem of forbidden.length > 0 ? forbidden : layerProblems(layer))
+    context.addIssue({ code: 'custom', ...problem });
+});
+
+/** A valid definition as it was written, which is the form in which it is recorded. */
+export const writtenDefinitionSchema = z
+  .record(z.string(), z.unknown())
+  .refine((data) => definitionSchema.safeParse(data).success, `is not a valid ${definitionFile}`);
+
+export type Definition = Readonly<z.output<typeof writtenDefinitionSchema>>;
+
+/** @throws {TserfError} With the line and column of each problem. */
+export async function parseDefinition(bytes: Uint8Array): Promise<Definition> {
+  const text = new TextDecoder().decode(bytes);
+  return (await parseOptionsFile(definitionFile, text, definitionSchema)) as Definition;
+}
+
+/**
+ * Combines a node's entry with a release's definition. In the result, `run` has only the processes
+ * of this node, and `health` has the app's port.
+ *
+ * @param assignedPort Applies unless the entry has a `port`.
+ */
+export function resolveOptions(
+  entry: Layer,
+  definition: Definition | undefined,
+  assignedPort: number | undefined,
+): AppOptions {
+  if (kindOf(entry) !== 'run')
+    return { ...defaultOptions, ...entry, health: withPort(entry.health, entry.port) };
+  const options = { ...defaultOptions, ...merged(entry, definition) };
+  const runsHere = (name: string) => options.processes?.includes(name) ?? true;
+  const run = Object.fromEntries(Object.entries(options.run).filter(([name]) => runsHere(name)));
+  const port = Object.hasOwn(run, webProcess) ? (entry.port ?? assignedPort) : undefined;
+  const isAboutOtherNodes = Object.hasOwn(options.run, webProcess) && !runsHere(webProcess);
+  return {
+    ...options,
+    run,
+    port,
+    health: withPort(isAboutOtherNodes ? entry.health : options.health, port),
+  };
+}
+
+/** Returns why a definition and an entry that are valid by themselves don't work together. */
+export function combinationProblem(
+  entry: Layer,
+  definition: Definition | undefined,
+): string | undefined {
+  const options = merged(entry, definition);
+  const names = Object.keys(options.run);
+  if (names.length === 0)
+    return `there is nothing to run: add 'run' to the file ${definitionFile} at the top of the release`;
+  const unknown = entry.processes?.find((name) => !names.includes(name));
+  if (unknown !== undefined)
+    return `this node's 'processes' lists ${unknown}, but the release has only ${names.join(', ')}`;
+  if (!names.includes(webProcess) && (entry.port ?? healthPathOf(options.health)) !== undefined)
+    return `'port' and a path in 'health' need a process named ${webProcess}, but the release has only ${names.join(', ')}`;
+  const [problem] = layerProblems(options);
+  return (
+    problem &&
+    `${definitionFile} conflicts with this node's entry: '${problem.path.join('.')}' ${problem.message}`
+  );
+}
+
+/** Lists the settings that differ, as the lines of a diff. It reveals no value of the entry. */
+export function definitionDiff(
+  before: Definition | undefined,
+  after: Definition | undefined,
+  entry: Layer,
+): string {
+  const [old, next, overridden] = [flattened(before), flattened(after), flattened(entry)];
+  const names = new Set([...next.keys(), ...old.keys()]);
+  const changed = [...names].filter((name) => old.get(name) !== next.get(name));
+  const lines = changed.flatMap((name) => {
+    const note = overridden.has(name) ? " (no effect, because the node's entry sets it)" : '';
+    const line = (mark: string, value: string | undefined) =>
+      value === undefined ? [] : [`${mark}${name}: ${value}${note}`];
+    return [...line('-', old.get(name)), ...line('+', next.get(name))];
+  });
+  return lines.join('\n');
+}
+
+/** The entry wins, name by name in the options that are maps. */
+function merged(entry: Layer, definition: Definition = {}) {
+  const defined = definitionSchema.parse(definition);
+  return {
+    ...defined,
+    ...entry,
+    run: { ...defined.run, ...entry.run },
+    jobs: { ...defined.jobs, ...entry.jobs },
+    env: { ...defined.env, ...entry.env },
+  };
+}
+
+/** Returns the text of each setting that can be overridden by itself, such as `env.CURRENCY`. */
+function flattened(layer: object = {}): Map<string, string> {
+  const settings = Object.entries(layer).flatMap(([key, value]): [string, unknown][] => {
+    if (!['run', 'jobs', 'env'].includes(key)) return [[key, value]];
+    const byName = typeof value === 'string' ? { [webProcess]: value } : value;
+    return Object.entries(byName).map(([name, each]) => [`${key}.${name}`, each]);
+  });
+  const textOf = (value: unknown) =>
+    typeof value === 'string' && !value.includes('\n') ? value : JSON.stringify(value);
+  return new Map(settings.map(([name, value]) => [name, textOf(value)]));
+}
+
+function* forbiddenIn(layer: Layer): Generator<OptionProblem> {
+  for (const key of Object.keys(layer))
+    if (!definableOptions.includes(key)) yield { path: [key], message: onlyForNodes };
+  const { health } = layer;
+  if (health === undefined) return;
+  // The agent itself makes the request, and would read the file in `ca`.
+  if (health.command === undefined && healthPathOf(health) === undefined)
+    yield { path: ['health'], message: 'must be a path, such as /up, or a command' };
+  if (health.ca !== undefined) yield { path: ['health', 'ca'], message: onlyForNodes };
+  if (health.every < minCheckIntervalMs)
+    yield { path: ['health', 'every'], message: 'must be at least 1s' };
+}

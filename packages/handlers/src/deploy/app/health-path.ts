@@ -1,0 +1,35 @@
+// A health check that is only a path, such as `/up`. Until the app's port is known, it is an ordinary
+// check with a placeholder for its origin.
+
+import { type Check, z } from '@tserf/agent/plugin';
+import { serviceShape } from '@tserf/rollout';
+
+/** No host has this name (RFC 6761). */
+const placeholder = 'http://app.invalid';
+
+/** Accepts any check, and also `/up` and `{ http: /up }`. */
+export const healthSchema = z.preprocess(expandPaths, serviceShape.health.unwrap()).optional();
+
+export function healthPathOf(check: Check | undefined): string | undefined {
+  return check?.http?.startsWith(`${placeholder}/`)
+    ? check.http.slice(placeholder.length)
+    : undefined;
+}
+
+/** Points a path at a port of this node. Without a port, there is nothing to request. */
+export function withPort(check: Check | undefined, port: number | undefined): Check | undefined {
+  const path = healthPathOf(check);
+  if (check === undefined || path === undefined) return check;
+  return port === undefined ? undefined : { ...check, http: `http://127.0.0.1:${port}${path}` };
+}
+
+function expandPaths(check: unknown): unknown {
+  if (isPath(check)) return placeholder + check;
+  const { http } = Object(check);
+  return isPath(http) ? { ...Object(check), http: placeholder + http } : check;
+}
+
+/** With a space, it is a command with arguments. */
+function isPath(value: unknown): value is string {
+  return typeof value === 'string' && /^\/\S*$/.test(value);
+}
