@@ -5,8 +5,10 @@ import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
 import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
+import { listenersOn } from './app/listeners.js';
 import { appNameSchema, nameSchema } from './app/names.js';
 import { optionsSchema } from './app/options.js';
+import { assignPorts } from './app/ports.js';
 import { reviewApps } from './app/review.js';
 import { hasSettings } from './app/settings.js';
 import { containerProtocol } from './container/protocol.js';
@@ -134,9 +136,16 @@ async function appsOf(
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
   const identity = [context.self.name, hostname(), ...ownAddresses()];
-  for (const [name, entry] of Object.entries(context.options.apps)) {
+  const opened = await Promise.all(
+    Object.entries(context.options.apps).map(async ([name, entry]) => {
+      const files = await openAppFiles(context, name);
+      return { name, entry, files, activePort: files.settings.salvaged.active?.port };
+    }),
+  );
+  const ports = await assignPorts(opened, async (port) => (await listenersOn(port)).length === 0);
+  for (const { name, entry, files } of opened) {
     const appContext = { name, identity, log: context.log, secrets: secrets.of(name) };
-    apps.set(name, createApp(appContext, entry, await openAppFiles(context, name)));
+    apps.set(name, createApp({ ...appContext, assignedPort: ports.get(name) }, entry, files));
   }
   return apps;
 }

@@ -334,6 +334,14 @@ export const optionsSchema = z
     { path: ['apps'], error: 'each app needs its own directory' },
   )
   .superRefine(({ apps }, context) => {
+    for (const [name, { port }] of Object.entries(apps)) {
+      const first = Object.keys(apps).find((other) => apps[other]?.port === port);
+      if (port === undefined || first === name) continue;
+      const message = `is already the port of ${first}`;
+      context.addIssue({ code: 'custom', path: ['apps', name, 'port'], message });
+    }
+  })
+  .superRefine(({ apps }, context) => {
     const message =
       'an app that tserf runs has its own system user, so the app name must be up to 21 lowercase letters, digits and dashes, starting with a letter';
     for (const [name, entry] of Object.entries(apps))
