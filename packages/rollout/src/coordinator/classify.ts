@@ -98,9 +98,16 @@ export function classify(findings: readonly Finding[], intent: Intent): Classifi
   for (const node of sorted) {
     const role = roleOf(node);
     if (role === 'unknown') unknown.push(node.name);
-    else if (role !== undefined) nodes.push(censusNode(node, role, services[0]));
+    else if (role !== undefined)
+      nodes.push(censusNode(node, role, likelyServiceOf(node, services)));
   }
   return { nodes, unknown };
+}
+
+/** Guesses which of the targets' services a silent node has. Companions have no version. */
+function likelyServiceOf(node: Finding, services: readonly string[]): string | undefined {
+  const own = node.services.find(({ name, version }) => version && services.includes(name));
+  return own?.name ?? services[0];
 }
 
 function censusNode(

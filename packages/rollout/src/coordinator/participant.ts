@@ -184,6 +184,10 @@ export class Participant implements PlanNode {
     return this.#context.host.leases.recordOf(this.name)?.type;
   }
 
+  get hasFailedCompanion(): boolean {
+    return this.#watch.companionProblem !== undefined;
+  }
+
   get isRecent(): boolean {
     return this.#context.host.nowMs() - this.lease.confirmedMs < recentMs;
   }
@@ -371,7 +375,7 @@ export class Participant implements PlanNode {
   /** Why the node is down or gone, if it is. */
   get #trouble(): string | undefined {
     if (this.isGone) return 'it stopped responding';
-    if (!isFaulty(this.availability(this.service))) return undefined;
+    if (!isFaulty(this.availability(this.service))) return this.#watch.companionProblem;
     return this.#watch.problem ?? this.#report?.reason ?? 'its service is down';
   }
 

@@ -26,6 +26,8 @@ export interface PlanNode {
   readonly isRefusing: boolean;
   /** Whether the service was down before the node's change, and has not been up since. */
   readonly wasDown: boolean;
+  /** Whether a companion, such as a worker, is down on a node that has the version. */
+  readonly hasFailedCompanion?: boolean;
   /**
    * Whether the node was already gone when the rollout started. Such nodes don't count toward the
    * batch size.
@@ -139,20 +141,32 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const proven = provenNodes(nodes);
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
-  const missingCanaries = limits.canary - proven.length;
+  const missingCanaries = countMissingCanaries(limits, nodes);
   const hasCanaries = missingCanaries <= 0 || remaining.length === 0;
   if (limits.pauses && hasCanaries && proven.some((node) => node.isCanary))
     return isBusy ? wait : { type: 'pause' };
   if (remaining.length === 0) return isBusy ? wait : conclude(nodes);
   const canaryRoom = missingCanaries > 0 ? missingCanaries : Number.POSITIVE_INFINITY;
-  return nextBatch('apply', inState(nodes, 'waiting'), { ...limits, canaryRoom }, nodes);
+  const candidates = new Set([...withUnprovenService(nodes), ...inState(nodes, 'waiting')]);
+  return nextBatch('apply', [...candidates], { ...limits, canaryRoom }, nodes);
+}
+
+/** Each service needs a canary, because a node that runs only a worker says nothing about the site. */
+export function countMissingCanaries({ canary }: Limits, nodes: readonly PlanNode[]): number {
+  const forServices = canary > 0 && withUnprovenService(nodes).length > 0 ? 1 : 0;
+  return Math.max(canary - provenNodes(nodes).length, forServices);
+}
+
+function withUnprovenService(nodes: readonly PlanNode[]): PlanNode[] {
+  const proven = new Set(provenNodes(nodes).map(({ service }) => service));
+  return inState(nodes, 'waiting').filter(({ service }) => !proven.has(service));
 }
 
 /**
  * Returns the nodes that have shown that the new version works. Nodes whose app has no release yet
  * are excluded, because a file pushed to them is never health-checked.
  */
-export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
+function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
   return inState(nodes, 'done').filter((node) => !isIn(node, 'empty', 'down', 'rejected'));
 }
 
@@ -195,7 +209,9 @@ export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
 function hasLapsed(node: PlanNode): boolean {
   return (
     node.state === 'done' &&
-    (isIn(node, 'gone') || (isIn(node, 'down', 'rejected') && !node.wasDown))
+    (isIn(node, 'gone') ||
+      node.hasFailedCompanion ||
+      (isIn(node, 'down', 'rejected') && !node.wasDown))
   );
 }
 

@@ -17,13 +17,13 @@ import { Migration } from './migration.js';
 import type { Participant } from './participant.js';
 import {
   type Action,
+  countMissingCanaries,
   decideStop,
   decideUndo,
   decideUpdate,
   isSpare,
   type Limits,
   limitsOf,
-  provenNodes,
   witnessesFor,
 } from './plan.js';
 import { entryOf, pausedUntilMsOf, progressOf, verdictOf } from './report.js';
@@ -381,7 +381,7 @@ export class Rollout {
       this.#wakeup.notify();
       return this.#save();
     }
-    const isUnproven = provenNodes(this.#roster.all).length < this.#limits.canary;
+    const isUnproven = countMissingCanaries(this.#limits, this.#roster.all) > 0;
     for (const node of nodes) {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);

@@ -33,6 +33,8 @@ export interface WatchState {
   readonly failedMs?: number | undefined;
   /** Why the node counts as down, whatever its agent reports. */
   readonly problem?: string | undefined;
+  /** Why the node counts as failed, although its service may still be serving. */
+  readonly companionProblem?: string | undefined;
 }
 
 export const unobserved: WatchState = { passedMs: Number.NEGATIVE_INFINITY };
@@ -46,7 +48,7 @@ export function afterObservation(state: WatchState, observation: Observation): W
   const { doubtedMs = atMs, failedMs = hasFailed ? atMs : undefined } = state;
   const next = { ...state, doubtedMs, failedMs };
   if (check.status === 'failed' && atMs - (failedMs ?? atMs) >= failingMs)
-    return { ...next, problem: check.reason };
+    return { ...next, [check.isCompanion ? 'companionProblem' : 'problem']: check.reason };
   return atMs - doubtedMs > pluginSilenceMs ? { ...next, problem: reason } : next;
 }
 

@@ -1,5 +1,10 @@
 import { isFaulty, type ObservedAvailability, type ServiceReport } from '@tserf/agent/plugin';
-import { decideUpdate, type Limits, type PlanNode } from '../coordinator/plan.js';
+import {
+  countMissingCanaries,
+  decideUpdate,
+  type Limits,
+  type PlanNode,
+} from '../coordinator/plan.js';
 import type { NodeState } from '../protocol/progress.js';
 
 /** A participant's state at the time of a dry run. */
@@ -28,13 +33,11 @@ export function predictBatches(
 ): Prediction {
   const nodes = found.map((node) => new IdealNode(node));
   const batches: Prediction['batches'][number][] = [];
-  let updated = 0;
   let decision = decideUpdate(limits, nodes);
   while (decision.type === 'apply' && batches.length < batchesLimit) {
     const names = new Set(decision.nodes);
+    batches.push({ nodes: decision.nodes, isCanary: countMissingCanaries(limits, nodes) > 0 });
     for (const node of nodes) if (names.has(node.name)) node.state = 'done';
-    batches.push({ nodes: decision.nodes, isCanary: updated < limits.canary });
-    updated += names.size;
     decision = decideUpdate(limits, nodes);
   }
   const failure = decision.type === 'fail' ? decision : undefined;

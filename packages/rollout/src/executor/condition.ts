@@ -3,6 +3,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
+import { failingCompanion } from './companions.js';
 import type { Integrity } from './integrity.js';
 import type { ChangeJournal } from './journal.js';
 import type { ResourceChanger } from './resource-changer.js';
@@ -106,6 +107,18 @@ export class Condition {
     };
   }
 
+  /** The services of the resource's companions. They get no requests, so they are never drained. */
+  get companions(): ManagedService[] {
+    const condition = this.activity === 'idle' ? 'ready' : 'changing';
+    const companions = (this.#health && this.#resource?.companions) ?? [];
+    return [...companions].map(([name, health]) => ({
+      name,
+      condition,
+      isDrained: false,
+      checks: [health],
+    }));
+  }
+
   /**
    * Describes what this node still lacks before the first release can start. Undefined
    * once there is a release.
@@ -146,7 +159,10 @@ export class Condition {
     }
     const rejection = await this.#rejection();
     const report = this.#host.leases.availability(service);
-    return report?.availability === 'down' ? `its service is down: ${report.reason}` : rejection;
+    if (report?.availability === 'down') return `its service is down: ${report.reason}`;
+    if (rejection !== undefined || this.companions.length === 0) return rejection;
+    const checking = failingCompanion(this.#resource, this.#host.signal);
+    return (await orTimeout(this.#host, checkWaitMs, checking))?.reason;
   }
 
   /** Describes how the installed version or its settings differ from what they should be. */
@@ -171,12 +187,13 @@ export class Condition {
     return passes ? report.reason : undefined;
   }
 
-  /** Whether the installed version has no drift, and passes its check and the load balancers' now. */
+  /** Whether the installed version has no drift, and passes its checks and the load balancers' now. */
   async isIntact(): Promise<boolean> {
     await this.#integrity.settled();
     if ((await this.drift()) !== undefined) return false;
     await this.#runCheck();
-    return (this.#problem ?? (await this.#rejection())) === undefined;
+    const companion = await failingCompanion(this.#resource, this.#host.signal);
+    return (this.#problem ?? companion ?? (await this.#rejection())) === undefined;
   }
 
   /** Why a load balancer rejects the service right now, if one does. */

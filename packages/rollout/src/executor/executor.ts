@@ -11,6 +11,7 @@ import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
 import { HaltedError } from './change-errors.js';
+import { failingCompanion } from './companions.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
@@ -524,6 +525,8 @@ async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<vo
 
 /** Adds the service's last output to a failure that the coordinator has observed. */
 async function lateFailure(host: RolloutHost, resource: string, failure = 'became unhealthy') {
-  const output = await host.resource(resource)?.health?.output(host.signal).catch(reasonOf);
+  const managed = host.resource(resource);
+  const companion = await failingCompanion(managed, host.signal);
+  const output = await (companion ?? managed)?.health?.output(host.signal).catch(reasonOf);
   return new StepError(clipReason(failure), output);
 }

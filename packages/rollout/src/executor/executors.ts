@@ -147,6 +147,7 @@ export class Executors {
    */
   async publish(): Promise<ReadonlyMap<string, unknown>> {
     const errors = new Map<string, unknown>();
+    const companions: ManagedService[] = [];
     for (const { name, condition } of this.all) {
       try {
         const { service, activity, startProblem } = condition;
@@ -155,6 +156,7 @@ export class Executors {
         if (isEnding && activity === 'idle' && startProblem !== undefined)
           this.onStandby.add(service.name);
         this.#services.set(name, service);
+        companions.push(...condition.companions);
       } catch (error) {
         errors.set(name, error);
         if (this.#errors.has(name)) continue;
@@ -163,7 +165,9 @@ export class Executors {
       }
     }
     this.#errors = errors;
-    const services = mergeServices([...this.#services.values()].flatMap((each) => each ?? []));
+    const services = mergeServices(
+      [...this.#services.values(), ...companions].flatMap((each) => each ?? []),
+    );
     await this.#host
       .declare(this.#withStandings(services))
       .catch((error) => this.#host.log.error(`cannot declare services: ${reasonOf(error)}`));

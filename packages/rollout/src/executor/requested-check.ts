@@ -2,13 +2,14 @@ import { reasonOf } from '@tserf/agent/plugin';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply } from '../protocol/messages.js';
+import { failingCompanion } from './companions.js';
 
 /** How long a reply waits for a check. A later result goes into the next reply. */
 const waitMs = 1_500;
 
 /**
- * Runs a resource's health check for a coordinator, if the agent doesn't run it, as for a file
- * without a service.
+ * Runs those checks for a coordinator that the report on a resource's service doesn't cover: the one
+ * of a file without a service, and those of companions.
  */
 export class RequestedCheck {
   readonly #host: RolloutHost;
@@ -29,11 +30,15 @@ export class RequestedCheck {
     return reply;
   }
 
-  async #check(resource: string): Promise<MessageReply<'check'>> {
-    const { service, health } = this.#host.resource(resource) ?? {};
-    if (health === undefined || (service !== undefined && health.watch !== undefined))
-      return { status: 'not-needed' };
-    await health.check(this.#host.signal);
-    return { status: 'passed' };
+  async #check(name: string): Promise<MessageReply<'check'>> {
+    const { signal } = this.#host;
+    const resource = this.#host.resource(name);
+    const { service, health, companions } = resource ?? {};
+    const isMonitored = service !== undefined && health?.watch !== undefined;
+    if (health === undefined || (isMonitored && !companions?.size)) return { status: 'not-needed' };
+    if (!isMonitored) await health.check(signal);
+    const companion = await failingCompanion(resource, signal);
+    if (companion === undefined) return { status: 'passed' };
+    return { status: 'failed', reason: clipReason(companion.reason), isCompanion: true };
   }
 }

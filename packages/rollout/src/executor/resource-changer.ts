@@ -7,6 +7,7 @@ import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { awaitDrain, awaitRouting } from './balancer-waits.js';
 import { HaltedError, RestoredError } from './change-errors.js';
+import { overallHealth } from './companions.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
 
 /**
@@ -176,7 +177,7 @@ export class ResourceChanger {
     // Undoing the first version may leave nothing to check.
     const isChecked = version !== undefined || !(await resource.isEmpty?.());
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    if (isChecked) await this.#awaitHealth(change, { timeoutMs, isStarting: true });
+    if (isChecked) await this.#awaitHealth(step, { timeoutMs, isStarting: true });
     this.isUnhealthy = false;
     await change.setSwitching(false);
     // The previous version has already proven itself, and someone is waiting for the rollout to end.
@@ -184,9 +185,9 @@ export class ResourceChanger {
     this.isWatching = true;
     try {
       const routed = () =>
-        awaitRouting(this.#host, resource, change, () => this.#awaitHealth(change, {}));
+        awaitRouting(this.#host, resource, change, () => this.#awaitHealth(step, {}));
       await routed();
-      await this.#awaitHealth(change, { forMs: healthyForMs });
+      await this.#awaitHealth(step, { forMs: healthyForMs });
       await routed();
     } finally {
       this.isWatching = false;
@@ -255,9 +256,11 @@ export class ResourceChanger {
    * `timeoutMs`.
    */
   async #awaitHealth(
-    { resource: { health }, awaitsRelease, enter, signal }: ChangeContext,
+    { resource, isRollingBack, awaitsRelease, enter, signal }: ChangeContext,
     { forMs = 0, timeoutMs = checkMs, isStarting = false },
   ): Promise<void> {
+    // There is nothing further to go back to, so a companion must not keep the service drained.
+    const health = isRollingBack ? resource.health : overallHealth(resource);
     let wasHealthy = false;
     const beganMs = this.#host.nowMs();
     let sinceMs = beganMs;

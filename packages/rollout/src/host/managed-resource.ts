@@ -22,6 +22,7 @@ export interface ManagedResource {
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;
+  readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
   readonly drainMs: number | undefined;
   readonly settings?: SettingDigests | undefined;
   prune(specs: readonly Spec[]): Promise<void>;

@@ -65,6 +65,9 @@ export function manageResource(
     get health() {
       return resource.health;
     },
+    get companions() {
+      return resource.companions;
+    },
     get drainMs() {
       return resource.drainMs;
     },

@@ -253,7 +253,11 @@ export const engineMessages = {
       only('not-needed'),
       only('running'),
       only('passed'),
-      z.object({ status: z.literal('failed'), reason: reasonSchema }),
+      z.object({
+        status: z.literal('failed'),
+        reason: reasonSchema,
+        isCompanion: z.boolean().optional(),
+      }),
     ]),
   ),
   /** Notifies a participant that the spec's version has been migrated. */

@@ -72,6 +72,12 @@ export interface Resource<C extends Content = Content> {
    */
   readonly health?: ResourceHealth | undefined;
   /**
+   * The checks of further services that a change restarts, such as background workers, by service
+   * name. Each is monitored by itself. One that is down fails a rollout, but doesn't take `service`
+   * out of rotation. They apply only while the resource has a `health` check.
+   */
+  readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
+  /**
    * If set, the `service` is added to the `drain` tag, and `activate` is delayed by up to this long
    * so that in-flight requests can finish. Default: no draining.
    */

@@ -40,10 +40,11 @@ function nodesOf(list: string): PlanNode[] {
     const words = text.split(' ');
     const state = nodeStates.find((each: NodeState) => each === words[0]);
     const availability = words.find((word) => availabilities.includes(word)) ?? 'serving';
+    const own = words.includes('mailer') ? 'shop.mailer' : 'shop';
     return {
       name: String.fromCharCode(97 + index),
       state,
-      service: state && 'shop',
+      service: state && own,
       isCanary: words.includes('canary'),
       wasDown: words.includes('unfixed'),
       isRefusing: words.includes('refusing'),
@@ -52,7 +53,7 @@ function nodesOf(list: string): PlanNode[] {
       isRecent: !words.includes('stale'),
       pools: () => (words.includes('worker') ? [] : undefined),
       availability: (service) =>
-        service === 'shop' ? (availability as ObservedAvailability) : undefined,
+        service === own ? (availability as ObservedAvailability) : undefined,
     };
   });
 }
@@ -98,6 +99,11 @@ describe('an update', () => {
       'does not count a worker as lost capacity',
       'done canary, waiting, waiting, bystander unrouted worker',
       'apply b c',
+    ],
+    [
+      'needs a canary for each service',
+      'done canary mailer, waiting mailer, waiting, waiting, waiting',
+      'apply c',
     ],
     ['then changes a batch', 'done canary, waiting, waiting, waiting', 'apply b c'],
     [

@@ -1,0 +1,40 @@
+// See docs/internals/protocol/rollouts.md, "Companions".
+
+import type { ManagedResource } from '../host/managed-resource.js';
+import { type ResourceHealth, StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+
+/** Checks a resource's companions, and returns the first one that fails. */
+export async function failingCompanion(
+  resource: ManagedResource | undefined,
+  signal: AbortSignal,
+): Promise<{ readonly reason: string; readonly health: ResourceHealth } | undefined> {
+  for (const [name, health] of resource?.companions ?? []) {
+    try {
+      await health.check(signal);
+    } catch (error) {
+      return { reason: `${name}: ${stepError(error).message}`, health };
+    }
+  }
+  return undefined;
+}
+
+/** Combines the checks of a resource and its companions. The output is from the one that failed. */
+export function overallHealth(resource: ManagedResource): ResourceHealth | undefined {
+  const { health } = resource;
+  if (health === undefined) return undefined;
+  let failing = health;
+  return {
+    timeoutMs: health.timeoutMs,
+    healthyForMs: health.healthyForMs,
+    async check(signal) {
+      failing = health;
+      await health.check(signal);
+      const companion = await failingCompanion(resource, signal);
+      if (companion === undefined) return {};
+      failing = companion.health;
+      throw new StepError(companion.reason);
+    },
+    output: (signal) => failing.output(signal),
+  };
+}
