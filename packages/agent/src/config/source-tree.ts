@@ -55,7 +55,7 @@ export function locate(path: readonly (string | number)[], root: SourceValue) {
   let keyAt = at;
   for (const step of path) {
     const next = childOf(found, String(step));
-    keyAt = next?.keyAt ?? keyAt;
+    keyAt = next?.keyAt ?? next?.value.at ?? keyAt;
     found = next?.value;
     at = found?.at ?? at;
   }

@@ -2,7 +2,6 @@ import {
   askMembers,
   type HandlerContext,
   memberSelector,
-  nodesWithService,
   outputsOf,
   TserfError,
   z,
@@ -10,6 +9,7 @@ import {
 import type { SerfMember } from '@tserf/core';
 import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { inspectionProtocol } from './app/inspection.js';
+import { nodesWithApp } from './app/processes.js';
 import { lookUpTag } from './container/tag-lookups.js';
 
 /**
@@ -31,7 +31,7 @@ export async function resolveContent(
   const kept = await rollouts.find(app, version);
   if (kept.content !== undefined) return kept.content;
   // A silent node of the app may have kept the version, and its tag may have moved since.
-  const listed = new Set(nodesWithService(await context.inventory(), app).map(({ name }) => name));
+  const listed = new Set(nodesWithApp(await context.inventory(), app).map(({ name }) => name));
   const requireReplies = (unknown: Iterable<string>) => {
     const silent = [...unknown].filter((name) => listed.has(name));
     if (silent.length > 0)

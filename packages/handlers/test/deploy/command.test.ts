@@ -48,6 +48,18 @@ test('strips a single top-level directory and says so, unless told to keep it', 
   expect(kept.output).not.toContain('Stripped');
 });
 
+test('the schema for editors has the options of a definition, and no others', async () => {
+  const { properties } = JSON.parse((await run(['deploy', 'schema'], agentWith())).stdout);
+
+  expect(properties).toMatchObject({
+    run: { type: ['string', 'object'] },
+    health: { type: ['string', 'object'] },
+    stop_timeout: { description: expect.stringMatching(/SIGTERM.*Default: `30s`/) },
+  });
+  expect('/up').toMatch(new RegExp(properties.health.properties.http.pattern));
+  expect(properties).not.toHaveProperty('port');
+});
+
 describe.for(['a directory', 'an archive'])('from %s', (kind) => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
 
@@ -78,6 +90,21 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
 
     expect(result).toEqual(refusal(`${path} ${problem}`));
     expect(result.output).not.toContain('hunter2');
+  });
+
+  test('says in the spec which options the definition sets', async () => {
+    const { staged } = await deployTree({ 'tserf.yaml': 'run: ./shop\nmigrate: ./migrate' });
+
+    expect(staged).toMatchObject({ content: { defines: ['run', 'migrate'] } });
+  });
+
+  test('refuses an invalid or misnamed definition', async () => {
+    expect(await deployTree({ 'tserf.yaml': 'run: ./shop\nkeep: 9' })).toEqual(
+      refusal('tserf.yaml:2:1'),
+    );
+    expect(await deployTree({ 'tserf.yml': 'run: ./shop' })).toEqual(
+      refusal('must be named tserf.yaml'),
+    );
   });
 
   test('accepts what only resembles a secret', async () => {

@@ -44,6 +44,25 @@ async function startHealthy(settings: AppSettings, version: string): Promise<voi
   await settings.confirm();
 }
 
+test("a release's own settings come back with it, and are never pending", async () => {
+  const settings = open();
+  const defined = (version: string, CURRENCY: string) => ({
+    ...release(version),
+    definition: { env: { CURRENCY }, health: `check ${version}` },
+  });
+  await settings.activate(await settings.desired(defined('1', 'EUR')), undefined);
+  await settings.confirm();
+  await settings.activate(await settings.desired(defined('2', 'USD')), undefined);
+  expect(settings.inEffect.health?.command).toBe('check 2');
+
+  await rollBack(settings, '1');
+  state = await appFiles(dir);
+
+  expect(open().active?.env).toEqual({ CURRENCY: 'EUR', GREETING: 'hello' });
+  expect(open().inEffect.health?.command).toBe('check 1');
+  expect(await open().pendingChange()).toBeUndefined();
+});
+
 test('a change is pending until the app restarts, and is reported without its value', async () => {
   expect(await open().pendingChange()).toContain('its settings are unknown');
   await startHealthy(open(), '1');
@@ -77,7 +96,7 @@ test('a failed restart restores the settings that were healthy, so the change st
   await start(settings, '1');
 
   expect(await rollBack(settings, '1')).toMatchObject({
-    run: './shop',
+    run: { web: './shop' },
     secrets: { PASSWORD: 'first-password' },
   });
   expect(await settings.pendingChange()).toContain('secret PASSWORD');
@@ -92,8 +111,8 @@ test('undoing a deploy restores the settings of the previous version; a later ro
   const settings = open({ run: './shop2' });
   await startHealthy(settings, '2');
 
-  expect((await rollBack(settings, '1')).run).toBe('./shop');
-  expect((await settings.desired(release('1'))).run).toBe('./shop2');
+  expect((await rollBack(settings, '1')).run).toEqual({ web: './shop' });
+  expect((await settings.desired(release('1'))).run).toEqual({ web: './shop2' });
 });
 
 test('the file is private, and forgets the secrets of older versions', async () => {

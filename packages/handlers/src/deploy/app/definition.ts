@@ -2,7 +2,7 @@
 
 import { parseOptionsFile, z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
-import { definitionFile, webProcess } from './names.js';
+import { definitionFile, mainProcessOf, webProcess } from './names.js';
 import {
   type AppOptions,
   defaultOptions,
@@ -74,10 +74,11 @@ export function resolveOptions(
   if (kindOf(entry) !== 'run')
     return { ...defaultOptions, ...entry, health: withPort(entry.health, entry.port) };
   const options = { ...defaultOptions, ...merged(entry, definition) };
-  const runsHere = (name: string) => options.processes?.includes(name) ?? true;
-  const run = Object.fromEntries(Object.entries(options.run).filter(([name]) => runsHere(name)));
+  const all = Object.entries(options.run);
+  const chosen = options.processes?.flatMap((wanted) => all.filter(([name]) => name === wanted));
+  const run = Object.fromEntries(chosen ?? all);
   const port = Object.hasOwn(run, webProcess) ? (entry.port ?? assignedPort) : undefined;
-  const isAboutOtherNodes = Object.hasOwn(options.run, webProcess) && !runsHere(webProcess);
+  const isAboutOtherNodes = !Object.hasOwn(run, mainProcessOf(Object.keys(options.run)));
   return {
     ...options,
     run,

@@ -2,13 +2,13 @@ import {
   askMembers,
   memberSelector,
   nodesWithPlugin,
-  nodesWithService,
   outputsOf,
   readInventory,
 } from '@tserf/agent/plugin';
 import { CommandError, findTargets, type Patterns, type RpcClient } from '@tserf/command';
 import { inspectionProtocol } from './inspection.js';
 import { appNameSchema } from './names.js';
+import { nodesWithApp } from './processes.js';
 
 /** The nodes that have an app. All lists are sorted. */
 export interface AppNodes {
@@ -44,7 +44,7 @@ export async function findAppNodes(
   const selected = (await readInventory(client)).filter(({ name }) =>
     isSelected({ name, tags: tags.get(name) ?? {} }),
   );
-  const listed = nodesWithService(nodesWithPlugin(selected, plugin), app);
+  const listed = nodesWithApp(nodesWithPlugin(selected, plugin), app);
   const listedNames = new Set(listed.map(({ name }) => name));
   // The others are asked too, because they may have an orphan, or an entry that is still on its way.
   const replies = await askMembers(

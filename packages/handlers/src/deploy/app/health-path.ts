@@ -1,14 +1,24 @@
 // A health check that is only a path, such as `/up`. Until the app's port is known, it is an ordinary
 // check with a placeholder for its origin.
 
-import { type Check, z } from '@tserf/agent/plugin';
+import { type Check, checkSchema, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 /** No host has this name (RFC 6761). */
 const placeholder = 'http://app.invalid';
 
 /** Accepts any check, and also `/up` and `{ http: /up }`. */
-export const healthSchema = z.preprocess(expandPaths, serviceShape.health.unwrap()).optional();
+export const healthSchema = z
+  .preprocess(expandPaths, serviceShape.health.unwrap())
+  .meta({
+    // For the JSON Schema, whose generator cannot tell that `http` may be a path.
+    get properties() {
+      const { properties } = z.toJSONSchema(checkSchema, { io: 'input', target: 'draft-7' });
+      const description = "A path on the app's port, such as `/up`. In a node's entry, also a URL.";
+      return { ...properties, http: { type: 'string', pattern: '^(/|https?://)', description } };
+    },
+  })
+  .optional();
 
 export function healthPathOf(check: Check | undefined): string | undefined {
   return check?.http?.startsWith(`${placeholder}/`)

@@ -16,6 +16,7 @@ import { combinationProblem, definitionDiff } from './definition.js';
 import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { Layer } from './options.js';
+import { assertMainProcessStarted, companionsOf, mainServiceOf } from './processes.js';
 import {
   definedOptionsOf,
   isSameRelease,
@@ -66,7 +67,7 @@ export class App implements Resource {
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
 
   constructor(context: AppContext, entry: Layer, parts: AppParts) {
-    this.service = context.name;
+    this.service = mainServiceOf(context.name, entry);
     this.#location = locationOf(entry);
     this.#runtimeAt = parts.runtimeAt;
     this.#context = context;
@@ -78,8 +79,8 @@ export class App implements Resource {
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {
     this.#settings.assertReadable();
     const problem =
-      runtimeProblem(this.service, this.#activeLocation, this.#location) ??
-      contentProblem(this.service, spec, this.#location) ??
+      runtimeProblem(this.#context.name, this.#activeLocation, this.#location) ??
+      contentProblem(this.#context.name, spec, this.#location) ??
       versionProblem(spec.version) ??
       (await this.#context.secrets.missing());
     if (problem !== undefined) return problem;
@@ -184,7 +185,8 @@ export class App implements Resource {
   /** A version that has been healthy on this node keeps its content, even if its tag has moved. */
   async find(version: string): Promise<Version['content']> {
     const good = this.#list.good.filter(
-      (each) => each.version === version && !contentProblem(this.service, each, this.#location),
+      (each) =>
+        each.version === version && !contentProblem(this.#context.name, each, this.#location),
     );
     if (good.length === 0) this.#list.assertReadable();
     // With -checksum, one version may have been deployed with several images.
@@ -236,10 +238,13 @@ export class App implements Resource {
     return {
       ...health,
       check: async (signal) => {
+        assertMainProcessStarted(this.#context.name, this.#settings.optionsOf(active), active);
         const result = await masking.masked(health.check(signal));
         // A full or slow disk must not fail the check. The next one tries again.
         this.#settings.confirmCheck(active, inEffect.health).catch((error) => {
-          this.#context.log.debug(`${this.service}: cannot record a check: ${reasonOf(error)}`);
+          this.#context.log.debug(
+            `${this.#context.name}: cannot record a check: ${reasonOf(error)}`,
+          );
         });
         return result;
       },
@@ -247,7 +252,13 @@ export class App implements Resource {
     };
   }
 
+  get companions(): Resource['companions'] {
+    return companionsOf(this.#context.name, this.#settings.active ?? {}, this.#runtime);
+  }
+
   get drainMs(): number | undefined {
+    // A node that runs only workers has no requests to wait for.
+    if (this.service !== this.#context.name) return this.#entry.drain;
     return this.#settings.options.drain ?? this.#runtime.defaultDrainMs;
   }
 
@@ -263,7 +274,7 @@ export class App implements Resource {
     this.#settings.assertReadable();
     return (
       (await this.#runtime.difference({ ...spec, location: this.#activeLocation })) ??
-      runtimeProblem(this.service, this.#activeLocation, this.#location) ??
+      runtimeProblem(this.#context.name, this.#activeLocation, this.#location) ??
       this.#list.problem ??
       this.#settings.pendingChange()
     );
@@ -460,6 +471,6 @@ export class App implements Resource {
   }
 
   #warn(what: string, error: unknown): void {
-    this.#context.log.warn(`${this.service}: ${what}: ${reasonOf(error)}`);
+    this.#context.log.warn(`${this.#context.name}: ${what}: ${reasonOf(error)}`);
   }
 }

@@ -204,7 +204,9 @@ export const layerShape = Object.fromEntries(
 
 function withoutDefault(field: z.ZodType): z.ZodType {
   if (!(field instanceof z.ZodDefault || field instanceof z.ZodPrefault)) return field;
-  return z.optional(field.unwrap()).meta({ ...field.meta(), default: field.def.defaultValue });
+  const { defaultValue } = field.def;
+  const note = typeof defaultValue === 'object' ? '' : ` Default: \`${defaultValue}\`.`;
+  return z.optional(field.unwrap()).describe(`${field.description}${note}`);
 }
 
 type Kind = 'run' | 'dir' | 'image';
@@ -347,4 +349,14 @@ export const optionsSchema = z
     for (const [name, entry] of Object.entries(apps))
       if (kindOf(entry) === 'run' && !supervisedNamePattern.test(name))
         context.addIssue({ code: 'custom', path: ['apps', name], message });
+  })
+  .superRefine(({ apps }, context) => {
+    for (const [app, entry] of Object.entries(apps))
+      for (const name of Object.keys(apps))
+        if (kindOf(entry) === 'run' && name.startsWith(`${app}.`))
+          context.addIssue({
+            code: 'custom',
+            path: ['apps', name],
+            message: `is reserved for the processes of ${app}`,
+          });
   });

@@ -1,9 +1,31 @@
-import { TserfError } from '@tserf/agent/plugin';
-import { CommandError } from '@tserf/command';
+import { TserfError, z } from '@tserf/agent/plugin';
+import { CommandError, defineCommand, printLine } from '@tserf/command';
 import type { FileSet } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
-import { definitionLimitBytes, parseDefinition } from '../app/definition.js';
+import { definableOptions, definitionLimitBytes, parseDefinition } from '../app/definition.js';
 import { definitionFile } from '../app/names.js';
+import { layerShape } from '../app/options.js';
+
+export const schemaCommand = defineCommand({
+  usage: 'deploy schema [options]',
+  description: `Prints the JSON Schema of ${definitionFile}, the file that defines an app in its repository. Editors use it for completion, documentation and validation.`,
+  flags: {},
+  examples: [
+    [
+      'tserf deploy schema > .tserf-schema.json',
+      `Then add "# yaml-language-server: $schema=.tserf-schema.json" at the top of ${definitionFile}.`,
+    ],
+  ],
+  async run({ io }) {
+    const fields = Object.entries(layerShape).filter(([key]) => definableOptions.includes(key));
+    const schema = z.strictObject(Object.fromEntries(fields)).meta({ title: definitionFile });
+    printLine(
+      io.stdout,
+      JSON.stringify(z.toJSONSchema(schema, { io: 'input', target: 'draft-7' }), undefined, 2),
+    );
+    return 0;
+  },
+});
 
 /** Validates a release's definition, and returns what its spec says about it. */
 export async function definitionContent(files: FileSet): Promise<Content> {

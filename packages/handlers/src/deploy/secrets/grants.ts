@@ -5,17 +5,12 @@
 //     | <-- the file key, encrypted for key ---- |
 //     | decrypts the file that the operator has signed
 
-import {
-  askMembers,
-  type HandlerContext,
-  type InputOf,
-  nodesWithService,
-  pause,
-} from '@tserf/agent/plugin';
+import { askMembers, type HandlerContext, type InputOf, pause } from '@tserf/agent/plugin';
 import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
 import type { Verdict } from '@tserf/signing';
 import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
+import { nodesWithApp } from '../app/processes.js';
 import { secretAction } from './names.js';
 import { grantContentSchema, secretsProtocol } from './protocol.js';
 
@@ -94,7 +89,7 @@ export async function fetchFileKey(
   }
   for (let round = 0; round < rounds.count; round += 1) {
     if (round > 0) await pause(rounds.pauseMs, signal);
-    const names = nodesWithService(await context.inventory(), secret.app).flatMap(
+    const names = nodesWithApp(await context.inventory(), secret.app).flatMap(
       ({ name, isAlive }) => (isAlive && name !== context.self.name ? name : []),
     );
     await askMembers(names, ask, { tries: 1, concurrency: searchWidth });

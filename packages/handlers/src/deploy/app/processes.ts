@@ -1,0 +1,43 @@
+// How an app's processes appear as services.
+
+import type { InventoryNode } from '@tserf/agent/plugin';
+import { type ResourceHealth, StepError } from '@tserf/rollout';
+import { mainProcessOf, webProcess } from './names.js';
+import type { Layer } from './options.js';
+import type { Runtime } from './runtime.js';
+
+/** The service of this node's main process. Without `web`, it must not pass for a web server. */
+export function mainServiceOf(app: string, { processes = [] }: Layer): string {
+  const main = mainProcessOf(processes);
+  return main === webProcess ? app : `${app}.${main}`;
+}
+
+/** Returns the checks of all running processes but the main one, by service name. */
+export function companionsOf(
+  app: string,
+  { run = {} }: Layer,
+  runtime: Runtime,
+): ReadonlyMap<string, ResourceHealth> {
+  const names = Object.keys(run);
+  const companions = new Map<string, ResourceHealth>();
+  for (const name of names.filter((each) => each !== mainProcessOf(names))) {
+    const health = runtime.processHealth?.(name);
+    if (health !== undefined) companions.set(`${app}.${name}`, health);
+  }
+  return companions;
+}
+
+/** After a change of `processes`, the check of what still runs says nothing about the new service. */
+export function assertMainProcessStarted(app: string, configured: Layer, active: Layer = {}): void {
+  if (configured.run === undefined || active.run === undefined) return;
+  const main = mainProcessOf(Object.keys(configured.run));
+  if (Object.hasOwn(configured.run, main) && !Object.hasOwn(active.run, main))
+    throw new StepError(`${main} has not been started (run "tserf deploy restart ${app}")`);
+}
+
+/** Returns the nodes on which an app is configured, including those that run only its workers. */
+export function nodesWithApp(nodes: readonly InventoryNode[], app: string): InventoryNode[] {
+  return nodes.filter(({ services }) =>
+    services.some(({ name }) => name === app || name.startsWith(`${app}.`)),
+  );
+}

@@ -1,0 +1,151 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import {
+  combinationProblem,
+  definitionDiff,
+  parseDefinition,
+  resolveOptions,
+} from '../../src/deploy/app/definition.js';
+import { optionsSchema } from '../../src/deploy/app/options.js';
+import { mainServiceOf } from '../../src/deploy/app/processes.js';
+
+const parse = (text: string) => parseDefinition(Buffer.from(text));
+const entryOf = (shop: object) => optionsSchema.parse({ apps: { shop } }).apps['shop'] ?? {};
+
+const shop = {
+  run: { web: './web', worker: './worker' },
+  health: '/up',
+  healthy_for: '1s',
+  env: { CURRENCY: 'EUR', LANG: 'de' },
+  shared: ['media'],
+};
+
+describe('a file', () => {
+  test.for([
+    ['run: ./shop\nmigarte: ./migrate', "2:1: 'migarte': unknown key, did you mean 'migrate'?"],
+    ['run: [a, b]', "1:1: 'run' must be a command, or commands by name"],
+    ['run:\n  Web_1: ./shop', "2:3: 'run.Web_1' must be up to 20 lowercase letters"],
+    ['run: a\nrun: b', '2:1: '],
+    ['- run', '1:1: the file must be an object'],
+    ['jobs:\n  nightly: { cron: "0 3 * * *" }', "2:3: 'jobs.nightly.run' is missing"],
+    ['shared: [media, ../up]', "1:17: 'shared.1' must be the path of a directory"],
+    ['shared: [var]\nwritable: [var/cache]', "2:12: 'writable.0' is already covered by var"],
+  ])('%j is refused at %s', async ([text = '', problem]) => {
+    await expect(parse(text)).rejects.toThrow(`tserf.yaml:${problem}`);
+  });
+
+  test.for([
+    'dir: /etc/tserf',
+    'image: evil',
+    'before: id',
+    'after: id',
+    'log: id',
+    'links: [/etc]',
+    'docker_options: --privileged',
+    'port: 22',
+    'keep: 999',
+    'processes: [web]',
+    'env: { PORT: 22 }',
+    'health: http://127.0.0.1:7373/',
+    'health: tcp://10.0.0.1:22',
+    'health: http://app.invalid@evil/',
+    'health: { http: /up, ca: /etc/tserf/key }',
+    'health: { http: /up, every: 1ms }',
+    'stop_timeout: 24h',
+  ])('cannot reach beyond its app with %j', async (text) => {
+    await expect(parse(text)).rejects.toThrow(
+      /^tserf\.yaml:1:\d+: '[\w.]+' (is not allowed|is set by|must be)/,
+    );
+  });
+
+  test.for(['//evil/', '/@evil', '/\\evil'])("the path %s stays on the app's port", (health) => {
+    const options = resolveOptions({}, { run: './shop', health }, 8100);
+
+    expect(new URL(options.health?.http ?? '').host).toBe('127.0.0.1:8100');
+  });
+
+  test.for(['reference/app-definition', 'plugins/deploy', 'guides/real-app'])(
+    'in %s.md is valid',
+    async (page) => {
+      const text = readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8');
+      const blocks = text.match(/^# tserf\.yaml\n[^`]*/gm) ?? [];
+
+      expect(await Promise.all(blocks.map(parse))).not.toEqual([]);
+    },
+  );
+
+  test('sets variables as they are written', async () => {
+    const definition = await parse('env: { API: 1.10, ZIP: 01067, DEBUG: False, WORKERS: 4 }');
+
+    expect(resolveOptions({}, definition, 8100).env).toEqual({
+      API: '1.10',
+      ZIP: '01067',
+      DEBUG: 'False',
+      WORKERS: '4',
+    });
+  });
+});
+
+describe("a node's entry", () => {
+  test('overrides nothing with its defaults', () => {
+    expect(resolveOptions(entryOf({}), shop, 8100)).toMatchObject({
+      ...shop,
+      health: { http: 'http://127.0.0.1:8100/up' },
+      healthy_for: 1_000,
+      keep: 5,
+    });
+  });
+
+  test('wins, name by name', () => {
+    const entry = entryOf({ run: './big', env: { CURRENCY: 'USD' }, port: 80, healthy_for: '10s' });
+
+    expect(resolveOptions(entry, shop, 8100)).toMatchObject({
+      run: { web: './big', worker: './worker' },
+      env: { CURRENCY: 'USD', LANG: 'de' },
+      health: { http: 'http://127.0.0.1:80/up' },
+      healthy_for: 10_000,
+    });
+  });
+
+  test("can choose only a worker, which has neither the app's port, nor its check, nor its name", () => {
+    const entry = entryOf({ processes: ['worker'] });
+
+    const { run, port, health } = resolveOptions(
+      entry,
+      { ...shop, health: 'curl -f localhost' },
+      8100,
+    );
+
+    expect({ run, port, health }).toEqual({ run: { worker: './worker' } });
+    expect(mainServiceOf('shop', entry)).toBe('shop.worker');
+  });
+
+  test.for([{ dir: '/srv/shop' }, { image: 'shop' }])(
+    '%j takes nothing from a definition',
+    (entry) => {
+      expect(resolveOptions(entryOf(entry), { ...shop, migrate: 'id' }, 8100)).toEqual(
+        resolveOptions(entryOf(entry), undefined, undefined),
+      );
+    },
+  );
+
+  test.for([
+    [{}, undefined, 'there is nothing to run'],
+    [{ processes: ['wroker'] }, shop, 'lists wroker, but the release has only web, worker'],
+    [{}, { run: { api: './api' }, health: '/up' }, 'need a process named web'],
+    [{ writable: ['media'] }, shop, 'is already covered by media'],
+  ] as const)('%j does not go with %j', ([entry, definition, problem]) => {
+    expect(combinationProblem(entryOf(entry), definition)).toContain(problem);
+  });
+});
+
+test("a diff shows the changed settings, and those that have no effect, without the node's values", () => {
+  const next = { ...shop, run: './web', env: { ...shop.env, CURRENCY: 'USD', TOKEN: 'none' } };
+
+  expect(definitionDiff(shop, next, entryOf({ env: { TOKEN: 'hunter2' } })).split('\n')).toEqual([
+    '-env.CURRENCY: EUR',
+    '+env.CURRENCY: USD',
+    "+env.TOKEN: none (no effect, because the node's entry sets it)",
+    '-run.worker: ./worker',
+  ]);
+});
