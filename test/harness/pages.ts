@@ -35,7 +35,10 @@ export const pages: readonly string[] = [
   ),
 ];
 
-/** Returns a page's code blocks in order, excluding diagrams. */
+/**
+ * Returns a page's code blocks in order, excluding diagrams. An app's definition gets the language
+ * `tserf.yaml`, to tell it from an agent's configuration.
+ */
 export function blocksOf(page: string): readonly Block[] {
   const text = readFileSync(join(root, page), 'utf8');
   const fenced = /^```(.*)\n([\s\S]*?)^```$/gm;
@@ -47,19 +50,19 @@ export function blocksOf(page: string): readonly Block[] {
     return {
       page,
       line: before.split('\n').length + 1,
-      language: match[1] ?? '',
+      language: match[2]?.startsWith('# tserf.yaml\n') ? 'tserf.yaml' : (match[1] ?? ''),
       text: match[2] ?? '',
       heading: [...prose.matchAll(/^#+ (.*)$/gm)].at(-1)?.[1] ?? '',
     };
   });
 }
 
-/** Compose, Swarm and Kubernetes files, which their own suites cover. */
-const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
+/** Compose, Swarm and Kubernetes files and app definitions, which their own suites cover. */
+const otherFile = /\b(compose|stack|kustomization|notes\/tserf)\.yaml$|\bmanifests\b/;
 
 /** Returns the absolute paths of the agent configurations in `examples/`. */
 export function exampleConfigs(): readonly string[] {
   return readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.yaml') && !orchestratorFile.test(name))
+    .filter((name) => name.endsWith('.yaml') && !otherFile.test(name))
     .map((name) => join(root, 'examples', name));
 }

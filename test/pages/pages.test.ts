@@ -189,6 +189,7 @@ const testedElsewhere = {
   'docs/reference/glossary.md': 'has no blocks',
   'docs/guides/security.md': 'test/runbooks/runbooks.test.ts',
   'docs/reference/plugin-options.md': 'has no commands in blocks',
+  'docs/reference/app-definition.md': 'has no commands in blocks',
   'docs/reference/errors.md': 'has no blocks',
   'docs/guides/proxies.md': 'has no blocks',
   'docs/reference/metrics.md': 'has no blocks',
