@@ -92,6 +92,7 @@ export {
   serviceNamePattern,
 } from './node/tags/down-tag.js';
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
+export { portsTag, publishedPorts } from './node/tags/ports-tag.js';
 
 // Load balancers.
 

@@ -2,6 +2,7 @@ import type { LogLevel, Tags } from '@tserf/core';
 import { byCodePoint, errorText, within } from '@tserf/core/internal';
 import { downServices, hasUnlistedDown, mayBeDown } from '../node/tags/down-tag.js';
 import { drainedServices, drainTag, isDrained } from '../node/tags/drain-tag.js';
+import { nextPortsTag, portsTag } from '../node/tags/ports-tag.js';
 import type { CheckResult } from './check.js';
 import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
@@ -39,8 +40,8 @@ export interface NodeServicesHost extends Partial<NodePoolsHost> {
 const firstChecksLimitMs = 2_000;
 
 /**
- * The services of this node across all plugins. It derives the `drain` tag from their declarations,
- * and gathers the facts that decide a service's availability. See
+ * The services of this node across all plugins. It derives the `drain` and `ports` tags from their
+ * declarations, and gathers the facts that decide a service's availability. See
  * docs/internals/protocol/rollouts.md, "Availability".
  */
 export class NodeServices {
@@ -54,9 +55,8 @@ export class NodeServices {
   #isInMaintenance = false;
   #startupGraceEndMs: number | undefined;
   #drainsStarting = false;
-  /** The value of the `drain` tag. */
-  #drained = '';
-  #drainSent: Promise<void> = Promise.resolve();
+  /** The last value of each derived tag. */
+  readonly #derived = new Map<string, { readonly value: string; readonly sent: Promise<void> }>();
   #announced: Tags = {};
   #operatorTags: Tags = {};
   /** The announced tags that were replaced within the last `propagationMs`, oldest first. */
@@ -154,11 +154,8 @@ export class NodeServices {
     await Promise.all(stopped.map((plugin) => this.remove(plugin)));
   }
 
-  /**
-   * Replaces a plugin's declarations. Resolves once the `drain` tag has been sent, and never
-   * rejects.
-   */
-  declare(plugin: Watcher, services: readonly ServiceDeclaration[]): Promise<void> {
+  /** Replaces a plugin's declarations. Resolves once the tags have been sent, and never rejects. */
+  async declare(plugin: Watcher, services: readonly ServiceDeclaration[]): Promise<void> {
     const before = this.#declarations.get(plugin);
     const now = new Map(services.map((service) => [service.name, service]));
     if (now.size === 0) this.#declarations.delete(plugin);
@@ -169,7 +166,8 @@ export class NodeServices {
       if (condition === 'changing' && !this.isChanging(name))
         for (const each of this.#plugins) each.changed(name);
     this.#host.changed?.();
-    return this.#updateDrain();
+    // Tags change in order, so no member sees the end of a drain with the old port.
+    await Promise.all([this.#updatePorts(), this.#updateDrain()]);
   }
 
   /**
@@ -341,26 +339,33 @@ export class NodeServices {
       isDrained ? name : [],
     );
     const names = new Set([...declared, ...(this.#drainsStarting ? this.#startingNames() : [])]);
-    const drained = [...names].sort(byCodePoint).join(',');
-    if (drained !== this.#drained) {
-      this.#drained = drained;
-      this.#drainSent = this.#sendDrain(drained);
-    }
-    return this.#drainSent;
+    return this.#setTag(drainTag, [...names].sort(byCodePoint).join(','));
+  }
+
+  #updatePorts(): Promise<void> {
+    const ports = new Map<string, number>();
+    for (const { name, port } of this.#allDeclarations()) if (port) ports.set(name, port);
+    return this.#setTag(portsTag, nextPortsTag(this.#derived.get(portsTag)?.value ?? '', ports));
+  }
+
+  async #setTag(tag: string, value: string): Promise<void> {
+    if (value !== (this.#derived.get(tag)?.value ?? ''))
+      this.#derived.set(tag, { value, sent: this.#send(tag, value) });
+    await this.#derived.get(tag)?.sent;
   }
 
   #statesOf(name: string): CheckState[] {
     return [...this.#plugins].flatMap((plugin) => plugin.stateOf(name) ?? []);
   }
 
-  async #sendDrain(value: string): Promise<void> {
+  async #send(tag: string, value: string): Promise<void> {
     try {
-      await this.#host.setTag(this, drainTag, value || undefined);
+      await this.#host.setTag(this, tag, value || undefined);
     } catch (error) {
       // The tag is set locally and will still spread by gossip.
       this.#host.log(
         'WARN',
-        `agent: Cannot confirm that the ${drainTag} tag was broadcast: ${errorText(error)}`,
+        `agent: Cannot confirm that the ${tag} tag was broadcast: ${errorText(error)}`,
       );
     }
   }

@@ -17,6 +17,11 @@ export interface ServiceDeclaration {
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
   /**
+   * The TCP port on which the service takes requests, for this node's `ports` tag. Other members
+   * see it no later than the end of a drain that is declared with it. See `publishedPorts`.
+   */
+  readonly port?: number | undefined;
+  /**
    * Set if this node lacks part of the service's desired state (`behindOn` names those resources), or
    * has only just come back and cannot tell yet (`unconfirmed`). It explains `isDrained` to rollouts
    * and to the status.

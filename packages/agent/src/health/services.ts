@@ -1,5 +1,6 @@
 import { formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
+import { isPort } from '../node/tags/ports-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CheckResult } from './check.js';
 import { CheckHistory, type CheckHistoryHost } from './check-history.js';
@@ -102,13 +103,13 @@ export interface Services {
   /**
    * Replaces all of this plugin's declarations. The node's `drain` tag lists the services that any
    * plugin declares with `isDrained`; if the names don't fit, the tag becomes `drain=true`.
-   * Resolves once the tag has been sent. The call is cheap if nothing has changed.
+   * Resolves once that tag and `ports` have been sent. The call is cheap if nothing has changed.
    *
    * If a service has nothing to serve yet, await this call in `setup`, because the node stays
    * offline until `setup` has finished. A reload that restarts the plugin keeps the declarations
    * until the new `setup` has finished.
    *
-   * @throws {TypeError} For an invalid or duplicate name, or an unknown condition.
+   * @throws {TypeError} For an invalid or duplicate name, an unknown condition, or an invalid port.
    * @example
    * ```ts
    * await context.services.declare([{ name: 'shop', condition: 'changing', isDrained: true }]);
@@ -340,7 +341,8 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
   if (services.length > serviceLimit)
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
-  return services.map(({ name, condition, isDrained, isExpected, version, standing, settings }) => {
+  return services.map((service) => {
+    const { name, condition, isDrained, isExpected, version, standing, settings, port } = service;
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
@@ -350,10 +352,13 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       );
     if (settings !== undefined && !areValidDigests(settings))
       throw new TypeError(`the settings of the service "${name}" are invalid or too large`);
+    if (port !== undefined && !isPort(port))
+      throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
     return {
       name,
       condition,
       isDrained: Boolean(isDrained),
+      ...(port !== undefined && { port }),
       ...(isExpected && { isExpected: true }),
       ...(standing && {
         standing:

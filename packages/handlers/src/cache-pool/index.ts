@@ -1,5 +1,5 @@
 import { defineHandler, type HandlerDefinition, localPath, z } from '@tserf/agent/plugin';
-import { type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
+import { type BackEnd, backEndOptions, checkBackEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 
@@ -47,6 +47,7 @@ const options = z
       .optional()
       .describe('The path of a JSON file that lists the servers, for applications to read.'),
   })
+  .superRefine(checkBackEndOptions)
   .refine(({ file, json }) => file !== undefined || json !== undefined, {
     error: "needs 'file', 'json' or both",
   });

@@ -1,6 +1,6 @@
 import { after, type HandlerContext, pause, type Timer } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { DrainWatch } from '../shared/pool/drain.js';
+import { RoutingWatch } from '../shared/pool/drain.js';
 import { Losses } from '../shared/pool/losses.js';
 import type { Options } from './options.js';
 
@@ -41,7 +41,7 @@ export class TemplateMembers {
   /** When this node first saw another member. */
   #firstPeerMs: number | undefined;
   #firstChangeMs: number | undefined;
-  readonly #drains = new DrainWatch();
+  readonly #drains = new RoutingWatch();
   #hasDrainChanged = false;
 
   /**

@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
+import { defineHandler, type HandlerDefinition, portsTag } from '@tserf/agent/plugin';
 import { startNameServer } from './name-server.js';
 import { options } from './options.js';
 import { startUpdates } from './update/updates.js';
@@ -20,12 +20,12 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { update } = context.options;
-    // Clients cache records, so any member with a role may get requests until its drain time is up.
+    // Clients cache records, so any member in them may get requests until its drain time is up.
     context.services.watchPool('dns', () => ({
       state: 'up',
       servers: context
         .members()
-        .filter(({ tags }) => tags['role'])
+        .filter(({ tags }) => tags['role'] || tags[portsTag])
         .map(({ name }) => ({ node: name, state: 'used' })),
     }));
     return update === undefined ? startNameServer(context) : startUpdates(context, update);

@@ -105,7 +105,9 @@ export const options = z
       .string()
       .min(1)
       .default('port')
-      .describe("The tag that holds the port of a member's service, for `SRV` records."),
+      .describe(
+        "The tag that holds the port of a member's service, for the `SRV` records of its role. Without the tag, the port that the member publishes for that service is used.",
+      ),
     services: z
       .record(
         z.string(),

@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net';
-import { addressBytes, mayBeDown } from '@tserf/agent/plugin';
+import { addressBytes, mayBeDown, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
 import { groupBy } from '../shared/group-by.js';
@@ -15,11 +15,16 @@ export interface ZoneRecord {
   readonly data: string;
 }
 
+type RecordOptions = Pick<Options, 'zone' | 'port_tag' | 'services'>;
+
 export interface ClusterRecords {
   readonly records: readonly ZoneRecord[];
   /** Log messages about members and roles that got no DNS name. */
   readonly problems: readonly string[];
 }
+
+/** In the name of an SRV record, this includes the underscore. */
+const maxLabelLength = 63;
 
 /**
  * Builds the records for all live members:
@@ -27,16 +32,15 @@ export interface ClusterRecords {
  * - `NODE.node.ZONE`: the address, and one TXT record per tag
  * - `ROLE.ZONE`: the addresses of all members with this role whose service is up and not drained
  * - `_ROLE._tcp.ZONE`: SRV records with those members' names and service ports
+ * - `_SERVICE._tcp.ZONE`: the same for each service whose port is published
  * - a PTR record for each address
  *
  * The result doesn't depend on the order of the members, so all agents agree.
  */
-export function recordsOf(
-  members: readonly SerfMember[],
-  { zone, port_tag: portTag, services }: Pick<Options, 'zone' | 'port_tag' | 'services'>,
-): ClusterRecords {
+export function recordsOf(members: readonly SerfMember[], options: RecordOptions): ClusterRecords {
+  const { zone } = options;
   const alive = members.filter(({ status }) => status === 'alive');
-  const serving = servingMembers(alive, services);
+  const serving = servingMembers(alive, options);
   const nodes = assignLabels(alive.map(({ name }) => name));
   const roles = assignLabels(alive.flatMap(({ tags }) => tags['role'] || []));
   const records = new Map<string, ZoneRecord>();
@@ -59,39 +63,76 @@ export function recordsOf(
       const text = `${key}=${value}`;
       if (Buffer.byteLength(text) <= maxTxtBytes) add(host, 'TXT', text);
     }
-    const port = portOf(tags[portTag]);
-    if (role !== undefined && port !== undefined)
+    const port = rolePortOf(member, options);
+    if (role !== undefined && role.length < maxLabelLength && port !== undefined)
       add(`_${role}._tcp.${zone}`, 'SRV', `0 0 ${port} ${host}`);
+  }
+  const roleNames = new Set([...records.values()].map(({ name }) => name));
+  const published = publishedServers(alive);
+  const services = assignLabels(published.map(({ service }) => service));
+  for (const { service, member, port } of published) {
+    const label = services.labels.get(service);
+    const node = nodes.labels.get(member.name);
+    const name = `_${label}._tcp.${zone}`;
+    if (label === undefined || node === undefined || roleNames.has(name)) continue;
+    if (label.length < maxLabelLength) add(name, 'SRV', `0 0 ${port} ${node}.node.${zone}`);
   }
   return {
     records: [...records.values()],
     problems: [
       ...nodes.problems.map((text) => `member ${text}`),
       ...roles.problems.map((text) => `role ${text}`),
+      ...services.problems.map((text) => `service ${text}`),
     ],
   };
 }
 
-/**
- * Returns the members that should be listed under their role's DNS name. A role is never left
- * empty, because resolvers cache negative answers.
- */
-function servingMembers(
-  alive: readonly SerfMember[],
-  services: Options['services'],
-): Set<SerfMember> {
+/** Returns the members that should be listed under their role's DNS name. */
+function servingMembers(alive: readonly SerfMember[], options: RecordOptions): Set<SerfMember> {
   const byRole = groupBy(alive, ({ tags }) => tags['role'] ?? '');
   const serving = [...byRole].flatMap(([role, members]) => {
-    const service = Object.hasOwn(services, role) ? services[role] : undefined;
-    const isDrained = drainFilter(members, service);
-    const undrained = members.filter((member) => !isDrained(member));
-    const candidates = undrained.length > 0 ? undrained : members;
-    const up = candidates.filter(({ tags }) => !mayBeDown(tags, service ?? role));
-    // If a service is down everywhere, list all candidates anyway, since the checks themselves may
-    // be broken.
-    return up.length > 0 ? up : candidates;
+    const service = serviceOf(role, options);
+    // Where others publish a port, a member without one runs only the app's workers.
+    const isPublished = members.some(({ tags }) => publishedPorts(tags).has(service ?? role));
+    const servers = members.filter((member) => !isPublished || rolePortOf(member, options));
+    return usable(servers, service, service ?? role);
   });
   return new Set(serving);
+}
+
+/** Returns the published ports that should get requests. */
+function publishedServers(alive: readonly SerfMember[]) {
+  const all = alive.flatMap((member) =>
+    [...publishedPorts(member.tags)].map(([service, port]) => ({ member, service, port })),
+  );
+  return [...groupBy(all, ({ service }) => service)].flatMap(([service, servers]) => {
+    const members = servers.map(({ member }) => member);
+    const serving = new Set(usable(members, service, service));
+    return servers.filter(({ member }) => serving.has(member));
+  });
+}
+
+/**
+ * Leaves out the members that are drained or whose check is failing, but never all of them, because
+ * resolvers cache negative answers.
+ */
+function usable(members: readonly SerfMember[], service: string | undefined, check: string) {
+  const isDrained = drainFilter(members, service);
+  const undrained = members.filter((member) => !isDrained(member));
+  const candidates = undrained.length > 0 ? undrained : members;
+  const up = candidates.filter(({ tags }) => !mayBeDown(tags, check));
+  return up.length > 0 ? up : candidates;
+}
+
+function serviceOf(role: string, { services }: RecordOptions): string | undefined {
+  return Object.hasOwn(services, role) ? services[role] : undefined;
+}
+
+function rolePortOf({ tags }: SerfMember, options: RecordOptions): number | undefined {
+  const role = tags['role'] ?? '';
+  return (
+    portOf(tags[options.port_tag]) ?? publishedPorts(tags).get(serviceOf(role, options) ?? role)
+  );
 }
 
 /** Formats a record as `web-1.node.cluster.internal A 10.0.0.1`. */
@@ -173,7 +214,7 @@ function assignLabels(names: readonly string[]) {
 /** Converts a name to a DNS label. Returns an empty string if it has no usable characters. */
 export function labelOf(name: string): string {
   const label = name.toLowerCase().replaceAll(/[^a-z0-9-]/gu, '-');
-  return label.replace(/^-+/, '').slice(0, 63).replace(/-+$/, '');
+  return label.replace(/^-+/, '').slice(0, maxLabelLength).replace(/-+$/, '');
 }
 
 function portOf(tag: string | undefined): number | undefined {

@@ -6,7 +6,12 @@ import {
   printable,
   z,
 } from '@tserf/agent/plugin';
-import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
+import {
+  addressOf,
+  type BackEnd,
+  backEndOptions,
+  checkBackEndOptions,
+} from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
@@ -69,20 +74,21 @@ const options = z
       .optional()
       .describe('Writes an nginx upstream to a file, and reloads nginx.'),
   })
+  .superRefine(checkBackEndOptions)
   .refine(({ haproxy, nginx }) => haproxy !== undefined || nginx !== undefined, {
     error: "needs 'haproxy', 'nginx' or both",
   });
 
 /**
- * Keeps the server lists of HAProxy and nginx in sync with the members that match a set of tags.
+ * Keeps the server lists of HAProxy and nginx in sync with the members that run a service, or that
+ * match a set of tags.
  *
  * @example
  * ```yaml
  * handlers:
  *   - use: "@tserf/handlers/load-balancer"
  *     with:
- *       select: { role: web }
- *       port: 8080
+ *       service: shop
  *       haproxy: { socket: /run/haproxy/admin.sock, backend: web }
  * ```
  */

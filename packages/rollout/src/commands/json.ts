@@ -38,6 +38,7 @@ export function statusJson(status: Status): JsonValue {
       name: node.name,
       version: node.version ?? null,
       desired: node.desired ?? null,
+      port: node.port ?? null,
       current: node.isCurrent,
       maintenance: node.isInMaintenance ?? false,
       phase: node.phase ?? null,

@@ -180,7 +180,8 @@ function rowOf(node: NodeStatus): string[] {
   const isBehind = !node.isCurrent && node.leasedTo === undefined && desired !== version;
   const drift = isBehind ? `desired: ${desired}` : undefined;
   const maintenance = node.isInMaintenance ? 'in maintenance' : undefined;
-  const notes = [maintenance, drift, phase ?? problem, warning].filter(Boolean);
+  const port = node.port === undefined ? undefined : `port ${node.port}`;
+  const notes = [port, maintenance, drift, phase ?? problem, warning].filter(Boolean);
   return [`  ${name}`, version, notes.join('; ')].map(showValue);
 }
 

@@ -102,6 +102,7 @@ export class Condition {
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
+      port: this.isEmpty ? undefined : resource.port,
       settings: this.isEmpty ? undefined : resource.settings,
       checks: health?.watch === undefined ? [] : [health],
     };
@@ -269,6 +270,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
       version: known.version ?? part.version,
+      port: known.port ?? part.port,
       settings: known.settings ?? part.settings,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });

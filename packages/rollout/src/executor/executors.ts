@@ -264,6 +264,7 @@ export class Executors {
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
       service: resource.service,
+      port: this.#services.get(name)?.port,
       settings: this.#services.get(name)?.settings,
     };
   }

@@ -24,6 +24,7 @@ export interface ManagedResource {
   readonly health: ResourceHealth | undefined;
   readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
   readonly drainMs: number | undefined;
+  readonly port?: number | undefined;
   readonly settings?: SettingDigests | undefined;
   prune(specs: readonly Spec[]): Promise<void>;
   find(version: string): Promise<Spec['content']>;

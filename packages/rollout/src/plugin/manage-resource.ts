@@ -71,6 +71,9 @@ export function manageResource(
     get drainMs() {
       return resource.drainMs;
     },
+    get port() {
+      return resource.port;
+    },
     get settings() {
       return resource.settings;
     },

@@ -19,6 +19,8 @@ const stateSchema = z.object({
   /** The node's installed version. */
   version: versionNameSchema.optional(),
   desired: versionNameSchema.optional(),
+  /** The port on which the resource's service takes requests. */
+  port: z.int().min(1).max(65_535).optional(),
   /** Whether the actual state matches the desired state. */
   isCurrent: z.boolean(),
   /** What the node is doing, such as `draining`. */

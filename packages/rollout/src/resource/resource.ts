@@ -82,6 +82,11 @@ export interface Resource<C extends Content = Content> {
    * so that in-flight requests can finish. Default: no draining.
    */
   readonly drainMs?: number | undefined;
+  /**
+   * The TCP port on which the `service` takes requests now, which load balancers and DNS follow. A
+   * new one is published at the latest when the change has passed its first health check.
+   */
+  readonly port?: number | undefined;
   /** Digests of the settings that should be the same on all nodes of the `service`. */
   readonly settings?: SettingDigests | undefined;
   /**

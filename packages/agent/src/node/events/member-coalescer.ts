@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { MemberEvent, MemberEventType, SerfMember } from '@tserf/core';
 import { downServices } from '../tags/down-tag.js';
 import { drainTag } from '../tags/drain-tag.js';
+import { portsTag } from '../tags/ports-tag.js';
 
 /** Events are held until none has arrived for `quietMs`, but never longer than `periodMs`. */
 export interface CoalescePeriods {
@@ -86,7 +87,7 @@ interface Change {
 }
 
 function isUrgent(before: SerfMember, after: SerfMember): boolean {
-  if (before.tags[drainTag] !== after.tags[drainTag]) return true;
+  if ([drainTag, portsTag].some((tag) => before.tags[tag] !== after.tags[tag])) return true;
   const stillDown = downServices(after.tags);
   return downServices(before.tags).some((service) => !stillDown.includes(service));
 }

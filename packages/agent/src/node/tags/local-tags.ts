@@ -7,6 +7,7 @@ import { downTag } from './down-tag.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 import {
   type FittedTags,
+  fittedPorts,
   fittedTags,
   isRoutingTag,
   type PluginTag,
@@ -228,6 +229,9 @@ export class LocalTags {
     const counted = pluginTags.filter(({ name }) => !(isNoWorse && isRoutingTag(name)));
     const problem = tagsProblem(visibleTags(tags, counted), protocol);
     if (problem !== undefined) throw new Error(problem);
+    const { omitted } = fittedPorts(tags, pluginTags, protocol);
+    if (omitted.length > fittedPorts(this.#tags, pluginTags, protocol).omitted.length)
+      throw new Error(`the tags would leave no room to publish the port ${omitted[0]}`);
   }
 
   async #save(tags: Tags): Promise<void> {

@@ -256,6 +256,11 @@ export class App implements Resource {
     return companionsOf(this.#context.name, this.#settings.active ?? {}, this.#runtime);
   }
 
+  get port(): number | undefined {
+    if (this.service !== this.#context.name) return undefined;
+    return (this.#settings.active ?? this.#entry).port;
+  }
+
   get drainMs(): number | undefined {
     // A node that runs only workers has no requests to wait for.
     if (this.service !== this.#context.name) return this.#entry.drain;

@@ -5,7 +5,7 @@ import {
   pause,
   problemText,
 } from '@tserf/agent/plugin';
-import { DrainWatch } from '../../shared/pool/drain.js';
+import { RoutingWatch } from '../../shared/pool/drain.js';
 import type { Options, UpdateOptions } from '../options.js';
 import { recordsOf, zoneOf } from '../records.js';
 import { DnsConnection } from './connection.js';
@@ -33,7 +33,7 @@ export function startUpdates(
   let change = new AbortController();
   /** Aborted when a `drain` tag changes, or when the handler stops. */
   let drainChange = new AbortController();
-  const drains = new DrainWatch();
+  const drains = new RoutingWatch();
   signal.addEventListener('abort', () => {
     change.abort();
     drainChange.abort();

@@ -23,12 +23,12 @@ export class BackEndTable {
   }
 
   /**
-   * Updates the table from the members that match `select`. Returns the servers, plus any problems
+   * Updates the table from the result of `poolMembers`. Returns the servers, plus any problems
    * to report, such as invalid tags or failed servers that are being kept.
    */
   update(selected: readonly SerfMember[], nowMs: number) {
     const problems: string[] = [];
-    const { service, select } = this.#options;
+    const { service, select = {} } = this.#options;
     const isDrained = drainFilter(
       selected.filter(({ status }) => status === 'alive'),
       service,
@@ -77,8 +77,9 @@ export class BackEndTable {
   }
 
   #emptyProblem(): string {
-    const tags = Object.entries(this.#options.select).map(([tag, value]) => `${tag}=${value}`);
-    const reason = `no live member with ${tags.join(', ') || 'any tags'} can serve`;
+    const { select = {}, service = 'any tags' } = this.#options;
+    const tags = Object.entries(select).map(([tag, value]) => `${tag}=${value}`);
+    const reason = `no live member with ${tags.join(', ') || service} can serve`;
     return this.#backEnds.length === 0
       ? reason
       : `${reason}; keeping the last known servers in the pool`;

@@ -3,6 +3,7 @@ import {
   errorText,
   joinHostPort,
   memberSelector,
+  publishedPorts,
   serviceNamePattern,
   TserfError,
   z,
@@ -27,8 +28,9 @@ export const backEndOptions = {
     .superRefine(async (select, context) => {
       await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
     })
+    .optional()
     .describe(
-      'Selects the members of the pool by matching patterns against tags and `name`, like `-to`.',
+      'Selects the members of the pool by matching patterns against tags and `name`, like `-to`. Required with `port`. By default, the pool has all members that run `service`.',
     ),
   service: z
     .string()
@@ -39,7 +41,10 @@ export const backEndOptions = {
     ),
   port: z
     .union([z.int().min(1).max(65_535), z.string().min(1)])
-    .describe('The port of the service, or the name of the tag that holds it.'),
+    .optional()
+    .describe(
+      'The port of the service, or the name of the tag that holds it. By default, each server gets requests on the port that it publishes for `service`.',
+    ),
   weight: z
     .string()
     .min(1)
@@ -59,19 +64,29 @@ export const backEndOptions = {
 
 export type BackEndOptions = z.output<z.ZodObject<typeof backEndOptions>>;
 
+/** Refines a schema that contains `backEndOptions`. */
+export function checkBackEndOptions(
+  { select, service, port }: BackEndOptions,
+  context: z.RefinementCtx,
+): void {
+  if (port === undefined && service === undefined)
+    context.addIssue("needs 'service' (to use the port that an app publishes) or 'port'");
+  if (port !== undefined && select === undefined)
+    context.addIssue("needs 'select' together with 'port'");
+}
+
 /** The largest weight that HAProxy accepts. */
 const maxWeight = 256;
 
 /**
  * Returns a member's server, or `undefined` if its weight is 0, which removes it from the pool.
  *
- * @throws {TserfError} If the port or weight tag is invalid.
+ * @throws {TserfError} If the port is unknown, or the port or weight tag is invalid.
  */
 export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd | undefined {
   const { name, address } = member;
   if (isIP(address) === 0) throw new TserfError('MISCONFIGURED', `${name} has no IP address`);
-  const port =
-    typeof options.port === 'number' ? options.port : numberOf(member, options.port, 1, 65_535);
+  const port = portOf(member, options);
   const weight =
     options.weight === undefined || !Object.hasOwn(member.tags, options.weight)
       ? 1
@@ -82,6 +97,16 @@ export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd 
 /** Formats an address as `10.0.0.1:80` or `[::1]:80`. */
 export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): string {
   return joinHostPort(host, port);
+}
+
+function portOf(member: SerfMember, { port, service = '' }: BackEndOptions): number {
+  if (typeof port === 'string') return numberOf(member, port, 1, 65_535);
+  const known = port ?? publishedPorts(member.tags).get(service);
+  if (known !== undefined) return known;
+  throw new TserfError(
+    'MISCONFIGURED',
+    `${member.name} publishes no port for ${service} (set 'port' for the app or the pool, or check whether the node's tags are full)`,
+  );
 }
 
 function numberOf({ name, tags }: SerfMember, tag: string, min: number, max: number): number {

@@ -1,4 +1,4 @@
-import { drainedServices, drainTag, isDrained } from '@tserf/agent/plugin';
+import { drainedServices, drainTag, isDrained, portsTag } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
 /**
@@ -25,15 +25,17 @@ export function drainFilter(
   };
 }
 
-/** Detects changes to members' `drain` tags, which must bypass debouncing. */
-export class DrainWatch {
+/** Detects changes to members' `drain` and `ports` tags, which must bypass debouncing. */
+export class RoutingWatch {
   #tags = '';
 
   /** Whether any tag has changed since the last call. */
   hasChanged(members: readonly SerfMember[]): boolean {
     const before = this.#tags;
-    const drained = members.filter(({ tags }) => tags[drainTag] !== undefined);
-    this.#tags = JSON.stringify(drained.map(({ name, tags }) => [name, tags[drainTag]]));
+    const tagged = members.filter(({ tags }) => (tags[drainTag] ?? tags[portsTag]) !== undefined);
+    this.#tags = JSON.stringify(
+      tagged.map(({ name, tags }) => [name, tags[drainTag], tags[portsTag]]),
+    );
     return this.#tags !== before;
   }
 }

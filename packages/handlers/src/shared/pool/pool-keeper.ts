@@ -12,7 +12,8 @@ import {
 import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
-import { DrainWatch } from './drain.js';
+import { RoutingWatch } from './drain.js';
+import { poolMembers } from './pool-members.js';
 import { type PoolContents, poolServers, serviceBehind, serviceProblem } from './pool-report.js';
 import { TemporaryDrains } from './temporary-drains.js';
 
@@ -60,7 +61,7 @@ export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
 ): Promise<HandlerFunctions> {
-  const isSelected = await memberSelector(context.options.select);
+  const isSelected = await memberSelector(context.options.select ?? {});
   const selected = () => context.members().filter(isSelected);
   const problemsByTarget = new Map<PoolTarget, readonly string[]>();
   const keepers = targets.map((target) =>
@@ -69,7 +70,7 @@ export async function keepPool(
       context.problem(problemText([...new Set([...problemsByTarget.values()].flat())]));
     }),
   );
-  const drains = new DrainWatch();
+  const drains = new RoutingWatch();
   return {
     onMembers() {
       const isUrgent = drains.hasChanged(selected());
@@ -94,8 +95,17 @@ function keepTarget(
   /** Undefined until the first update has finished. */
   let lastUpdate: { readonly backEnds: readonly BackEnd[]; readonly failure?: string } | undefined;
 
+  /** The members that the last update began with. */
+  let lastNames: string | undefined;
+
+  async function currentMembers(): Promise<readonly SerfMember[]> {
+    const inventory = options.service === undefined ? [] : await context.inventory();
+    return poolMembers(selected(), options, inventory);
+  }
+
   async function update(): Promise<void> {
-    const members = selected();
+    const members = await currentMembers();
+    lastNames = namesOf(members);
     const { backEnds, problems } = table.update(members, performance.now());
     try {
       if (target.restore !== undefined) await temporary.update(members, backEnds);
@@ -112,7 +122,9 @@ function keepTarget(
   }
 
   async function read(limit: AbortSignal): Promise<PoolReading> {
-    const members = selected();
+    const members = await currentMembers();
+    // No event announces a change of the inventory.
+    if (options.service && lastUpdate && namesOf(members) !== lastNames) updates.changed(false);
     // Nobody knows when the readers of a file stop using a server, so drains take their full time.
     if (target.read === undefined)
       return { state: 'up', servers: members.map(({ name }) => ({ node: name, state: 'used' })) };
@@ -206,6 +218,10 @@ function schedule(
  */
 function withoutTimestamps(text: string): string {
   return text.replace(/\d{4}[/-]\d\d[/-]\d\d[ T]\d\d:\d\d:\d\d(\.\d+)? ?|\d+#\d+: /g, '');
+}
+
+function namesOf(members: readonly SerfMember[]): string {
+  return members.map(({ name }) => name).join();
 }
 
 /** Formats a list of servers as `2 servers (web-1, web-2)`. */

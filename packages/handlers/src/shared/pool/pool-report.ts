@@ -1,4 +1,10 @@
-import { errorText, type InventoryNode, type PoolServer, shortList } from '@tserf/agent/plugin';
+import {
+  errorText,
+  type InventoryNode,
+  isDrained,
+  type PoolServer,
+  shortList,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
 
@@ -21,7 +27,7 @@ export type PoolContents = RunningPool | { readonly state: 'down'; readonly reas
 
 interface PoolFacts {
   readonly options: BackEndOptions;
-  /** The members that match `select`. */
+  /** See `poolMembers`. */
   readonly members: readonly SerfMember[];
   /** The servers that the balancer was last told to use. */
   readonly wanted: readonly BackEnd[];
@@ -40,7 +46,12 @@ export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts)
     try {
       backEnd = backEndOf(member, facts.options);
     } catch (error) {
-      omission = { node, state: 'rejected', reason: errorText(error) };
+      // An app has no port until its first release has started.
+      const { port, service = '' } = facts.options;
+      omission =
+        port === undefined && isDrained(member.tags, service)
+          ? { node, state: 'removed', requests: 0 }
+          : { node, state: 'rejected', reason: errorText(error) };
     }
     // A pool keeps its last servers, whatever their tags say.
     backEnd ??= facts.wanted.find(({ name }) => name === node);
@@ -64,7 +75,7 @@ export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts)
  * service that is named after their role. Any other guess could blame one app for another's fault.
  */
 export function serviceBehind(
-  { select }: Pick<BackEndOptions, 'select'>,
+  { select = {} }: Pick<BackEndOptions, 'select'>,
   members: readonly SerfMember[],
   inventory: readonly InventoryNode[],
 ): string | undefined {

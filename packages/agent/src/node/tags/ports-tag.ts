@@ -1,0 +1,28 @@
+import type { Tags } from '@tserf/core';
+import { serviceNamePattern } from './down-tag.js';
+
+/** The tag in which a member lists the TCP ports of its services, such as `ports=blog:80,shop:81`. */
+export const portsTag = 'ports';
+
+/**
+ * Returns the ports in a member's `ports` tag, by service. Invalid entries are skipped, because the
+ * tag comes from another node. If a service is listed twice, the last entry counts.
+ */
+export function publishedPorts(tags: Tags): ReadonlyMap<string, number> {
+  const ports = new Map<string, number>();
+  for (const entry of tags[portsTag]?.split(',') ?? []) {
+    const [, service = '', port] = /^(.*):(\d{1,5})$/.exec(entry) ?? [];
+    if (serviceNamePattern.test(service) && isPort(Number(port))) ports.set(service, Number(port));
+  }
+  return ports;
+}
+
+export function isPort(port: number): boolean {
+  return Number.isInteger(port) && port >= 1 && port <= 65_535;
+}
+
+/** Returns the next value of the tag. New services come last, so that they displace no others. */
+export function nextPortsTag(before: string, ports: ReadonlyMap<string, number>): string {
+  const ordered = new Map([...publishedPorts({ [portsTag]: before }), ...ports]);
+  return [...ordered].flatMap(([name, port]) => (ports.has(name) ? `${name}:${port}` : [])).join();
+}

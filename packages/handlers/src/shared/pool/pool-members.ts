@@ -1,0 +1,27 @@
+import { drainedServices, type InventoryNode, publishedPorts } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import type { BackEndOptions } from './back-ends.js';
+
+/**
+ * Narrows the members that match `select` to those that are meant to serve. A member that runs only
+ * an app's workers never is. Without `port`, neither is one that doesn't have the service.
+ */
+export function poolMembers(
+  selected: readonly SerfMember[],
+  { service, port }: Pick<BackEndOptions, 'service' | 'port'>,
+  inventory: readonly InventoryNode[],
+): readonly SerfMember[] {
+  if (service === undefined) return selected;
+  const servicesByNode = new Map(inventory.map(({ name, services }) => [name, services]));
+  return selected.filter(({ name, tags }) => {
+    if (publishedPorts(tags).has(service)) return true;
+    // A check or a file with the name of the service doesn't show that the node has the app.
+    const apps = (servicesByNode.get(name) ?? [])
+      .filter(({ version, condition }) => version !== undefined || condition === 'empty')
+      .map((app) => app.name);
+    if (apps.includes(service)) return true;
+    if (apps.some((app) => app.startsWith(`${service}.`))) return false;
+    const drained = drainedServices(tags);
+    return port !== undefined || (drained !== 'all' && drained.includes(service));
+  });
+}
