@@ -22,6 +22,12 @@ contents:
     type: symlink
   - { src: tserf/node_modules/tserf/systemd/*.service, dst: /usr/lib/systemd/system/ }
   - { src: tserf/node_modules/tserf/systemd/*.socket, dst: /usr/lib/systemd/system/ }
+  - src: tserf/node_modules/tserf/systemd/tserf-app-.service.d
+    dst: /usr/lib/systemd/system/tserf-app-.service.d
+    type: tree
+  - src: tserf/node_modules/tserf/systemd/tserf-app-run-.service.d
+    dst: /usr/lib/systemd/system/tserf-app-run-.service.d
+    type: tree
   - { src: tserf/LICENSE, dst: /usr/share/doc/tserf/copyright }
 scripts: { postinstall: tserf/setup.sh, preremove: preremove.sh, postremove: postremove.sh }
 deb: { compression: zstd }

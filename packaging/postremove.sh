@@ -1,11 +1,15 @@
 #!/bin/sh
 set -e
-# Keep the system users, which may still own files, and the app data in /var/lib/tserf-apps.
+# Keep the system users, which may still own files, and each app's data. Its other directories contain secrets.
 if [ "$1" = purge ]; then
   rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf
-  [ ! -d /var/lib/tserf-apps ] || rmdir --ignore-fail-on-non-empty /var/lib/tserf-apps
+  if [ -d /var/lib/tserf-apps ]; then
+    find /var/lib/tserf-apps -mindepth 2 -maxdepth 2 ! -name shared -exec rm -rf --one-file-system {} +
+    rmdir --ignore-fail-on-non-empty /var/lib/tserf-apps
+  fi
 fi
-case "$1" in remove | 0) rm -rf /run/tserf ;; esac
-# Keep these links on dpkg's "remove", so that the services start again after a reinstall.
-case "$1" in purge | 0) rm -f /etc/systemd/system/*.wants/tserf.service /etc/systemd/system/*.wants/tserf-app-run@*.service ;; esac
+case "$1" in remove | 0) rm -rf /run/tserf /run/tserf-apps /run/tserf-results ;; esac
+# Keep these files on dpkg's "remove", so that the services start again after a reinstall.
+units=/etc/systemd/system
+case "$1" in purge | 0) rm -f $units/*.wants/tserf.service $units/*.wants/tserf-app-run-*.service $units/tserf-app-run-*.service ;; esac
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

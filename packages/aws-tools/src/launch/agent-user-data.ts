@@ -54,7 +54,7 @@ chgrp tserf /etc/tserf/*.yaml
 chmod 640 /etc/tserf/*.yaml
 
 cd "$(npm root --global)/tserf/systemd"
-cp ./*.service ./*.socket /etc/systemd/system/
+cp -R ./*.service ./*.d ./*.socket /etc/systemd/system/
 install -D tserf-control /usr/local/sbin/tserf-control
 install -d -m 755 /etc/tserf-control
 install -d /etc/systemd/system/tserf.service.d

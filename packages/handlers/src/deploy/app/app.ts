@@ -6,6 +6,8 @@ export interface LogOptions {
   readonly lines: number;
   /** Whether to keep streaming new lines until the signal aborts. */
   readonly follows: boolean;
+  /** Limits the output to one process or job. */
+  readonly process?: string | undefined;
   readonly signal: AbortSignal;
 }
 

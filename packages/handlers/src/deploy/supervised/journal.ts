@@ -7,6 +7,9 @@ import type { LogLine, LogOptions } from '../app/app.js';
 const entrySchema = z.object({
   __REALTIME_TIMESTAMP: z.string(),
   _PID: z.string().optional(),
+  UNIT: z.string().optional(),
+  _SYSTEMD_UNIT: z.string().optional(),
+  SYSLOG_IDENTIFIER: z.string().optional(),
   MESSAGE: z.union([z.string(), z.array(z.number())]),
 });
 
@@ -15,12 +18,13 @@ export interface JournalEntry extends LogLine {
   readonly isFromSystemd: boolean;
 }
 
-/** The journal of an app's unit, oldest first. */
+/** The journal of an app's processes and jobs, oldest first. */
 export async function* readJournal(
   app: string,
-  { lines, follows, signal }: LogOptions,
+  { lines, follows, process: only, signal }: LogOptions,
 ): AsyncGenerator<JournalEntry> {
-  const request = ['app', follows ? 'follow' : 'log', app, String(lines)];
+  const request = ['app', follows ? 'follow' : 'log', app, String(lines), ...(only ? [only] : [])];
+  const unitPattern = new RegExp(`^tserf-app-(?:run|job)-([a-z0-9-]{1,20})@${app}(?:\\.service)?$`);
   try {
     for await (const line of controlLines(request, { signal })) {
       const entry = readJson(entrySchema, line);
@@ -28,10 +32,16 @@ export async function* readJournal(
       if (isCut) yield { text: '(message too long to show)', isFromSystemd: false };
       if (entry === undefined) continue;
       const { MESSAGE: message } = entry;
+      const isFromSystemd = entry._PID === '1';
+      const units = isFromSystemd ? [entry.UNIT] : [entry._SYSTEMD_UNIT, entry.SYSLOG_IDENTIFIER];
+      const [process] = units.flatMap((unit = '') => unitPattern.exec(unit)?.[1] ?? []);
+      // The user ID may have belonged to an app that has been removed.
+      if (process === undefined) continue;
       yield {
+        process,
         atMs: Number(entry.__REALTIME_TIMESTAMP) / 1_000,
         text: typeof message === 'string' ? message : Buffer.from(message).toString(),
-        isFromSystemd: entry._PID === '1',
+        isFromSystemd,
       };
     }
   } catch (error) {

@@ -5,7 +5,7 @@ import type { Spec, StepContext } from '@tserf/rollout';
 import { describeDamage, touchScript } from '../app/file-release.js';
 import { linkSharedScript } from '../app/shared-dirs.js';
 import { readProgram, withArguments } from '../app/shell-program.js';
-import type { AppUnits } from './units.js';
+import { type AppUnits, buildSlot } from './units.js';
 
 const stageProgram = readProgram('stage-release.sh');
 const jobProgram = readProgram('release-job.sh');
@@ -95,6 +95,12 @@ export class ReleaseJobs {
     signal: AbortSignal,
   ): Promise<string> {
     const script = withArguments(jobProgram, [this.#units.releasesDir, version, ...action]);
-    return this.#units.run(script, { name, timeoutMs: this.#timeoutMs, signal });
+    return this.#units.run(script, {
+      name,
+      slot: buildSlot,
+      version,
+      timeoutMs: this.#timeoutMs,
+      signal,
+    });
   }
 }

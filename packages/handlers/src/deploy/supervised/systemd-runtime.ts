@@ -1,5 +1,11 @@
 import { join } from 'node:path';
-import { type Check, checkSchema, reasonOf, TserfError } from '@tserf/agent/plugin';
+import {
+  type Check,
+  checkSchema,
+  reasonOf,
+  ShellCommandError,
+  TserfError,
+} from '@tserf/agent/plugin';
 import {
   healthOf,
   manifestOf,
@@ -10,14 +16,15 @@ import {
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince } from '../app/file-release.js';
-import { versionProblem } from '../app/names.js';
-import { defaultDrainMs } from '../app/options.js';
+import { mainProcessOf, versionProblem } from '../app/names.js';
+import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { failureOutput, type JournalEntry, readJournal } from './journal.js';
+import { AppProcesses } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
-import { AppUnits, commandScript, startScript, type UnitJobOptions } from './units.js';
+import { AppUnits, buildSlot, commandScript, type ScriptOptions, type Slot } from './units.js';
 
 /**
  * Without `health`, an app is healthy while its process is running. This placeholder check only
@@ -30,6 +37,8 @@ const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
  * Any earlier, the health check could be answered by another process on the same port.
  */
 const startedMs = 2_000;
+
+const checkSlot: Slot = { kind: 'task', name: 'check' };
 
 const shownLines = 20;
 
@@ -44,24 +53,24 @@ export class SystemdRuntime implements Runtime {
   readonly defaultDrainMs = defaultDrainMs;
   readonly #context: RuntimeContext;
   readonly #units: AppUnits;
-  readonly #jobs: ReleaseJobs;
+  readonly #processes: AppProcesses;
   /** When this agent last started the app, on the monotonic clock. */
   #startedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: RuntimeContext) {
     this.#context = context;
     this.#units = new AppUnits(context.name);
-    this.#jobs = new ReleaseJobs(this.#units, context.options.command_timeout);
+    this.#processes = new AppProcesses(this.#units);
   }
 
   async current(): Promise<Current | undefined> {
-    const version = await this.#units.current();
+    const version = await this.#processes.current();
     if (version === undefined) return undefined;
     return { name: version, version, is: (release) => release.version === version };
   }
 
   async isEmpty(): Promise<boolean> {
-    const current = await this.#units.current();
+    const current = await this.#processes.current();
     return current === undefined || !(await this.#units.hasRelease(current));
   }
 
@@ -77,11 +86,14 @@ export class SystemdRuntime implements Runtime {
   }
 
   async difference(release: Release): Promise<string | undefined> {
-    const current = await this.#units.current();
+    const current = await this.#processes.current();
     if (current !== release.version) return `it is running ${current ?? 'no release'}`;
-    // The app can replace the link, so its target is never shown.
-    const started = await this.#units.startedVersion();
-    if (started !== undefined && started !== current) return 'its process runs another release';
+    for (const name of await this.#processes.names()) {
+      // The app can replace the link, so its target is never shown.
+      const started = await this.#processes.startedVersion(name);
+      if (started !== undefined && started !== current)
+        return `its process ${name} runs another release`;
+    }
     return (await this.has(release)) ? undefined : this.#missing(release);
   }
 
@@ -97,9 +109,9 @@ export class SystemdRuntime implements Runtime {
   async install(settings: Settings, step: InstallStep): Promise<void> {
     // If the current release's directory was deleted, deselect the release so that systemd cannot
     // start it while it is half installed.
-    if ((await this.#units.current()) === settings.version) {
+    if ((await this.#processes.current()) === settings.version) {
       await step.fetchFiles();
-      await this.#units.deselect();
+      await this.#processes.deselect();
     }
     if (await this.has(settings)) await this.delete(settings);
     try {
@@ -112,7 +124,7 @@ export class SystemdRuntime implements Runtime {
 
   async verify(release: Release, { signal }: StepContext): Promise<string | undefined> {
     if (!(await this.has(release))) return this.#missing(release);
-    return this.#jobs.verify(release.version, signal);
+    return this.#jobs(release).verify(release.version, signal);
   }
 
   /**
@@ -121,46 +133,52 @@ export class SystemdRuntime implements Runtime {
    */
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
     const { version } = settings;
-    if ((await this.#units.current()) === version) await this.#units.stop();
+    if ((await this.#processes.current()) === version) await this.#processes.stop();
     try {
       await this.#build(settings, step);
     } catch (error) {
-      await this.#jobs.restore(version);
+      await this.#jobs(settings).restore(version);
       throw error;
     }
     this.#context.log.warn(`${this.#context.name} ${version}: rebuilt, because ${damage}`);
   }
 
   async migrate(command: string, settings: Settings, { signal }: StepContext): Promise<void> {
-    await this.#run(command, settings, { name: "'migrate'", signal, isUninterruptible: true });
+    await this.#run(command, settings, {
+      name: "'migrate'",
+      slot: buildSlot,
+      signal,
+      isUninterruptible: true,
+    });
     // The migration may have written to the release, as Rails does, so seal it again. A failure
     // here must not fail the migration.
-    await this.#jobs
+    await this.#jobs(settings)
       .seal(settings.version, signal)
       .catch((error) => this.#context.log.warn(`${this.#context.name}: ${reasonOf(error)}`));
   }
 
-  touch({ version }: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
-    return this.#jobs.touch(version, modifiedMs, signal);
+  touch(release: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
+    return this.#jobs(release).touch(release.version, modifiedMs, signal);
   }
 
   async select(settings: Settings, { signal }: StepContext): Promise<void> {
     const { version, shared } = settings;
-    const [run] = Object.values(settings.run ?? {});
-    if (run === undefined)
+    const commands = Object.entries(settings.run ?? {});
+    if (commands.length === 0)
       throw new TserfError('MISCONFIGURED', `the settings of ${version} have no command`);
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
-    await this.#jobs.link(version, shared, signal);
-    await this.#units.select(version, startScript(version, this.#script(run, settings)));
+    await this.#jobs(settings).link(version, shared, signal);
+    const scripts = new Map(commands.map(([name, run]) => [name, this.#script(run, settings)]));
+    await this.#processes.select(version, scripts, settings.stop_timeout);
   }
 
   deselect(): Promise<void> {
-    return this.#units.deselect();
+    return this.#processes.deselect();
   }
 
-  async start(_: Settings, { enter }: StepContext): Promise<void> {
+  async start({ run = {} }: Settings, { enter }: StepContext): Promise<void> {
     enter('starting');
-    await this.#units.start();
+    await this.#processes.start(Object.keys(run));
     this.#startedAtMs = performance.now();
   }
 
@@ -168,28 +186,63 @@ export class SystemdRuntime implements Runtime {
   health(health: Check | undefined, running: RunningSettings): ResourceHealth | undefined {
     const service = healthOf({ ...this.#context.options, health: health ?? processCheck });
     if (service === undefined) return undefined;
+    const mainProcess = async () => mainProcessOf(Object.keys((await running())?.run ?? {}));
     return {
       ...service,
       check: async (signal) => {
-        await this.#checkProcess();
+        await this.#checkProcess(await mainProcess(), 'the app');
         if (health === undefined) return {};
         if (health.command === undefined) return service.check(signal);
         const settings = await running();
         if (settings === undefined) throw new StepError('the app has no release');
         const job = { name: 'the health command', timeoutMs: health.timeout, signal };
-        await this.#run(health.command, settings, { ...job, slot: 'check' });
+        await this.#run(health.command, settings, { ...job, slot: checkSlot });
         return {};
       },
-      output: (signal) => this.#failureOutput(signal).catch(reasonOf),
+      output: async (signal) => this.#failureOutput(await mainProcess(), signal).catch(reasonOf),
     };
+  }
+
+  processHealth(name: string): ResourceHealth {
+    const { options } = this.#context;
+    return {
+      timeoutMs: options.health_timeout,
+      healthyForMs: options.healthy_for,
+      watch: processCheck,
+      check: async () => {
+        await this.#checkProcess(name, `the process ${name}`);
+        return {};
+      },
+      output: (signal) => this.#failureOutput(name, signal).catch(reasonOf),
+    };
+  }
+
+  async runJob(name: string, job: Job, settings: Settings, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#units.run(this.#script(job.run, settings), {
+        name: `the job ${name}`,
+        slot: { kind: 'job', name },
+        version: settings.version,
+        timeoutMs: job.timeout,
+        signal,
+        isUninterruptible: true,
+      });
+    } catch (error) {
+      throw error instanceof ShellCommandError ? new StepError(error.reason) : error;
+    }
   }
 
   logs(options: LogOptions): AsyncIterable<LogLine> {
     return readJournal(this.#context.name, options);
   }
 
-  delete({ version }: Release): Promise<void> {
-    return this.#jobs.delete(version);
+  async delete(release: Release): Promise<void> {
+    const [user] = await this.#units.usersOf(release.version);
+    if (user !== undefined) {
+      const who = user.kind === 'job' ? `the job ${user.name}` : 'a command';
+      throw new StepError(`${who} is still running in the release ${release.version}`);
+    }
+    await this.#jobs(release).delete(release.version);
   }
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
@@ -198,7 +251,8 @@ export class SystemdRuntime implements Runtime {
       await this.#units.destroy();
       return {};
     }
-    await this.#units.deselect();
+    await this.#processes.deselect();
+    for (const slot of await this.#units.slots(['job', 'task'])) await this.#units.cancel(slot);
     for (const release of releases) await this.delete(release);
     return { keptData: this.#units.sharedDir };
   }
@@ -206,13 +260,13 @@ export class SystemdRuntime implements Runtime {
   async #build(settings: Settings, step: InstallStep): Promise<void> {
     const { build } = this.#context.optionsOf(settings);
     const { enter, signal, spec } = step;
-    await this.#jobs.copy(spec, settings.shared, step);
+    await this.#jobs(settings).copy(spec, settings.shared, step);
     if (build !== undefined) {
       enter("running 'build'");
-      await this.#run(build, settings, { name: "'build'", signal });
+      await this.#run(build, settings, { name: "'build'", slot: buildSlot, signal });
     }
     enter('syncing');
-    await this.#jobs.seal(settings.version, signal);
+    await this.#jobs(settings).seal(settings.version, signal);
   }
 
   /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
@@ -223,11 +277,21 @@ export class SystemdRuntime implements Runtime {
   async #run(
     command: string,
     settings: Settings,
-    job: Omit<UnitJobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
+    job: Omit<ScriptOptions, 'version'>,
   ): Promise<void> {
     const { masking, optionsOf } = this.#context;
     const timeoutMs = job.timeoutMs ?? optionsOf(settings).command_timeout;
-    await masking.masked(this.#units.run(this.#script(command, settings), { ...job, timeoutMs }));
+    await masking.masked(
+      this.#units.run(this.#script(command, settings), {
+        ...job,
+        version: settings.version,
+        timeoutMs,
+      }),
+    );
+  }
+
+  #jobs(release: Release): ReleaseJobs {
+    return new ReleaseJobs(this.#units, this.#context.optionsOf(release).command_timeout);
   }
 
   #script(command: string, settings: Settings): string {
@@ -235,17 +299,18 @@ export class SystemdRuntime implements Runtime {
     return commandScript(command, this.#dirOf(settings.version), environment);
   }
 
-  async #checkProcess(): Promise<void> {
-    const uptimeMs = await this.#units.uptimeMs();
+  async #checkProcess(name: string, subject: string): Promise<void> {
+    const uptimeMs = await this.#processes.uptimeMs(name);
     if (uptimeMs !== undefined && uptimeMs >= startedMs) return;
     const isFirstStart = performance.now() - this.#startedAtMs - (uptimeMs ?? 0) < startedMs;
-    throw new StepError(isFirstStart ? 'the app is starting' : 'the app has exited');
+    throw new StepError(`${subject} ${isFirstStart ? 'is starting' : 'has exited'}`);
   }
 
-  async #failureOutput(signal: AbortSignal): Promise<string> {
+  async #failureOutput(process: string, signal: AbortSignal): Promise<string> {
     const mask = await this.#context.masking.masker();
     const entries: JournalEntry[] = [];
     for await (const entry of readJournal(this.#context.name, {
+      process,
       lines: 500,
       follows: false,
       signal,

@@ -1,50 +1,61 @@
-import { lstat, open, readdir, readlink, rename, rm, statfs, symlink } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { lstat, readdir, readFile, rm, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
 import {
   ControlError,
   createMutex,
-  errorCode,
-  formatGoDuration,
   pause,
   replaceFile,
   requestControl,
   reserveSpace,
   ShellCommandError,
   shellWord,
-  syncDir,
   withReservedSpace,
-  withSignal,
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
+import { countOomKills, failureOf } from './unit-result.js';
 
-/** The apps directory, and the function that sends requests to the root helper. */
+/** The directories of all apps, and the function that sends requests to the root script. */
 interface AppSystem {
   readonly appsDir: string;
+  readonly runtimeDir: string;
   readonly request: typeof requestControl;
 }
 
-/** This path must match the units and the root script `tserf-control`. */
-const systemd: AppSystem = { appsDir: '/var/lib/tserf-apps', request: requestControl };
+/** These paths must match the units and the root script `tserf-control`. */
+const systemd: AppSystem = {
+  appsDir: '/var/lib/tserf-apps',
+  runtimeDir: '/run/tserf-apps',
+  request: requestControl,
+};
 
-/**
- * The `job` slot is for scripts that may write to releases. Health commands use the separate
- * `check` slot, so that they never wait for a build.
- */
-type Slot = 'job' | 'check';
-
-export interface UnitJobOptions {
-  /** The job's name in error messages, such as `'build'`. */
+/** A slot runs one script at a time. Any number of slots run at once. */
+export interface Slot {
+  /**
+   * - `build` can write to its release, and yields memory and CPU to the running app.
+   * - `task` has the same access as the app's processes. It is for health checks and consoles.
+   * - `job` is like `task`, but its output goes to the journal. If the slot is in use, the result
+   *   is that of the script that is already running.
+   */
+  readonly kind: 'build' | 'task' | 'job';
+  /** Letters, digits and dashes. */
   readonly name: string;
-  readonly slot?: Slot;
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal;
-  /** Keep the job running when the signal aborts, because stopping it halfway would be harmful. */
-  readonly isUninterruptible?: boolean;
 }
 
-interface JobFailure {
-  readonly text: string;
-  readonly wasKilled: boolean;
+/** Everything that changes a release takes turns in this slot. */
+export const buildSlot: Slot = { kind: 'build', name: 'release' };
+
+export interface ScriptOptions {
+  /** The script's name in error messages, such as `'build'`. */
+  readonly name: string;
+  readonly slot: Slot;
+  /** The release that the script uses. See `usersOf`. */
+  readonly version: string;
+  /** systemd enforces it, even while the agent is down. By default, there is no limit. */
+  readonly timeoutMs?: number;
+  /** Stops the script and all its processes. */
+  readonly signal: AbortSignal;
+  /** Keep the script running when the signal aborts, and only stop waiting for it. */
+  readonly isUninterruptible?: boolean;
 }
 
 /** The exit status of `tserf-control` while the slot is in use. */
@@ -52,7 +63,7 @@ const busyStatus = 75;
 const busyRetryMs = 500;
 
 /**
- * For this long after a busy response, assume that the job in the slot is still the earlier job
+ * For this long after a busy response, assume that the slot still runs the earlier script
  * rather than ours.
  */
 const busyPresumedMs = 3_000;
@@ -60,13 +71,11 @@ const busyPresumedMs = 3_000;
 /** With less free space than this, the next deploy might not even start. */
 const nearlyFullBytes = 64 * 1_024 ** 2;
 
-const outputLimitBytes = 64 * 1_024;
-
 /**
- * Job queues, keyed by app and slot. They outlive `AppUnits` instances, which are replaced on
- * reload.
+ * The scripts that are running or waiting, by path. They outlive `AppUnits` instances, which are
+ * replaced on reload.
  */
-const queues = new Map<string, ReturnType<typeof createMutex>>();
+const queues = new Map<string, { serialize: ReturnType<typeof createMutex>; length: number }>();
 
 /**
  * The user, directories and systemd units of one app. The agent writes scripts to `control`, and
@@ -76,10 +85,12 @@ const queues = new Map<string, ReturnType<typeof createMutex>>();
 export class AppUnits {
   /** Writable by the agent, and readable by the app. */
   readonly controlDir: string;
-  /** Writable by jobs. */
+  /** Each release is writable only by its own `build` scripts. */
   readonly releasesDir: string;
   /** Writable by the app. Also its home directory. */
   readonly sharedDir: string;
+  /** systemd keeps a directory in here for each unit, while that is running. */
+  readonly runtimeDir: string;
   readonly #app: string;
   readonly #dir: string;
   readonly #system: AppSystem;
@@ -91,11 +102,12 @@ export class AppUnits {
     this.controlDir = join(this.#dir, 'control');
     this.releasesDir = join(this.#dir, 'releases');
     this.sharedDir = join(this.#dir, 'shared');
+    this.runtimeDir = join(system.runtimeDir, app);
   }
 
   /** Creates the user and the directories. Idempotent. */
   async create(): Promise<void> {
-    await this.#request('add');
+    await this.request('add');
     // If it couldn't write a script, the agent could neither clean up a full disk nor roll back.
     await reserveSpace(this.controlDir);
   }
@@ -113,69 +125,13 @@ export class AppUnits {
     return (await unlessMissing(lstat(join(this.releasesDir, version)))) !== undefined;
   }
 
-  /** The names in `releases`, which the app's jobs can choose freely. */
   async releaseNames(): Promise<string[]> {
     return (await unlessMissing(readdir(this.releasesDir))) ?? [];
   }
 
-  /** The version that the next start or boot will run. */
-  async current(): Promise<string | undefined> {
-    const target = await unlessMissing(readlink(join(this.controlDir, 'current')));
-    return target && basename(target);
-  }
-
-  /**
-   * Sets the script that starts the app. The `current` link is for web servers that serve the
-   * release's static files.
-   */
-  async select(version: string, script: string): Promise<void> {
-    const next = join(this.controlDir, 'current.new');
-    await this.#writeScript('run', script);
-    await withReservedSpace(this.controlDir, async () => {
-      await rm(next, { force: true });
-      await symlink(join('..', 'releases', version), next);
-      await rename(next, join(this.controlDir, 'current'));
-    });
-    await syncDir(this.controlDir);
-  }
-
-  /**
-   * Starts or restarts the app, and enables it at boot. Succeeds even if the app exits immediately.
-   */
-  async start(): Promise<void> {
-    await this.#request('start');
-  }
-
-  /** Stops the app, and disables it at boot. */
-  async stop(): Promise<void> {
-    await this.#request('stop');
-  }
-
-  /** Stops the app, and forgets its release. */
-  async deselect(): Promise<void> {
-    await this.stop();
-    for (const name of ['current', 'run']) await rm(join(this.controlDir, name), { force: true });
-    await syncDir(this.controlDir);
-  }
-
   /** Stops the app, and deletes the user and all files, including `shared`. */
   async destroy(): Promise<void> {
-    await this.#request('destroy');
-  }
-
-  /**
-   * How long the app's process has been running; undefined if it isn't. systemd deletes the runtime
-   * directory when the process exits.
-   */
-  async uptimeMs(): Promise<number | undefined> {
-    const stats = await unlessMissing(lstat(`/run/tserf-app-${this.#app}/.started`));
-    // Take the absolute value, because the clock may have been set back.
-    return stats && Math.abs(Date.now() - stats.mtimeMs);
-  }
-
-  /** The version that the app's process was started with; undefined if it isn't running. */
-  async startedVersion(): Promise<string | undefined> {
-    return unlessMissing(readlink(`/run/tserf-app-${this.#app}/.started`));
+    await this.request('destroy');
   }
 
   /**
@@ -184,70 +140,118 @@ export class AppUnits {
    *
    * @throws {ShellCommandError} If it fails or times out.
    */
-  run(script: string, options: UnitJobOptions): Promise<string> {
-    const { slot = 'job', signal } = options;
-    const key = `${this.#app} ${slot}`;
-    const serialize = queues.get(key) ?? createMutex();
-    queues.set(key, serialize);
-    return serialize(async () => {
-      signal.throwIfAborted();
-      // The script contains secrets, so it is deleted afterward.
-      await this.#writeScript(slot, script);
-      try {
-        const failure = await this.#runScript(slot, options);
-        const output = await tail(join(this.#dir, `${slot}.log`));
-        if (failure === undefined) return output;
-        throw new ShellCommandError(options.name, failure.text, output, failure);
-      } finally {
-        await rm(join(this.controlDir, slot), { force: true });
-      }
-    });
-  }
-
-  async #writeScript(name: Slot | 'run', script: string): Promise<void> {
-    const write = () => replaceFile(join(this.controlDir, name), script, 0o640);
-    // Don't let health checks use the reserve, or it would be gone by the time it is needed.
-    await (name === 'check' ? write() : withReservedSpace(this.controlDir, write));
-  }
-
-  /** Resolves to the job's failure, or to undefined on success. */
-  async #runScript(slot: Slot, options: UnitJobOptions): Promise<JobFailure | undefined> {
-    const { signal, timeoutMs } = options;
-    let busyUntilMs = 0;
-    return withSignal([signal], timeoutMs, async (limited) => {
-      try {
-        // A job started before the agent restarted may still be running.
-        while (!(await this.#runUnlessBusy(slot, limited))) {
-          busyUntilMs = performance.now() + busyPresumedMs;
-          await pause(busyRetryMs, limited);
-          limited.throwIfAborted();
-        }
-        return undefined;
-      } catch (error) {
-        if (!limited.aborted) return failureOf(error);
-        // When aborted, don't cancel an uninterruptible job or an earlier job that still holds the
-        // slot. The earlier job may be a migration, which must not be stopped before its timeout.
-        const isSpared = options.isUninterruptible || performance.now() < busyUntilMs;
-        if (!signal.aborted || !isSpared) await this.#request('cancel', [slot]);
-        signal.throwIfAborted();
-        return { text: `timed out after ${formatGoDuration(timeoutMs)}`, wasKilled: true };
-      }
-    });
-  }
-
-  /** Resolves to false if the slot is in use. */
-  async #runUnlessBusy(slot: Slot, signal: AbortSignal): Promise<boolean> {
+  async run(script: string, options: ScriptOptions): Promise<string> {
+    const path = this.#pathOf(options.slot);
+    const queue = queues.get(path) ?? { serialize: createMutex(), length: 0 };
+    queues.set(path, queue);
+    queue.length += 1;
+    // A second caller joins a job instead of waiting for its turn.
+    const joins = options.slot.kind === 'job' && queue.length > 1;
     try {
-      await this.#request('run', [slot], signal);
-      return true;
-    } catch (error) {
-      if (error instanceof ControlError && error.status === busyStatus) return false;
-      throw error;
+      if (joins && (await this.#isRunning(options.slot))) return await this.#run(script, options);
+      return await queue.serialize(() => this.#run(script, options));
+    } finally {
+      queue.length -= 1;
+      if (queue.length === 0) queues.delete(path);
     }
   }
 
-  #request(verb: string, words: readonly string[] = [], signal?: AbortSignal): Promise<string[]> {
+  /** Stops the script in a slot, if there is one, even if an earlier agent has started it. */
+  async cancel(slot: Slot): Promise<void> {
+    // Without its script, a unit that is just being started ends by itself.
+    await this.deleteScript(fileOf(slot));
+    await this.request('cancel', [slot.kind, slot.name]);
+  }
+
+  /** The slots that have a script. It may have ended while the agent was down. */
+  async slots(kinds: readonly Slot['kind'][]): Promise<Slot[]> {
+    const slots: Slot[] = [];
+    for (const kind of kinds)
+      for (const name of await this.scriptNames(kind)) slots.push({ kind, name });
+    return slots;
+  }
+
+  /** The jobs and tasks that are using a release. */
+  async usersOf(version: string): Promise<Slot[]> {
+    const users: Slot[] = [];
+    for (const slot of await this.slots(['job', 'task'])) {
+      const path = this.#pathOf(slot);
+      const script = await unlessMissing(readFile(path, 'utf8'));
+      if (!script?.startsWith(headerOf(version))) continue;
+      if (queues.has(path) || (await this.#isRunning(slot))) users.push(slot);
+    }
+    return users;
+  }
+
+  /** Lists the names of the scripts `KIND.NAME`. */
+  async scriptNames(kind: Slot['kind'] | 'run'): Promise<string[]> {
+    const files = (await unlessMissing(readdir(this.controlDir))) ?? [];
+    const pattern = new RegExp(`^${kind}\\.([\\w-]+)$`);
+    return files.flatMap((file) => pattern.exec(file)?.[1] ?? []);
+  }
+
+  async writeScript(file: string, script: string, { usesReserve = true } = {}): Promise<void> {
+    const write = () => replaceFile(join(this.controlDir, file), script, 0o640);
+    await (usesReserve ? withReservedSpace(this.controlDir, write) : write());
+  }
+
+  deleteScript(file: string): Promise<void> {
+    return rm(join(this.controlDir, file), { force: true });
+  }
+
+  /** Sends a request about this app to the root script. */
+  request(verb: string, words: readonly string[] = [], signal?: AbortSignal): Promise<string[]> {
     return this.#system.request(['app', verb, this.#app, ...words], { signal });
+  }
+
+  async #run(script: string, options: ScriptOptions): Promise<string> {
+    const { name, slot, signal, timeoutMs = 0 } = options;
+    signal.throwIfAborted();
+    const oomKills = await countOomKills();
+    try {
+      const [result = '', ...lines] = await this.#runWhenFree(script, options);
+      const output = lines.join('\n');
+      const failure = failureOf(result, timeoutMs, (await countOomKills()) > oomKills);
+      if (failure === undefined) return output;
+      throw new ShellCommandError(name, failure.text, output, failure);
+    } finally {
+      // The script contains secrets, but that of a job that goes on still marks its release.
+      if (slot.kind !== 'job' || !signal.aborted) await this.deleteScript(fileOf(slot));
+    }
+  }
+
+  /** A script that was started before the agent restarted may still be running. */
+  async #runWhenFree(script: string, options: ScriptOptions): Promise<string[]> {
+    const { slot, version, signal, timeoutMs = 0 } = options;
+    const words = [slot.kind, slot.name];
+    if (slot.kind === 'job' && (await this.#isRunning(slot)))
+      return this.request('wait', words, signal);
+    // Don't let health checks use the reserve, or it would be gone by the time it is needed.
+    const usesReserve = slot.kind === 'build';
+    await this.writeScript(fileOf(slot), headerOf(version) + script, { usesReserve });
+    let busyUntilMs = 0;
+    while (!signal.aborted) {
+      try {
+        return await this.request('run', [...words, String(Math.ceil(timeoutMs)), version], signal);
+      } catch (error) {
+        if (signal.aborted && !isBusy(error)) break;
+        if (!isBusy(error)) throw error;
+      }
+      if (slot.kind === 'job') return this.request('wait', words, signal);
+      busyUntilMs = performance.now() + busyPresumedMs;
+      await pause(busyRetryMs, signal);
+    }
+    // The earlier script may be a migration, which must not be stopped before its timeout.
+    if (!options.isUninterruptible && performance.now() >= busyUntilMs) await this.cancel(slot);
+    throw signal.reason;
+  }
+
+  async #isRunning(slot: Slot): Promise<boolean> {
+    return (await unlessMissing(lstat(join(this.runtimeDir, fileOf(slot))))) !== undefined;
+  }
+
+  #pathOf(slot: Slot): string {
+    return join(this.controlDir, fileOf(slot));
   }
 }
 
@@ -265,40 +269,14 @@ export function commandScript(
   return `set -e\n${lines.join('\n')}\n`;
 }
 
-/** Builds the script that starts the app. It leaves a link for `uptimeMs` and `startedVersion`. */
-export function startScript(version: string, script: string): string {
-  return `ln -sfn ${shellWord(version)} "$RUNTIME_DIRECTORY/.started"\n${script}`;
+function fileOf({ kind, name }: Slot): string {
+  return `${kind}.${name}`;
 }
 
-/**
- * Parses the failed unit's properties from the output of `tserf-control`. Rethrows other errors.
- */
-function failureOf(error: unknown): JobFailure {
-  const text = error instanceof ControlError ? error.message : '';
-  const result = /^Result=(.+)$/m.exec(text)?.[1];
-  const status = /^ExecMainStatus=(\d+)$/m.exec(text)?.[1];
-  if (result === undefined) throw error;
-  if (result === 'exit-code') return { text: `exit status ${status}`, wasKilled: false };
-  const reasons: Readonly<Record<string, string>> = {
-    signal: `killed by signal ${status}`,
-    'core-dump': `killed by signal ${status}`,
-    'oom-kill': 'out of memory',
-  };
-  return { text: reasons[result] ?? `stopped by systemd: ${result}`, wasKilled: true };
+function headerOf(version: string): string {
+  return `# Uses the release ${version}\n`;
 }
 
-/** Reads the tail of a job's log, which has no size limit. */
-async function tail(path: string): Promise<string> {
-  try {
-    const file = await open(path, 'r');
-    try {
-      const position = Math.max(0, (await file.stat()).size - outputLimitBytes);
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(outputLimitBytes), { position });
-      return buffer.toString('utf8', 0, bytesRead);
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    return `cannot read ${path}: ${errorCode(error)}`;
-  }
+function isBusy(error: unknown): boolean {
+  return error instanceof ControlError && error.status === busyStatus;
 }
