@@ -35,6 +35,10 @@ export const appNameSchema = z
   .refine(
     (name) => !subcommands.includes(name),
     'is a subcommand of "tserf deploy": choose a different app name',
+  )
+  .refine(
+    (name) => !name.includes('.tserf-'),
+    "must not contain '.tserf-', which is reserved for an app's temporary containers",
   );
 
 /** Returns why a version is invalid. Versions are used in paths and commands. */

@@ -74,8 +74,9 @@ export function splitEnvironment(variables: Readonly<Record<string, string>>) {
  * on the app and the path, so the volume persists across releases.
  */
 export function volumeOption(app: string, path: string): string {
-  const readable = path.replace(/[^A-Za-z0-9]+/g, '-').slice(0, 40);
-  const name = `tserf-${app}${readable}-${sha256Of(`${app}:${path}`).slice(0, 8)}`;
+  const readable = path.replace(/[^A-Za-z0-9]+/g, '-').slice(1, 40);
+  // The app's name ends at the last dot, so no path can produce the name of another app's volume.
+  const name = `tserf-${app}.${readable}-${sha256Of(path).slice(0, 16)}`;
   // Quote the path, because the fields are parsed as CSV and the path may come from the image,
   // which is untrusted.
   const target = `"target=${path.replaceAll('"', '""')}"`;
