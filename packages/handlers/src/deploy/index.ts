@@ -143,8 +143,12 @@ async function appsOf(
     }),
   );
   const ports = await assignPorts(opened, async (port) => (await listenersOn(port)).length === 0);
+  const appsOnPort = (port: number) =>
+    opened.flatMap(({ name, files }) =>
+      files.settings.salvaged.active?.port === port ? name : [],
+    );
   for (const { name, entry, files } of opened) {
-    const appContext = { name, identity, log: context.log, secrets: secrets.of(name) };
+    const appContext = { name, identity, appsOnPort, log: context.log, secrets: secrets.of(name) };
     apps.set(name, createApp({ ...appContext, assignedPort: ports.get(name) }, entry, files));
   }
   return apps;

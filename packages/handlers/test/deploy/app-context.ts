@@ -11,6 +11,7 @@ export function appContext(
   return {
     name: 'shop',
     identity: ['web-1'],
+    appsOnPort: () => [],
     log,
     secrets: {
       missing: async () => undefined,

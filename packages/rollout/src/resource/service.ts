@@ -55,18 +55,23 @@ export const serviceShape = {
 
 type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;
 
+interface CommandPlace extends Pick<CommandOptions, 'file' | 'dir' | 'environment'> {
+  /** Hides secrets in the output, before it is shortened. */
+  readonly mask?: (output: string) => string;
+}
+
 /**
  * Builds a service's health check from its {@link serviceShape} options. Returns undefined if
  * `health` is not set.
  *
- * @param where Returns the file, directory and environment for a command. It is called before each
- *   command, and never for other kinds of check.
+ * @param where Returns the file, directory, environment and mask for a command. It is called before
+ *   each command, and never for other kinds of check.
  * @param printed The output of the command that started the service. It is shown if the `log`
  *   option is not set.
  */
 export function healthOf(
   settings: ServiceSettings,
-  where?: () => Promise<Pick<CommandOptions, 'file' | 'dir' | 'environment'>>,
+  where?: () => Promise<CommandPlace>,
   printed = '',
 ): ResourceHealth | undefined {
   const { health } = settings;
@@ -80,7 +85,7 @@ export function healthOf(
       try {
         return await runCheck(health, { ...options, signal });
       } catch (error) {
-        if (error instanceof ShellCommandError) throw stepError(error);
+        if (error instanceof ShellCommandError) throw stepError(error, options?.mask);
         // Omit the URL's credentials and query string, because failure reasons end up in chat
         // messages and push notifications.
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
@@ -88,8 +93,10 @@ export function healthOf(
       }
     },
     async output(signal) {
-      if (settings.log === undefined && lastLines(printed) !== '') return lastLines(printed);
-      return serviceLog(settings, { ...(await where?.()), signal });
+      const options = await where?.();
+      if (settings.log === undefined && printed.trim() !== '')
+        return lastLines(printed, options?.mask);
+      return serviceLog(settings, { ...options, signal });
     },
   };
 }
@@ -100,27 +107,33 @@ export function healthOf(
  */
 export async function serviceLog(
   { log, command_timeout: timeoutMs }: Pick<ServiceSettings, 'log' | 'command_timeout'>,
-  options: Pick<CommandOptions, 'file' | 'dir' | 'environment' | 'signal'>,
+  { mask, ...options }: CommandPlace & Pick<CommandOptions, 'signal'>,
 ): Promise<string> {
   if (log === undefined) return "Set the 'log' option to see the service's output here.";
-  return lastLines(
-    await runCommand(log, { ...options, name: "the command in 'log'", timeoutMs }).catch(reasonOf),
-  );
+  try {
+    const name = "the command in 'log'";
+    return lastLines(await runCommand(log, { ...options, name, timeoutMs }), mask);
+  } catch (error) {
+    const { message, output } = stepError(error, mask);
+    return output === '' ? message : `${message}: ${output}`;
+  }
 }
 
 /**
  * Converts any error to a {@link StepError}. For a failed command, the result includes the last
  * lines of the command's output.
+ *
+ * @param mask Hides secrets in that output, before it is shortened.
  */
-export function stepError(error: unknown): StepError {
+export function stepError(error: unknown, mask?: (output: string) => string): StepError {
   if (error instanceof StepError) return error;
   if (isDiskFull(error) && 'path' in error)
     return new StepError(`cannot write ${error.path}: ${systemErrorText(error)}`);
   if (!(error instanceof ShellCommandError)) return new StepError(reasonOf(error));
   const Failure = error.wasKilled ? InterruptedStepError : StepError;
-  return new Failure(error.summary, lastLines(error.output));
+  return new Failure(error.summary, lastLines(error.output, mask));
 }
 
-function lastLines(output: string): string {
-  return output.trimEnd().split('\n').slice(-shownLines).join('\n').slice(-shownCharacters);
+function lastLines(output: string, mask = (text: string) => text): string {
+  return mask(output).trimEnd().split('\n').slice(-shownLines).join('\n').slice(-shownCharacters);
 }

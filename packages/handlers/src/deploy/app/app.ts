@@ -57,6 +57,8 @@ export interface AppContext {
   readonly identity: readonly string[];
   /** The port for an app that tserf runs, unless its entry has one. */
   readonly assignedPort?: number | undefined;
+  /** Returns the apps of this node that were last started with a port. */
+  appsOnPort(port: number): readonly string[];
   readonly secrets: AppSecrets;
   readonly log: HandlerLog;
 }

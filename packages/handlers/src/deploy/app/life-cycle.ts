@@ -16,6 +16,7 @@ import { combinationProblem, definitionDiff } from './definition.js';
 import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { Layer } from './options.js';
+import { assertPortIsFree } from './port-conflicts.js';
 import { assertMainProcessStarted, companionsOf, mainServiceOf } from './processes.js';
 import {
   definedOptionsOf,
@@ -103,6 +104,7 @@ export class App implements Resource {
     if (await this.#isNew(spec)) await this.#context.secrets.awaitCommit(step);
     const settings = await this.#desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
+    await assertPortIsFree(this.#context, settings, runtime);
     if (!this.#isGood(settings)) await this.#list.recover(await runtime.discover?.());
     const known = this.#list.find(settings);
     if (this.#prepared?.id === spec.id && (await runtime.has(settings))) return;
@@ -299,7 +301,7 @@ export class App implements Resource {
     return warnings.filter((each) => each !== undefined).join('; ') || undefined;
   }
 
-  /** Describes the variables of `env` that secrets override. */
+  /** Describes the variables and secrets that have no effect. */
   overridden(): Promise<string | undefined> {
     return this.#settings.overridden();
   }
@@ -310,6 +312,7 @@ export class App implements Resource {
 
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
     const settings = await this.#desired(spec, step);
+    await assertPortIsFree(this.#context, settings, this.#runtimeAt(settings.location));
     const running = (await this.isEmpty()) ? undefined : await this.#runningSettings();
     const preview = await this.#runtimeAt(settings.location).preview?.(settings, running, step);
     const diff = definitionDiff(running?.definition, settings.definition, this.#entry);
@@ -325,11 +328,7 @@ export class App implements Resource {
   async *logs(options: LogOptions): AsyncGenerator<LogLine> {
     // Without its settings, the secrets that the app was started with could not be masked.
     this.#settings.assertReadable();
-    for await (const line of this.#runtime.logs(options, () => this.#runningSettings())) {
-      // A secret may change while the log is being followed.
-      const mask = await this.#settings.masking.masker();
-      yield { ...line, text: mask(line.text) };
-    }
+    yield* this.#settings.masking.lines(this.#runtime.logs(options, () => this.#runningSettings()));
   }
 
   async #install(settings: Settings, step: InstallStep): Promise<void> {

@@ -1,19 +1,26 @@
-import { readFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
+import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** The state `TCP_LISTEN`, as proc_net(5) prints it. */
 const listening = '0A';
 
-/** Returns the users whose sockets listen on a TCP port. Empty if the system doesn't tell. */
+/** Returns the IDs of the users who listen on a TCP port, on any address. Empty except on Linux. */
 export async function listenersOn(port: number): Promise<number[]> {
-  const tables = await Promise.all(
-    ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'utf8').catch(() => '')),
-  );
-  return tables
-    .flatMap((table) => table.split('\n'))
-    .flatMap((line) => {
-      const [, local = '', , state, , , , uid] = line.trim().split(/\s+/);
-      return state === listening && Number.parseInt(local.slice(-4), 16) === port
-        ? Number(uid)
-        : [];
-    });
+  const users: number[] = [];
+  for (const table of ['tcp', 'tcp6']) {
+    const file = await unlessMissing(open(`/proc/self/net/${table}`));
+    if (file === undefined) continue;
+    try {
+      for await (const line of file.readLines()) {
+        const [slot, local = '', , state, , , , uid] = line.trim().split(/\s+/);
+        if (slot === 'sl') continue;
+        // Listeners come first, and a busy server has a great many connections after them.
+        if (state !== listening) break;
+        if (Number.parseInt(local.slice(-4), 16) === port) users.push(Number(uid));
+      }
+    } finally {
+      await file.close();
+    }
+  }
+  return users;
 }

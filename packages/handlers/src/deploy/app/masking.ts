@@ -1,30 +1,33 @@
 import { ControlError, ShellCommandError } from '@tserf/agent/plugin';
 import { InterruptedStepError, StepError, stepError } from '@tserf/rollout';
+import type { LogLine } from './app.js';
+import { type Masker, maskerOf, mayBeCut } from './masker.js';
 
-/**
- * Shorter values are not masked, because doing so would garble the output and make the value easy
- * to guess.
- */
-const minMaskedLength = 4;
+type SecretSets = () => Promise<readonly Readonly<Record<string, string>>[]>;
 
 /** Keeps an app's secrets out of its output and errors. */
 export class Masking {
-  readonly #values: () => Promise<readonly string[]>;
+  readonly #secrets: SecretSets;
 
-  /** @param values Called for each line of a log, so it must not read from disk. */
-  constructor(values: () => Promise<readonly string[]>) {
-    this.#values = values;
+  /** @param secrets Called for each line of a log, so it must not read from disk. */
+  constructor(secrets: SecretSets) {
+    this.#secrets = secrets;
   }
 
   /** Returns a function that replaces the secrets in a string with `***`. */
-  async masker(): Promise<(text: string) => string> {
-    // Output is processed line by line, so mask each line of a multiline value such as a private
-    // key.
-    const lines = new Set((await this.#values()).flatMap((value) => value.split(/\r?\n/)));
-    const longestFirst = [...lines]
-      .filter((line) => line.length >= minMaskedLength)
-      .sort((one, other) => other.length - one.length);
-    return (text) => longestFirst.reduce((rest, line) => rest.replaceAll(line, '***'), text);
+  async masker(): Promise<Masker> {
+    return maskerOf((await this.#secrets()).flatMap((secrets) => Object.entries(secrets)));
+  }
+
+  /** Masks a log, in which a long line may have been split in the middle of a secret. */
+  async *lines<Line extends LogLine>(log: AsyncIterable<Line>): AsyncGenerator<Line> {
+    const unfinished = new Set<LogLine['process']>();
+    for await (const line of log) {
+      // A secret may change while the log is being followed.
+      const mask = await this.masker();
+      yield { ...line, text: mask(line.text, unfinished.delete(line.process)) };
+      if (mayBeCut(line.text)) unfinished.add(line.process);
+    }
   }
 
   /** Converts a command's failure into a `StepError` with secrets masked. */
@@ -32,8 +35,8 @@ export class Masking {
     try {
       return await command;
     } catch (error) {
-      const { message, output } = stepError(error);
       const mask = await this.masker();
+      const { message, output } = stepError(error, mask);
       const Failure = isOutcomeUnknown(error) ? InterruptedStepError : StepError;
       throw new Failure(mask(message), mask(output));
     }

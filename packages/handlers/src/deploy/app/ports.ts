@@ -5,7 +5,7 @@ import { byCodePoint } from '@tserf/agent/plugin';
 import { kindOf, type Layer } from './options.js';
 
 /** Below the ports that systems use for outgoing connections, and those of Kubernetes. */
-export const portRange = { first: 23_000, count: 500 };
+const portRange = { first: 23_000, count: 500 };
 
 export interface PortUser {
   readonly name: string;

@@ -28,6 +28,8 @@ export interface Runtime {
   refuses?(release: Release, isKnown: boolean): Promise<string | undefined>;
   /** @param running The release that this one would replace. */
   preview?(settings: Settings, running: Release | undefined, step: StepContext): Promise<Preview>;
+  /** Describes what listens on a port, unless it may be the app itself. */
+  portHolder?(port: number): Promise<string | undefined>;
   /** Resolves a tag to the digest of its image. */
   lookUp?(tag: Omit<Release, 'content'>, signal: AbortSignal): Promise<string>;
   warning?(): Promise<string | undefined>;

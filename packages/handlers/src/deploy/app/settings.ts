@@ -99,7 +99,7 @@ export const settingsFormat: StateFormat<SettingsRecord> = {
  */
 export class AppSettings {
   /** Masks the current secrets, and those in the record. */
-  readonly masking = new Masking(() => this.#secretValues());
+  readonly masking = new Masking(() => this.#allSecrets());
   readonly #context: AppContext;
   readonly #entry: Layer;
   /** By definition, or by the entry for releases that have none. */
@@ -160,13 +160,20 @@ export class AppSettings {
     );
   }
 
-  /** Describes the variables of `env` that have no effect, because secrets override them. */
+  /** Describes the variables of `env` that secrets override, and a secret that the port overrides. */
   async overridden(): Promise<string | undefined> {
     const secrets = await this.#context.secrets.values();
-    const names = Object.keys(this.options.env).filter((name) => Object.hasOwn(secrets, name));
-    if (names.length === 0) return undefined;
-    const remedy = `remove it from 'env', or run "tserf secret unset ${this.#context.name} ${names.join(' ')}"`;
-    return `env ${names.join(', ')} has no effect, because a secret overrides it (${remedy})`;
+    const { env, port, image } = this.options;
+    const unset = `tserf secret unset ${this.#context.name}`;
+    const names = Object.keys(env).filter((name) => Object.hasOwn(secrets, name));
+    const warnings: string[] = [];
+    if (names.length > 0)
+      warnings.push(
+        `env ${names.join(', ')} has no effect, because a secret overrides it (remove it from 'env', or run "${unset} ${names.join(' ')}")`,
+      );
+    if (Object.hasOwn(secrets, 'PORT') && port !== undefined && image === undefined)
+      warnings.push(`the secret PORT has no effect, because tserf sets it (run "${unset} PORT")`);
+    return warnings.join('; ') || undefined;
   }
 
   assertReadable(): void {
@@ -296,12 +303,8 @@ export class AppSettings {
     ];
   }
 
-  async #secretValues(): Promise<string[]> {
-    const all = [
-      await this.#context.secrets.values(),
-      ...this.recorded.map(({ secrets }) => secrets),
-    ];
-    return all.flatMap(Object.values);
+  async #allSecrets(): Promise<Settings['secrets'][]> {
+    return [await this.#context.secrets.values(), ...this.recorded.map(({ secrets }) => secrets)];
   }
 }
 

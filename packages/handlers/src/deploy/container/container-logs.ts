@@ -31,11 +31,16 @@ export async function* containerLogs(
   { lines, follows, signal }: LogOptions,
 ): AsyncGenerator<LogLine> {
   const exists = async () => Boolean(await docker.imageIn(name, signal));
-  if (!follows && !(await exists())) return;
   const beganAt = new Date().toISOString();
   let range = `--tail=${lines}`;
   let newest = '';
   for (let failures = 0; !signal.aborted; await pause(retryMs, signal)) {
+    // Docker takes an unknown name such as `db` for the start of another container's ID.
+    if (!(await exists())) {
+      if (!follows) return;
+      range = `--since=${newest || beganAt}`;
+      continue;
+    }
     const seenUntil = newest;
     const words = ['logs', '--timestamps', range, ...(follows ? ['--follow'] : []), name];
     try {
@@ -44,7 +49,8 @@ export async function* containerLogs(
         const [, time, text = ''] = linePattern.exec(line) ?? [];
         if (time === undefined || time <= seenUntil) continue;
         if (time > newest) newest = time;
-        yield { atMs: Date.parse(time), text };
+        // Docker repeats the timestamp every 16 KiB, where it could split a secret.
+        yield { atMs: Date.parse(time), text: text.replaceAll(`${time} `, '') };
       }
       failures = 0;
     } catch (error) {
@@ -75,8 +81,8 @@ async function* outputOf(docker: Docker, words: readonly string[], signal: Abort
   let rest = '';
   try {
     for await (const text of output) {
-      const lines = `${rest}${text}`.split('\n');
-      rest = lines.pop()?.slice(0, lineLimit) ?? '';
+      const lines = `${rest}${text}`.split('\n').map((line) => line.slice(0, lineLimit));
+      rest = lines.pop() ?? '';
       yield* lines;
     }
     const error = await finished;

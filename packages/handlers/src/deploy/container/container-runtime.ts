@@ -7,6 +7,7 @@ import {
   StepError,
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import { listenersOn } from '../app/listeners.js';
 import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
@@ -86,6 +87,11 @@ export class ContainerRuntime implements Runtime {
     if (image === undefined) return `the container ${this.#name} is missing`;
     if (image === '') return `the container ${this.#name} was not created by a deploy`;
     return image === referenceOf(release) ? undefined : `it is running ${image}`;
+  }
+
+  async portHolder(port: number): Promise<string | undefined> {
+    if ((await listenersOn(port)).length === 0) return undefined;
+    return (await this.#docker.mayListenOn(this.#name, port)) ? undefined : 'another process';
   }
 
   lookUp(tag: Omit<Release, 'content'>, signal: AbortSignal): Promise<string> {
@@ -171,7 +177,9 @@ export class ContainerRuntime implements Runtime {
    */
   health(health: Check = noCheck): ResourceHealth | undefined {
     const { log = `docker logs --tail 20 ${this.#name} 2>&1` } = this.#context.options;
-    const service = healthOf({ ...this.#context.options, health, log });
+    const service = healthOf({ ...this.#context.options, health, log }, async () => ({
+      mask: await this.#context.masking.masker(),
+    }));
     if (service === undefined) return undefined;
     return {
       ...service,
@@ -233,10 +241,12 @@ export class ContainerRuntime implements Runtime {
 
   async #checkContainer(signal: AbortSignal): Promise<void> {
     const template =
-      '{{.State.StartedAt}} {{.State.Status}}{{with .State.Health}} {{.Status}}{{end}}';
+      '{{.Name}} {{.State.StartedAt}} {{.State.Status}}{{with .State.Health}} {{.Status}}{{end}}';
     const inspect = ['container', 'inspect', this.#name];
     const [state = ''] = await this.#docker.format(inspect, template, signal);
-    const [since = '', ...words] = state.split(' ');
+    const [name, since = '', ...words] = state.split(' ');
+    // Docker takes an unknown name such as `db` for the start of another container's ID.
+    if (name !== `/${this.#name}`) throw new StepError('the container is missing');
     if (!/^running( healthy)?$/.test(words.join(' ')))
       throw new StepError(`the container is ${words.join(' and ')}`);
     if (Date.now() - Date.parse(since) < startedMs)

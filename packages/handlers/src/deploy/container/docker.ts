@@ -52,6 +52,16 @@ export class Docker {
     return (await this.#list(name, '{{.State}}', signal)).includes('running');
   }
 
+  /** Whether a container publishes a port of this machine, or uses a network that isn't its own. */
+  async mayListenOn(name: string, port: number): Promise<boolean> {
+    if ((await this.imageIn(name, noSignal)) === undefined) return false;
+    const template =
+      '{{.HostConfig.NetworkMode}}{{range .HostConfig.PortBindings}}{{range .}} {{.HostPort}}{{end}}{{end}}';
+    const [line = ''] = await this.format(['container', 'inspect', name], template, noSignal);
+    const [network = '', ...ports] = line.split(' ');
+    return /^(host$|container:)/.test(network) || ports.includes(String(port));
+  }
+
   /**
    * Kills and deletes a container created by a deploy, along with its anonymous volumes. Named
    * volumes are kept.

@@ -1,5 +1,5 @@
 import { ShellCommandError } from '@tserf/agent/plugin';
-import { InterruptedStepError, StepError, stepError } from '@tserf/rollout';
+import { StepError } from '@tserf/rollout';
 import { commandWords, oneOffOptions } from './arguments.js';
 import { type ContainerPlan, createContainer, expandWords } from './create.js';
 import { type Docker, noSignal } from './docker.js';
@@ -12,7 +12,7 @@ export function migrationName(app: string): string {
 /**
  * Runs `migrate` in a one-off container that is configured like the app's but receives no traffic.
  *
- * @throws {InterruptedStepError} If it was killed by the timeout or the signal.
+ * @throws {ShellCommandError} With `wasKilled` if the outcome is unknown.
  */
 export async function runMigration(
   docker: Docker,
@@ -42,12 +42,13 @@ export async function runMigration(
 }
 
 async function startAndWait(docker: Docker, name: string, signal: AbortSignal): Promise<void> {
+  const hook = "the hook 'migrate'";
   try {
-    await docker.run(['start', '--attach', name], signal, { name: "the hook 'migrate'" });
+    await docker.run(['start', '--attach', name], signal, { name: hook });
   } catch (error) {
-    const hasExited = error instanceof ShellCommandError && !error.wasKilled;
-    if (hasExited && !(await docker.isRunning(name, noSignal).catch(() => true))) throw error;
-    const { message, output } = stepError(error);
-    throw new InterruptedStepError(message, output);
+    if (!(error instanceof ShellCommandError) || error.wasKilled) throw error;
+    if (!(await docker.isRunning(name, noSignal).catch(() => true))) throw error;
+    // Only the CLI has failed, so the migration is about to be killed.
+    throw new ShellCommandError(hook, error.failure, error.output, { wasKilled: true });
   }
 }

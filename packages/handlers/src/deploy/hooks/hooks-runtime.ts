@@ -223,7 +223,7 @@ export class HooksRuntime implements Runtime {
       throw new TserfError('INVALID', "the output of the 'log' command cannot be followed");
     const options = { ...(await this.#commandContext(running)), signal, timeoutMs };
     const command = runCommand(log, { ...options, name: "the command in 'log'" });
-    const output = await this.#context.masking.masked(command);
+    const output = options.mask(await this.#context.masking.masked(command));
     const all = output === '' ? [] : output.trimEnd().split('\n');
     for (const text of all.slice(Math.max(0, all.length - lines))) yield { text };
   }
@@ -334,11 +334,13 @@ export class HooksRuntime implements Runtime {
     return this.#context.masking.masked(running);
   }
 
-  /** The working directory and environment for the `health` and `log` commands. */
+  /** The working directory, environment and mask for the `health` and `log` commands. */
   async #commandContext(running: RunningSettings) {
     const settings = await running();
-    if (settings === undefined) return {};
+    const mask = await this.#context.masking.masker();
+    if (settings === undefined) return { mask };
     return {
+      mask,
       dir: await this.#currentDir(),
       environment: environmentOf(this.#context.name, settings),
     };

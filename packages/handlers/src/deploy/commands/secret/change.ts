@@ -1,4 +1,4 @@
-import { defineAgentCommand, text } from '@tserf/command';
+import { defineAgentCommand, printLine, text } from '@tserf/command';
 import { planOf, planProblem } from '@tserf/rollout/commands';
 import { nameProblem } from '../../secrets/names.js';
 import { changeFlags, commitChange } from './commit.js';
@@ -35,6 +35,11 @@ export const setCommand = defineAgentCommand({
     const file = flags['env-file'];
     const fromFile = file === undefined ? undefined : await readEnvFile(file, given, io);
     const names = fromFile === undefined ? given : [...fromFile.keys()];
+    if (names.includes('PORT'))
+      printLine(
+        io.stderr,
+        "Warning: the secret PORT has no effect if tserf runs the app, or if it has 'dir' and 'port' (to choose the port, set 'port' in the nodes' entry for the app)",
+      );
     const readValues = async () => fromFile ?? askForValues(names, io);
     return commitChange(context, client, { app, set: names, unset: [], readValues });
   },
