@@ -353,3 +353,27 @@ test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and su
   expect(await page()).toBe('Hello\n');
   expect(inside(app, 'cat /data/migrations')).toBe('1.0\n1.2\n1.1');
 });
+
+test("a port that another process holds is refused, but not the container's own", async () => {
+  const spec = await resolved('1.0');
+  const registryPort = Number(new URL(`http://${image}`).port);
+  await change(open({ port }), spec);
+
+  await open({ port }).prepare(spec, context);
+  await expect(open({ port: registryPort }).prepare(spec, context)).rejects.toThrow(
+    `port ${registryPort} is taken by another process`,
+  );
+}, 120_000);
+
+test('a secret is masked where Docker splits a long line', async () => {
+  const resource = open({}, { TOKEN: 'hunter2' });
+  await change(resource, await resolved('2.1'));
+  inside(app, 'printf "%016380d$TOKEN\\n" 0 > /proc/1/fd/1');
+
+  await eventually(async () => {
+    const lines: string[] = [];
+    for await (const { text } of resource.logs({ lines: 10, follows: false, signal }))
+      lines.push(text.replace(/^0+/, ''));
+    expect(lines).toContain('***');
+  }, patience);
+}, 120_000);

@@ -197,6 +197,7 @@ export class BusySite extends Site {
         name,
         version,
         desired: version,
+        port: null,
         current: true,
         maintenance: false,
         phase: null,

@@ -32,6 +32,7 @@ async function openNode(operatorTags: Tags = {}) {
     node,
     log,
     announced,
+    loss: () => tags.loss,
     operator: (set: Tags, deleted: string[] = []) => tags.update({ set, delete: deleted }, send),
     probe: async () => (await node.probe('shop'))?.availability,
     plugin() {
@@ -71,6 +72,42 @@ const undrained = (condition: ServiceDeclaration['condition']) => [
 
 /** Scheduled checks run once within the first five seconds, and then not for an hour. */
 const hourly = { everyMs: 3_600_000 };
+
+describe('the ports tag', () => {
+  const serving = (name: string, port: number) => ({ ...drained(name), isDrained: false, port });
+
+  test('has a new port before the drain ends, and keeps the entries of the operator', async () => {
+    const { plugin, announced } = await openNode({ ports: 'db:5432' });
+    const deploy = plugin();
+    await deploy.declare([{ ...drained('shop'), port: 80 }]);
+    announced.length = 0;
+
+    await deploy.declare([serving('shop', 81)]);
+    await deploy.declare([]);
+
+    expect(announced).toEqual([
+      { ports: 'db:5432,shop:81', drain: 'shop' },
+      { ports: 'db:5432,shop:81' },
+      { ports: 'db:5432' },
+    ]);
+    await expect(deploy.declare([serving('shop', 0)])).rejects.toThrow('from 1 to 65535');
+  });
+
+  test('omits the newest ports if the tags are full, and nothing displaces the others', async () => {
+    const { plugin, announced, operator, loss } = await openNode({ role: 'web' });
+    const deploy = plugin();
+    const apps = Array.from({ length: 50 }, (_, index) => serving(`app-${index}`, 23_000 + index));
+    await deploy.declare(apps);
+    const ports = announced.at(-1)?.['ports'];
+    expect(ports?.split(',')).toHaveLength(30);
+    expect(loss()).toMatch('it is not publishing the port app-30:23030');
+
+    await deploy.declare([serving('a-new-app', 80), ...apps, drained('shop')]);
+
+    expect(announced.at(-1)).toEqual({ role: 'web', drain: 'shop', ports });
+    await expect(operator({ note: 'x'.repeat(20) })).rejects.toThrow('no room to publish');
+  });
+});
 
 describe('the drain tag', () => {
   test('lists the services that any plugin declares as drained, and is sent only when it changes', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { appNameSchema } from '../../src/deploy/app/names.js';
 import {
   commandWords,
   oneOffOptions,
@@ -41,5 +42,13 @@ test("an image's VOLUME can neither choose its mount options nor another app's v
   expect(volumeOption('shop', '/a",type=bind,source=/')).toContain(
     ',"target=/a"",type=bind,source=/",',
   );
-  expect(sourceOf('shop', '/db/data')).not.toBe(sourceOf('shop-db', '/data'));
+  // An image can try paths until the hash matches, so the rest of the name must differ.
+  const stemOf = (app: string, path: string) => sourceOf(app, path)?.replace(/[0-9a-f]+$/, '');
+  for (const other of ['shop-db', 'shop.db', 'shop_db'])
+    for (const path of ['/db/data', '/db.data', '/.db/data', '/-db.data'])
+      expect(stemOf('shop', path)).not.toBe(stemOf(other, '/data'));
+});
+
+test("an app cannot have the name of another app's temporary container", () => {
+  expect(() => appNameSchema.parse('shop.tserf-next')).toThrow('reserved');
 });

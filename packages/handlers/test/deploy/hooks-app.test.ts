@@ -432,3 +432,59 @@ test('a directory that another tool installed as `current` counts as a release',
 
   expect(await open().isEmpty?.()).toBe(false);
 });
+
+describe('output that is cut in the middle of a secret', () => {
+  const secrets = { TOKEN: 'qqqqzzzzzzzz' };
+  const printing = (zeros: number) => `printf "$TOKEN%0${zeros}d" 0`;
+  const hidden = expect.stringMatching(/\*\*\*0+$/);
+
+  test('is masked in a failed build', async () => {
+    const resource = open({ build: `${printing(3_992)}; false` }, secrets);
+
+    await expect(deploy(resource, specFor('1'))).rejects.toMatchObject({ output: hidden });
+  });
+
+  test('is masked in a failed health command', async () => {
+    const resource = open({ health: `${printing(3_992)}; false` }, secrets);
+    await deploy(resource, specFor('1'));
+
+    await expect(resource.health?.check(context.signal)).rejects.toMatchObject({ output: hidden });
+  });
+
+  test.each([
+    { after: printing(3_992) },
+    { log: printing(3_992) },
+    { log: `${printing(992)}; false` },
+  ])('is masked in the output of %j', async (options) => {
+    const resource = open({ health: 'false', ...options }, secrets);
+    await deploy(resource, specFor('1'));
+
+    expect(await resource.health?.output(context.signal)).toEqual(hidden);
+  });
+});
+
+test("another app's port is refused before anything is installed", async () => {
+  const occupied = { ...appContext(), appsOnPort: () => ['blog'] };
+  const resource = manageResource(
+    createApp(occupied, { dir: appDir, port: 80 }, state),
+    kind,
+    store,
+  );
+
+  await expect(deploy(resource, specFor('1'))).rejects.toThrow('port 80 is taken by the app blog');
+  expect(existsSync(appDir)).toBe(false);
+});
+
+test('a changed port is published only once the app has been started with it', async () => {
+  await deploy(open({ port: 80 }), specFor('1'));
+  const resource = open({ port: 81 });
+  expect(resource.port).toBe(80);
+
+  await deploy(resource, specFor('2'));
+  expect(resource.port).toBe(81);
+});
+
+test('a secret named PORT gets a warning if it has no effect', async () => {
+  expect(await open({ port: 80 }, { PORT: '81' }).warning?.()).toMatch('PORT has no effect');
+  expect(await open({}, { PORT: '81' }).warning?.()).toBeUndefined();
+});

@@ -122,3 +122,28 @@ test.each([
 
   expect(texts).toEqual(expected.map((number) => `${role}.cluster.test A 10.0.0.${number}`));
 });
+
+test('each published port has an SRV record, unless others can serve instead', () => {
+  const texts = textsOf(
+    { name: 'a', tags: { ports: `blog:80,shop:81,${'x'.repeat(63)}:82` } },
+    { name: 'b', tags: { ports: 'blog:90,shop:91', drain: 'shop' } },
+  );
+
+  expect(texts.filter((text) => text.includes(' SRV '))).toEqual([
+    '_blog._tcp.cluster.test SRV 0 0 80 a.node.cluster.test',
+    '_blog._tcp.cluster.test SRV 0 0 90 b.node.cluster.test',
+    '_shop._tcp.cluster.test SRV 0 0 81 a.node.cluster.test',
+  ]);
+});
+
+test('a role has the published port of its service, and not the members without one', () => {
+  const texts = textsOf(
+    { name: 'a', address: '10.0.0.1', tags: { role: 'db', ports: 'postgres:5432' } },
+    { name: 'worker', address: '10.0.0.2', tags: { role: 'db' } },
+  );
+
+  expect(texts.filter((text) => /^_?db/.test(text))).toEqual([
+    '_db._tcp.cluster.test SRV 0 0 5432 a.node.cluster.test',
+    'db.cluster.test A 10.0.0.1',
+  ]);
+});

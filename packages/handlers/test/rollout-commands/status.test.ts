@@ -92,6 +92,7 @@ test('status names a running rollout, also in its JSON', async () => {
           version: '1.2',
           desired: '1.2',
           current: true,
+          port: null,
           maintenance: false,
           phase: 'draining',
           ...rollout,

@@ -56,6 +56,7 @@ export function maskerOf(secrets: readonly (readonly [name: string, value: strin
     for (const piece of pieces) {
       for (let at = text.indexOf(piece); at !== -1; at = text.indexOf(piece, at + 1))
         hidden.fill(1, at, at + piece.length);
+      if (!isCut && !piece.includes(text.slice(start, start + leastAtStart))) continue;
       for (let length = leastAtStart; length < piece.length; length += 1) {
         if (text.startsWith(piece.slice(-length), start)) hidden.fill(1, 0, start + length);
         if (isCut && text.endsWith(piece.slice(0, length), end)) hidden.fill(1, end - length);

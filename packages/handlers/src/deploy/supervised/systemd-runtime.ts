@@ -21,6 +21,7 @@ import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
+import { foreignListener } from './foreign-listener.js';
 import { failureOutput, type JournalEntry, readJournal } from './journal.js';
 import { AppProcesses } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
@@ -100,6 +101,10 @@ export class SystemdRuntime implements Runtime {
   async preview(_: Settings, running: Release | undefined, step: StepContext): Promise<Preview> {
     const files = await step.fetchFiles({ isListOnly: true });
     return { changes: await changesSince(files, manifestOf(running)) };
+  }
+
+  portHolder(port: number): Promise<string | undefined> {
+    return foreignListener(this.#context.name, port);
   }
 
   setUp(): Promise<void> {
@@ -190,6 +195,7 @@ export class SystemdRuntime implements Runtime {
     return {
       ...service,
       check: async (signal) => {
+        await this.#checkPort((await running())?.port);
         await this.#checkProcess(await mainProcess(), 'the app');
         if (health === undefined) return {};
         if (health.command === undefined) return service.check(signal);
@@ -299,6 +305,12 @@ export class SystemdRuntime implements Runtime {
     return commandScript(command, this.#dirOf(settings.version), environment);
   }
 
+  /** Whatever else listens on the port would answer the health check, and get the app's visitors. */
+  async #checkPort(port: number | undefined): Promise<void> {
+    const holder = port === undefined ? undefined : await this.portHolder(port);
+    if (holder !== undefined) throw new StepError(`port ${port} is taken by ${holder}`);
+  }
+
   async #checkProcess(name: string, subject: string): Promise<void> {
     const uptimeMs = await this.#processes.uptimeMs(name);
     if (uptimeMs !== undefined && uptimeMs >= startedMs) return;
@@ -307,15 +319,15 @@ export class SystemdRuntime implements Runtime {
   }
 
   async #failureOutput(process: string, signal: AbortSignal): Promise<string> {
-    const mask = await this.#context.masking.masker();
     const entries: JournalEntry[] = [];
-    for await (const entry of readJournal(this.#context.name, {
+    const journal = readJournal(this.#context.name, {
       process,
       lines: 500,
       follows: false,
       signal,
-    }))
-      entries.push({ ...entry, text: mask(entry.text).slice(0, shownLineLimit) });
+    });
+    for await (const entry of this.#context.masking.lines(journal))
+      entries.push({ ...entry, text: entry.text.slice(0, shownLineLimit) });
     return failureOutput(entries).slice(-shownLines).join('\n');
   }
 
