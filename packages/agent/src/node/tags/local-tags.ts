@@ -224,14 +224,14 @@ export class LocalTags {
    */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
     const { protocol } = this.#settings;
+    const { omitted } = fittedPorts(tags, pluginTags, protocol);
+    if (omitted.length > fittedPorts(this.#tags, pluginTags, protocol).omitted.length)
+      throw new Error(`the tags would leave no room to publish the port ${omitted[0]}`);
     // While the routing tags don't fit anyway, allow a change that doesn't make that worse.
     const isNoWorse = fittedTags(tags, pluginTags, protocol).loss === this.loss;
     const counted = pluginTags.filter(({ name }) => !(isNoWorse && isRoutingTag(name)));
     const problem = tagsProblem(visibleTags(tags, counted), protocol);
     if (problem !== undefined) throw new Error(problem);
-    const { omitted } = fittedPorts(tags, pluginTags, protocol);
-    if (omitted.length > fittedPorts(this.#tags, pluginTags, protocol).omitted.length)
-      throw new Error(`the tags would leave no room to publish the port ${omitted[0]}`);
   }
 
   async #save(tags: Tags): Promise<void> {
