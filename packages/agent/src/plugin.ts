@@ -62,6 +62,11 @@ export type { Call, CallFunctions } from './plugins/calls.js';
 export type { IncomingRequest, RequestErrorCode } from '@tserf/core';
 export { Owners, RequestError } from '@tserf/core/internal';
 
+// Cluster-wide cron jobs.
+
+export { type CronProblem, cronProblem } from './handlers/schedule/cron.js';
+export { type ScheduledTask, ScheduledTasks } from './handlers/schedule/scheduled-tasks.js';
+
 // Service health.
 
 export { type CheckResult, checkResultOf, type RunningCheck, runCheck } from './health/check.js';

@@ -14,6 +14,7 @@ import { hasSettings } from './app/settings.js';
 import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { createApp, openAppFiles } from './create-app.js';
+import { AppJobs } from './jobs/app-jobs.js';
 import { logsProtocol } from './logs/protocol.js';
 import { logsTask } from './logs/task.js';
 import { kind } from './protocol.js';
@@ -73,6 +74,7 @@ export default defineRolloutPlugin({
     const logs = new Sessions(context, isUnsigned);
     const removals = new Sessions(context, isUnsigned);
     const lookups = new TagLookups();
+    const jobs = await AppJobs.open(context, { apps: () => apps, standing: rollouts.standing });
     return {
       requests: secrets.requests,
       queries: {
@@ -116,6 +118,7 @@ export default defineRolloutPlugin({
         }
       },
       start() {
+        jobs.start();
         void context.supervise('applying secrets', async () => rollouts.refresh(), {
           wait: refreshMs,
         });

@@ -8,9 +8,10 @@ import { DryRuns } from '../dry-run/dry-runs.js';
 import { Previews } from '../dry-run/previews.js';
 import { openExecutorFiles } from '../executor/executor-files.js';
 import { Executors } from '../executor/executors.js';
+import { lagOf } from '../executor/lag.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
-import type { RolloutHost } from '../host/host.js';
+import { isInMaintenance, type RolloutHost } from '../host/host.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import type { Spec } from '../protocol/spec.js';
 import { missingFor } from '../reconciliation/first-release.js';
@@ -137,6 +138,16 @@ export class Engine {
    */
   missingFor(service: string): Promise<string | undefined> {
     return missingFor(this.parts, service).catch(reasonOf);
+  }
+
+  /** See `Rollouts.standing`. */
+  standing(resource: string): 'current' | 'behind' | 'unsettled' {
+    const { host, store, executors } = this.parts;
+    // A node stays unconfirmed throughout its maintenance, although it keeps reconciling.
+    if (!executors.isConfirmed && !isInMaintenance(host, host.self.name)) return 'unsettled';
+    const executor = executors.find(resource);
+    if (executor?.condition.activity !== 'idle') return 'unsettled';
+    return lagOf(executor, store.of(resource)) === undefined ? 'current' : 'behind';
   }
 
   /** Reapplies the current specs of stale resources. */

@@ -181,6 +181,7 @@ async function start(
     desired: (resource) => engine.parts.store.desiredFor(context.self, resource),
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
+    standing: (resource) => engine.standing(resource),
     refresh: () => engine.refresh(),
     uninstall: (resource, work) => uninstall(engine.parts, resource, work),
   };

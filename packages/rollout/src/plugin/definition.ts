@@ -63,6 +63,12 @@ export interface Rollouts {
   ): Promise<{ readonly content: Content | undefined; readonly silent: readonly string[] }>;
   /** Queries all members for the state of their resources. */
   status(): Promise<Status>;
+  /**
+   * Compares what this node runs with a resource's desired state. It is `unsettled` during a change,
+   * and while a node that has been away finds out what it has missed. A version that is still being
+   * rolled out is `current`.
+   */
+  standing(resource: string): 'current' | 'behind' | 'unsettled';
   /** Reapplies the current spec of each resource whose `isStale` returns true. */
   refresh(): void;
   /**

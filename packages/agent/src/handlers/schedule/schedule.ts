@@ -1,5 +1,3 @@
-import { errorText } from '@tserf/core/internal';
-
 /** When a handler runs, from its `every` or `cron` setting. */
 export type ScheduleConfig =
   | { readonly type: 'every'; readonly intervalMs: number }
@@ -21,8 +19,8 @@ export class ScheduleError extends Error {
   override readonly name = 'ScheduleError';
   readonly key: 'cron' | 'timezone';
 
-  constructor(key: ScheduleError['key'], message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(key: ScheduleError['key'], message: string) {
+    super(message);
     this.key = key;
   }
 }
@@ -32,43 +30,16 @@ export class ScheduleError extends Error {
  *   never matches.
  */
 export async function parseSchedule(config: ScheduleConfig): Promise<Schedule> {
-  if (config.type === 'cron') return cronSchedule(config.expression, config.timezone);
+  if (config.type === 'cron') return parseCron(config.expression, config.timezone);
   const { intervalMs } = config;
   const latest = (untilMs: number) => Math.floor(untilMs / intervalMs) * intervalMs;
   return { next: (afterMs) => latest(afterMs) + intervalMs, latest };
 }
 
-const example = 'example: "30 3 * * mon-fri"';
-
-async function cronSchedule(expression: string, timezone: string): Promise<Schedule> {
-  checkTimezone(timezone);
+async function parseCron(expression: string, timezone: string): Promise<Schedule> {
   // Imported lazily, because most agents don't need it.
-  const { Cron } = await import('croner');
-  let cron: InstanceType<typeof Cron>;
-  try {
-    cron = new Cron(expression, { timezone });
-  } catch (cause) {
-    const reason = errorText(cause).replace(/^Cron\w+: /, '');
-    throw new ScheduleError('cron', `${reason} (${example})`, { cause });
-  }
-  // The library also accepts a date instead of an expression.
-  if (cron.getOnce() !== null)
-    throw new ScheduleError('cron', `is not a cron expression (${example})`);
-  if (cron.nextRun() === null) throw new ScheduleError('cron', 'does not match any future date');
-  return {
-    next: (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity,
-    latest(untilMs) {
-      const nextSecond = new Date(Math.floor(untilMs / 1_000) * 1_000 + 1_000);
-      return cron.previousRuns(1, nextSecond)[0]?.getTime() ?? -Infinity;
-    },
-  };
-}
-
-function checkTimezone(timeZone: string): void {
-  try {
-    new Intl.DateTimeFormat('en', { timeZone });
-  } catch (cause) {
-    const reason = `unknown time zone '${timeZone}' (example: America/New_York)`;
-    throw new ScheduleError('timezone', reason, { cause });
-  }
+  const { cronProblem, cronSchedule } = await import('./cron.js');
+  const problem = cronProblem(expression, timezone);
+  if (problem !== undefined) throw new ScheduleError(problem.key, problem.message);
+  return cronSchedule(expression, timezone);
 }

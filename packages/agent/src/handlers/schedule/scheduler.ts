@@ -41,7 +41,23 @@ export interface Progress {
  */
 export type PeerReply = Progress | 'absent' | 'silent';
 
-export interface SchedulerHost {
+type Cursor = Omit<Progress, 'isRunning'>;
+
+/** The defaults suit an entry of `handlers:`. */
+export interface SchedulerOptions {
+  /** The subject of log lines. */
+  readonly label?: string;
+  /** What the log says about an owner that is `absent`. */
+  readonly absence?: string;
+  /** Number of members that are consulted before a run and notified after it. */
+  readonly witnesses?: number;
+  /** Where to continue. By default, the schedule starts now. */
+  readonly saved?: Cursor;
+  /** Called whenever the cursor may have moved. */
+  save?(cursor: Cursor): void;
+}
+
+export interface SchedulerHost extends SchedulerOptions {
   /** The name of the handler. */
   readonly name: string;
   /** The name of this node. */
@@ -51,6 +67,8 @@ export interface SchedulerHost {
    * local node.
    */
   candidates(): readonly string[];
+  /** While this is false, a due run waits, and this node keeps its place among the candidates. */
+  isReady(): boolean;
   /**
    * Sends this node's progress to a member, and resolves to that member's progress. Never rejects.
    */
@@ -76,8 +94,10 @@ const tickMs = 1_000;
  */
 const standbyMs = 5_000;
 
-/** Number of members that are consulted before a run and notified after it. */
-const witnesses = 3;
+const defaultWitnesses = 3;
+
+const defaultAbsence =
+  "does not have this handler (configure the handler on every member that matches 'where')";
 
 /**
  * Finish times that are further in the future than this are ignored. They come from a skewed clock,
@@ -90,8 +110,8 @@ export class Scheduler {
   readonly #host: SchedulerHost;
   readonly #rareLog: RareLog;
   readonly #stopping = new AbortController();
-  #sinceMs = Date.now();
-  #finishedMs = 0;
+  #sinceMs: number;
+  #finishedMs: number;
   #isRunning = false;
   /** When this node, as a standby, last polled the members ahead of it. */
   #askedMs = 0;
@@ -105,6 +125,8 @@ export class Scheduler {
     this.#schedule = schedule;
     this.#host = host;
     this.#rareLog = new RareLog(host.log);
+    this.#sinceMs = host.saved?.sinceMs ?? Date.now();
+    this.#finishedMs = host.saved?.finishedMs ?? 0;
   }
 
   /** The next scheduled time after now; `Infinity` if there is none. */
@@ -136,7 +158,12 @@ export class Scheduler {
     this.#sinceMs = Math.min(this.#sinceMs, sinceMs);
     if (finishedMs <= Date.now() + clockSkewLimitMs)
       this.#finishedMs = Math.max(this.#finishedMs, finishedMs);
+    this.#save();
     return this.#progress;
+  }
+
+  #save(): void {
+    this.#host.save?.({ sinceMs: this.#sinceMs, finishedMs: this.#finishedMs });
   }
 
   get #progress(): Progress {
@@ -163,13 +190,14 @@ export class Scheduler {
   async #reconcile(): Promise<boolean> {
     const nowMs = Date.now();
     this.#followClock(nowMs);
-    if (nowMs < this.#dueMs) return false;
+    if (nowMs < this.#dueMs || !this.#host.isReady()) return false;
     const candidates = this.#host.candidates();
     const rank = candidates.indexOf(this.#host.self());
     if (rank === -1) {
       // Advance the cursor, so that missed runs don't accumulate while `where` doesn't match this
       // node.
       this.#sinceMs = nowMs;
+      this.#save();
       return false;
     }
     if (rank > 0 && !(await this.#areAllAbsent(candidates.slice(0, rank)))) return false;
@@ -181,7 +209,7 @@ export class Scheduler {
     );
     if (isRunningElsewhere || Date.now() < this.#dueMs || this.#stopping.signal.aborted)
       return false;
-    return this.#run();
+    return this.#host.isReady() && this.#run();
   }
 
   /** Clamps stored times in case the clock was set back. */
@@ -206,10 +234,8 @@ export class Scheduler {
         );
       if (reply !== 'absent') return false;
     }
-    const remedy = "configure the handler on every member that matches 'where'";
-    this.#warn(
-      `is running late because its owner '${ahead[0]}' does not have this handler (${remedy})`,
-    );
+    const { absence = defaultAbsence } = this.#host;
+    this.#warn(`is running late because its owner '${ahead[0]}' ${absence}`);
     return true;
   }
 
@@ -222,11 +248,13 @@ export class Scheduler {
     this.#isRunning = false;
     if (!isFinished) return false;
     this.#finishedMs = Math.max(this.#finishedMs, scheduledAt);
+    this.#save();
     await this.#exchangeWith(this.#host.candidates().filter((name) => name !== this.#host.self()));
     return true;
   }
 
   #exchangeWith(members: readonly string[]): Promise<PeerReply[]> {
+    const { witnesses = defaultWitnesses } = this.#host;
     return Promise.all(members.slice(0, witnesses).map((member) => this.#exchange(member)));
   }
 
@@ -237,6 +265,7 @@ export class Scheduler {
   }
 
   #warn(text: string): void {
-    this.#rareLog.write('WARN', printable(`agent: Scheduled handler '${this.#host.name}' ${text}`));
+    const { name, label = `agent: Scheduled handler '${name}'` } = this.#host;
+    this.#rareLog.write('WARN', printable(`${label} ${text}`));
   }
 }

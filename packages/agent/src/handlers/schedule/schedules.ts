@@ -3,7 +3,7 @@ import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
 import type { Supervise } from '../../system/supervisor.js';
 import type { Schedule, ScheduleConfig } from './schedule.js';
-import { type PeerReply, type Progress, Scheduler } from './scheduler.js';
+import { type PeerReply, type Progress, Scheduler, type SchedulerOptions } from './scheduler.js';
 
 /**
  * The request that agents use to exchange progress. The payload is `{ key, progress }`, and the
@@ -13,7 +13,7 @@ export const progressRequest = '_tserf_schedule';
 
 const exchangeTimeoutMs = 2_000;
 
-/** An entry of `handlers:` that has a schedule. */
+/** An entry of `handlers:` that has a schedule, or a plugin's scheduled task. */
 export interface ScheduledHandler {
   readonly name: string;
   readonly config: ScheduleConfig;
@@ -21,7 +21,10 @@ export interface ScheduledHandler {
   readonly isSingle: boolean;
   /** See `SchedulerHost`. */
   candidates(): readonly string[];
+  isReady?(): boolean;
   run(event: ScheduleEvent): Promise<boolean>;
+  /** Read once, when the schedule starts. */
+  readonly options?: SchedulerOptions;
 }
 
 interface SchedulesHost {
@@ -38,15 +41,18 @@ interface Active {
   readonly stopped: Promise<void>;
 }
 
-/** Manages an agent's schedulers and connects them to their counterparts on other members. */
+/** Manages the schedulers of an agent or a plugin, and connects them to those of other members. */
 export class Schedules {
   readonly #host: SchedulesHost;
+  readonly #request: string;
   #byKey = new Map<string, Active>();
   /** Schedulers removed by a reload whose last run has not finished yet. */
   readonly #removed = new Set<Active>();
 
-  constructor(host: SchedulesHost) {
+  /** @param request The name of the request that other members pass to `respond`. */
+  constructor(host: SchedulesHost, request = progressRequest) {
     this.#host = host;
+    this.#request = request;
   }
 
   /**
@@ -100,9 +106,11 @@ export class Schedules {
 
   #start(key: string, handler: ScheduledHandler): Active {
     const scheduler: Scheduler = new Scheduler(handler.schedule, {
+      ...handler.options,
       name: handler.name,
       self: () => this.#host.self().name,
       candidates: () => active.handler.candidates(),
+      isReady: () => active.handler.isReady?.() ?? true,
       exchange: (member, progress) => this.#exchange(member, key, progress),
       run: (event) => active.handler.run(event),
       log: this.#host.log,
@@ -125,7 +133,7 @@ export class Schedules {
     const { peers } = this.#host;
     const options = { timeoutMs: exchangeTimeoutMs };
     try {
-      const response = await peers.request(member, progressRequest, { key, progress }, options);
+      const response = await peers.request(member, this.#request, { key, progress }, options);
       if (response.payload === undefined) return 'absent';
       const theirs = response.json();
       return isProgress(theirs) ? theirs : 'silent';

@@ -2,6 +2,7 @@
 
 import { parseOptionsFile, z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
+import { checkSchedules } from './job-schedules.js';
 import { definitionFile, mainProcessOf, webProcess } from './names.js';
 import {
   type AppOptions,
@@ -57,7 +58,8 @@ export type Definition = Readonly<z.output<typeof writtenDefinitionSchema>>;
 /** @throws {TserfError} With the line and column of each problem. */
 export async function parseDefinition(bytes: Uint8Array): Promise<Definition> {
   const text = new TextDecoder().decode(bytes);
-  return (await parseOptionsFile(definitionFile, text, definitionSchema)) as Definition;
+  const schema = definitionSchema.superRefine(checkSchedules);
+  return (await parseOptionsFile(definitionFile, text, schema)) as Definition;
 }
 
 /**

@@ -15,7 +15,7 @@ import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './
 import { combinationProblem, definitionDiff } from './definition.js';
 import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
-import type { Layer } from './options.js';
+import type { AppOptions, Layer } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
 import { assertMainProcessStarted, companionsOf, mainServiceOf } from './processes.js';
 import {
@@ -261,6 +261,21 @@ export class App implements Resource {
   get port(): number | undefined {
     if (this.service !== this.#context.name) return undefined;
     return (this.#settings.active ?? this.#entry).port;
+  }
+
+  /** The jobs of the release that this node runs. */
+  get jobs(): AppOptions['jobs'] {
+    const isSupervised = this.#settings.active?.location.runtime === 'systemd';
+    return isSupervised ? this.#settings.options.jobs : {};
+  }
+
+  /** Runs one of `jobs` with the settings that the app was started with. See `Runtime.runJob`. */
+  async runJob(name: string, signal: AbortSignal): Promise<void> {
+    const { active } = this.#settings;
+    const job = this.jobs[name];
+    if (active === undefined || job === undefined || this.#runtime.runJob === undefined)
+      throw new StepError(`this node cannot run the job ${name}`);
+    await this.#runtime.runJob(name, job, active, signal);
   }
 
   get drainMs(): number | undefined {

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { duration, localPath, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 import { healthPathOf, healthSchema } from './health-path.js';
+import { checkSchedules, jobCronPattern, jobLimit } from './job-schedules.js';
 import { appNameSchema, processNameSchema, webProcess } from './names.js';
 import { isShared } from './shared-dirs.js';
 
@@ -32,7 +33,7 @@ const scriptSchema = z
 const commandSchema = scriptSchema.optional();
 
 /** Each process is a systemd unit and a service of the node, and each job has a schedule. */
-const limits = { processes: 16, jobs: 32 };
+const limits = { processes: 16, jobs: jobLimit };
 
 /** The node's shutdown waits for its apps. */
 const stopLimitMs = 600_000;
@@ -54,7 +55,14 @@ const runSchema = z
   .meta({ type: ['string', 'object'] });
 
 const jobSchema = z.strictObject({
-  cron: z.string().min(1).max(200).describe('When the job runs, such as `0 3 * * *`.'),
+  cron: z
+    .string()
+    .max(200)
+    .regex(
+      jobCronPattern,
+      'must have five fields, such as "30 3 * * mon-fri", or be a name such as "@daily"',
+    )
+    .describe('When the job runs, such as `0 3 * * *`.'),
   timezone: z
     .string()
     .max(100)
@@ -235,6 +243,7 @@ const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
 
 const entrySchema = z.strictObject(layerShape).superRefine((entry, context) => {
   for (const problem of layerProblems(entry)) context.addIssue({ code: 'custom', ...problem });
+  checkSchedules(entry, context);
 });
 
 export interface OptionProblem {

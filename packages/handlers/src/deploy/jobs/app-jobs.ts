@@ -1,0 +1,122 @@
+// See docs/plugins/deploy.md, "Jobs".
+
+import {
+  type HandlerContext,
+  nodesWithPlugin,
+  reasonOf,
+  type ScheduledTask,
+  ScheduledTasks,
+  shellWord,
+} from '@tserf/agent/plugin';
+import type { Rollouts } from '@tserf/rollout';
+import type { App } from '../app/life-cycle.js';
+import type { Job } from '../app/options.js';
+import { kind } from '../protocol.js';
+import { failoverOrder, type JobNode, jobNodes, mayRunJobs } from './placement.js';
+
+interface JobsParts extends Pick<Rollouts, 'standing'> {
+  /** Returns the apps of the current configuration, by name. */
+  apps(): ReadonlyMap<string, Pick<App, 'jobs' | 'runJob'>>;
+}
+
+/** The number of jobs that one app runs at a time on this node. Others wait for their turn. */
+const runningLimit = 8;
+
+/** Leaves room for the remedy in a warning. */
+const reasonLimit = 200;
+
+/** Keeps the scheduled tasks in line with the jobs of the releases that this node runs. */
+export class AppJobs {
+  readonly #context: HandlerContext;
+  readonly #parts: JobsParts;
+  readonly #tasks: ScheduledTasks;
+  /** The scheduled jobs, by app. */
+  #jobs: ReadonlyMap<string, App['jobs']> = new Map();
+  /** The nodes of each app that has jobs. Empty until this node knows the cluster. */
+  #nodes: ReadonlyMap<string, readonly JobNode[]> = new Map();
+  readonly #runs = new Set<{ readonly app: string }>();
+
+  static async open(context: HandlerContext, parts: JobsParts): Promise<AppJobs> {
+    return new AppJobs(context, parts, await ScheduledTasks.open(context, 'deploy-jobs'));
+  }
+
+  private constructor(context: HandlerContext, parts: JobsParts, tasks: ScheduledTasks) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#tasks = tasks;
+  }
+
+  start(): void {
+    void this.#context.supervise('scheduling jobs', () => {
+      this.#schedule();
+      return this.#findNodes();
+    });
+  }
+
+  #schedule(): void {
+    const jobs = [...this.#parts.apps()].map(([name, app]) => {
+      // A release that fails its check must not reset the jobs of the one that comes back.
+      const kept = this.#parts.standing(name) === 'unsettled' ? this.#jobs.get(name) : undefined;
+      return [name, kept ?? app.jobs] as const;
+    });
+    this.#jobs = new Map(jobs);
+    this.#tasks.set(
+      jobs.flatMap(([app, byName]) =>
+        Object.entries(byName).map(([name, job]) => this.#taskFor(app, name, job)),
+      ),
+    );
+  }
+
+  async #findNodes(): Promise<void> {
+    const apps = [...this.#jobs].flatMap(([app, jobs]) =>
+      Object.keys(jobs).length > 0 ? app : [],
+    );
+    if (apps.length === 0) return;
+    const status = await this.#context.status();
+    if (!status.isSettled) return;
+    const inventory = nodesWithPlugin(await this.#context.inventory(), kind.plugin);
+    this.#nodes = new Map(apps.map((app) => [app, jobNodes(app, inventory, status)]));
+  }
+
+  #taskFor(app: string, job: string, definition: Job): ScheduledTask {
+    const name = `job.${app}.${job}`;
+    const isCurrent = () => this.#parts.apps().get(app)?.jobs[job] === definition;
+    return {
+      name,
+      cron: definition.cron,
+      timezone: definition.timezone,
+      nodes: () => failoverOrder(name, this.#nodes.get(app) ?? []),
+      isReady: () => isCurrent() && this.#mayStart(app),
+      run: () => this.#run(app, job),
+    };
+  }
+
+  #mayStart(app: string): boolean {
+    const { self, leases } = this.#context;
+    const standing = this.#parts.standing(app);
+    const nodes = this.#nodes.get(app) ?? [];
+    const own = nodes.find(({ name }) => name === self.name);
+    if (own === undefined || standing === 'unsettled') return false;
+    if (leases?.recordOf(self.name)?.type === 'retired') return false;
+    if ([...this.#runs].filter((run) => run.app === app).length >= runningLimit) return false;
+    return mayRunJobs({ ...own, isBehind: standing === 'behind' }, nodes);
+  }
+
+  async #run(app: string, job: string): Promise<void> {
+    const { self, log, signal } = this.#context;
+    const run = { app };
+    this.#runs.add(run);
+    log.info(`${app}: running the job ${job}`);
+    try {
+      await this.#parts.apps().get(app)?.runJob(job, signal);
+      log.info(`${app}: the job ${job} has succeeded`);
+    } catch (cause) {
+      const reason = reasonOf(cause).slice(0, reasonLimit);
+      if (!signal.aborted) log.error(`${app}: ${reason}`);
+      const command = `tserf logs ${app} -to name=${shellWord(self.name)}`;
+      throw new Error(`${reason} (to see its output, run "${command}")`);
+    } finally {
+      this.#runs.delete(run);
+    }
+  }
+}
