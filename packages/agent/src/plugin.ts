@@ -161,7 +161,7 @@ export {
 export { propagationMs } from './health/service-report.js';
 export { maintenanceLimits } from './maintenance/command.js';
 export { maintenanceProtocol } from './maintenance/protocol.js';
-export type { NodeRecord } from './node/node-record.js';
+export { type NodeRecord, retireLimitMs } from './node/node-record.js';
 
 // Queries for agent reports, for use with `ask`, and their types.
 

@@ -1,11 +1,13 @@
 import type { GaugeRecord, Permission } from '@tserf/client';
 import type { IncomingRequest, Payload, QueryEvent } from '@tserf/core';
-import { printable, RequestRefusal } from '@tserf/core/internal';
+import { printable, RequestRefusal, within } from '@tserf/core/internal';
 import type { ServiceStatus, Warning } from '../health/protocol.js';
+import { type RetirementReport, retireLimitMs } from '../node/node-record.js';
 import type { PluginRequest } from '../node/service.js';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import { failure, findCall, type Outcome } from '../plugins/calls.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
+import { reasonOf } from '../system/reason-of.js';
 import type { EventGate } from './event-gate.js';
 import type { QueryQueue } from './query-queue.js';
 
@@ -115,6 +117,20 @@ export class RunningPlugins {
 
   warnings(): Warning[] {
     return this.#runners().flatMap(({ services }) => services.warnings());
+  }
+
+  /** Has all plugins stop what they run on this node for good. Never rejects. */
+  async retire(): Promise<RetirementReport> {
+    const notes: string[] = [];
+    const problems: string[] = [];
+    const retire = async (runner: PluginRunner) => {
+      const late = 'it has not finished in time';
+      const result = await within(retireLimitMs, runner.retire().catch(reasonOf), late);
+      if (typeof result === 'string') problems.push(`${runner.name}: ${result}`);
+      else notes.push(...result.map((note) => `${runner.name}: ${note}`));
+    };
+    await Promise.all(this.#runners().map(retire));
+    return { notes, problems };
   }
 
   /** The roles that the plugins check in signed commands. */

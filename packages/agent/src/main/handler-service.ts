@@ -71,11 +71,12 @@ export async function startHandlers(
     handlerWarnings: () => handlers.warnings(),
     hasJoined: async () => hasMetOthers(agent) || readiness.check(),
   });
-  const maintenance = new MaintenanceService(agent, {
+  const maintenance: MaintenanceService = new MaintenanceService(agent, {
     store: records,
     services,
     inventory: () => status.nodes(),
     knownNodes: () => status.knownNodes(),
+    retirePlugins: () => configured.then(() => handlers.plugins.retire()),
     operators() {
       if (!agent.config.operators) return undefined;
       // Throw instead of returning undefined, which would mean that commands need no signature.
@@ -145,7 +146,8 @@ export async function startHandlers(
   };
   const { startupGraceMs } = agent.config;
   services.beginStartup(startupGraceMs);
-  await configure(agent.config);
+  const configured = configure(agent.config);
+  await configured;
   void handlers.started(startupGraceMs).then(() => services.endStartup());
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
   return {

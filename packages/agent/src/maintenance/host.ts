@@ -8,6 +8,7 @@ import {
 } from '@tserf/client';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
+import type { RetirementReport } from '../node/node-record.js';
 import type { TimelineNote } from '../node/timeline.js';
 import type { InventoryNode } from '../status/protocol.js';
 import type { AgentClock } from '../system/clock.js';
@@ -48,6 +49,8 @@ export interface MaintenanceHost {
   applyOwnRecord(): Promise<{ readonly isDrained: boolean; readonly problem?: string | undefined }>;
   /** Removes a member from every node's member list. */
   prune(node: string): Promise<void>;
+  /** Has the plugins stop what they run on this node for good. */
+  retirePlugins(): Promise<RetirementReport>;
   /** Leaves the cluster and stops the agent. */
   exit(): Promise<void>;
   timeline(note: TimelineNote): void;

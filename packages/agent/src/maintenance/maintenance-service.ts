@@ -20,7 +20,10 @@ import { setOwnTags } from './own-record.js';
 const recheckMs = 10_000;
 
 interface MaintenanceParts
-  extends Pick<MaintenanceHost, 'store' | 'operators' | 'inventory' | 'knownNodes'> {
+  extends Pick<
+    MaintenanceHost,
+    'store' | 'operators' | 'inventory' | 'knownNodes' | 'retirePlugins'
+  > {
   readonly services: NodeServices;
 }
 
@@ -89,7 +92,7 @@ export class MaintenanceService {
 
   #host(): MaintenanceHost {
     const agent = this.#agent;
-    const { store, services, operators, inventory, knownNodes } = this.#parts;
+    const { store, services, operators, inventory, knownNodes, retirePlugins } = this.#parts;
     const { node: self, encryptionKey, keyringFile } = agent.config;
     const isEncrypted = encryptionKey !== undefined || keyringFile !== undefined;
     return {
@@ -108,6 +111,7 @@ export class MaintenanceService {
       services: () => services.names(),
       applyOwnRecord: () => this.#applyOwnRecord(),
       prune: (node) => agent.forceLeave(node, { prune: true }),
+      retirePlugins,
       exit: () => agent.leave().finally(() => agent.shutdown()),
       timeline: (note) => agent.timeline.add(timelineEntry(note, 'maintenance', self)),
     };

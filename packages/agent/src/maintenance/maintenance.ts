@@ -1,13 +1,19 @@
-import { printable } from '@tserf/core/internal';
+import { firstItems, printable } from '@tserf/core/internal';
 import { serviceLimit } from '../health/protocol.js';
 import { propagationMs } from '../health/service-report.js';
+import type { RetirementReport } from '../node/node-record.js';
 import type { CallFunctions } from '../plugins/calls.js';
 import { reasonOf } from '../system/reason-of.js';
 import { admit } from './admission.js';
 import { MaintenanceAntiEntropy } from './anti-entropy.js';
 import { checkCommand, submitCommand } from './coordinator.js';
 import { liveNames, type MaintenanceHost } from './host.js';
-import { type maintenanceProtocol, messageLimit, type StoreReply } from './protocol.js';
+import {
+  type maintenanceProtocol,
+  messageLimit,
+  reportLimit,
+  type StoreReply,
+} from './protocol.js';
 import { trustedUntilMs } from './verifier.js';
 
 /** The average interval between two rounds of anti-entropy and housekeeping. */
@@ -18,6 +24,9 @@ const roundMs = 10_000;
  * reacts, the periodic rounds do the work later.
  */
 const reactingMembers = 4;
+
+/** How long a retired node waits for `tserf retire` to fetch its report, and how often it looks. */
+const reportWaitMs = { limit: 5_000, poll: 500 };
 
 type Protocol = typeof maintenanceProtocol;
 
@@ -43,6 +52,12 @@ export class Maintenance {
       return { services: this.#host.services().slice(0, serviceLimit), firstStartMs, remainingMs };
     },
     store: ({ text }) => this.#store(text),
+    retirement: () => {
+      if (!this.#isRetiring) return { status: 'not-retired' };
+      if (this.#report === undefined) return { status: 'stopping' };
+      this.#isReportFetched = true;
+      return { status: 'finished', ...this.#report };
+    },
     compare: ({ digest, isReply }, { from }) => {
       if (digest === this.#antiEntropy.digest) return [];
       if (!isReply) this.#inBackground(this.#antiEntropy.compareWith(from, { isReply: true }));
@@ -55,12 +70,15 @@ export class Maintenance {
   readonly #submissions = new Set<Promise<unknown>>();
   #hasRounds = false;
   #isRetiring = false;
+  #report: RetirementReport | undefined;
+  #isReportFetched = false;
   #saveProblem: string | undefined;
 
   constructor(host: MaintenanceHost) {
     this.#host = host;
     this.#antiEntropy = new MaintenanceAntiEntropy(host, () => this.#settle());
     this.#startRounds();
+    if (host.store.isRetiring) this.#inBackground(this.#settle());
   }
 
   /**
@@ -108,9 +126,28 @@ export class Maintenance {
       `agent: ${printable(host.store.own?.by ?? '')} has retired this node, so it is leaving the cluster`,
     );
     await host.clock.pause(propagationMs, host.signal);
+    if (host.signal.aborted) return;
+    this.#report = await this.#retirePlugins();
     // The command may have been submitted through this agent, so let that request finish.
     await Promise.allSettled(this.#submissions);
+    const { limit, poll } = reportWaitMs;
+    for (let waitedMs = 0; !this.#isReportFetched && waitedMs < limit; waitedMs += poll)
+      await host.clock.pause(poll, host.signal);
     if (!host.signal.aborted) await host.exit();
+  }
+
+  async #retirePlugins(): Promise<RetirementReport> {
+    const host = this.#host;
+    const { notes, problems } = await host.retirePlugins();
+    for (const note of notes) host.log('INFO', `agent: ${printable(note)}`);
+    for (const problem of problems) host.log('ERR', `agent: ${printable(problem)}`);
+    if (problems.length === 0 && !host.signal.aborted) {
+      host.store.finishRetiring();
+      await this.#settle();
+    }
+    const clipped = (lines: readonly string[]) =>
+      firstItems(lines, reportLimit).map((line) => line.slice(0, messageLimit));
+    return { notes: clipped(notes), problems: clipped(problems) };
   }
 
   #startRounds(): void {

@@ -26,7 +26,8 @@ export async function openRecords(
   const file = await stateFiles.open(join(dir, '.node-records'), recordsFormat);
   const store = new RecordStore(node, file);
   const { own } = store;
-  if (own?.type === 'retired') {
+  // After a retirement that has failed or was interrupted, the agent starts in order to finish it.
+  if (own?.type === 'retired' && !store.isRetiring) {
     const message = `This node was retired by ${printable(own.by)} at ${shortTime(own.atMs)}`;
     const remedy = `to let it join as a new node, delete ${store.path}`;
     throw new AgentStartError('RETIRED', message, { remedy });

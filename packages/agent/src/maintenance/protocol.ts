@@ -12,10 +12,17 @@ export const fetchLimit = 50;
 /** Maximum length of a reason in a reply. */
 export const messageLimit = 1_000;
 
+/** Maximum number of notes, and of problems, that a retired node reports. */
+export const reportLimit = 100;
+
 const name = z.string().min(1).max(maintenanceLimits.nameLength);
 const text = z.string().max(maintenanceLimits.textBytes);
 const time = z.int().nonnegative().max(8.64e15);
 const message = z.string().max(messageLimit);
+const lines = z
+  .array(message)
+  .max(reportLimit + 1)
+  .readonly();
 const key = z.string().max(32);
 
 const recordFields = { node: name, by: z.string(), atMs: time };
@@ -62,6 +69,7 @@ export type StoreReply = z.output<typeof storeReplySchema>;
  * ```text
  * client → agent:   check → ready, (the operator signs), submit → done
  * agent → members:  describe, (leases), store
+ * client → node:    retirement → stopping, …, finished
  * anti-entropy:     compare → keys, fetch → records
  * ```
  */
@@ -120,6 +128,16 @@ export const maintenanceProtocol = defineProtocol({
       }),
     },
     store: { permission: 'member', input: z.object({ text }), output: storeReplySchema },
+    /** Asks a retired member whether its plugins have stopped what they run. */
+    retirement: {
+      permission: 'read',
+      input: z.object({}),
+      output: z.discriminatedUnion('status', [
+        z.object({ status: z.literal('not-retired') }),
+        z.object({ status: z.literal('stopping') }),
+        z.object({ status: z.literal('finished'), notes: lines, problems: lines }),
+      ]),
+    },
     /**
      * Lists the member's record keys if its digest differs. In that case it also starts a
      * comparison with the sender, unless `isReply` is set.

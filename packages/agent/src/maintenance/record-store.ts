@@ -19,6 +19,7 @@ export class RecordStore {
    * for a previous machine.
    */
   #firstStartMs: number;
+  #hasFinishedRetiring = false;
   /** The latest write, unless it has failed. */
   #written: { readonly json: string; readonly done: Promise<void> } | undefined;
 
@@ -34,6 +35,7 @@ export class RecordStore {
       const command = parseNodeCommand(text);
       if (command !== undefined) this.table.put({ ...rest, command });
     }
+    this.#hasFinishedRetiring = this.own?.type === 'retired' && !saved.isRetiring;
     this.#written = { json: JSON.stringify(saved), done: Promise.resolve() };
   }
 
@@ -48,6 +50,15 @@ export class RecordStore {
   /** The record in effect for this node. */
   get own(): NodeRecord | undefined {
     return this.effectOn(this.#self);
+  }
+
+  /** Whether this node is retired, but its plugins have yet to stop what they run. */
+  get isRetiring(): boolean {
+    return this.own?.type === 'retired' && !this.#hasFinishedRetiring;
+  }
+
+  finishRetiring(): void {
+    this.#hasFinishedRetiring = true;
   }
 
   effectOn(node: string): NodeRecord | undefined {
@@ -70,7 +81,8 @@ export class RecordStore {
   /** Writes the file if anything has changed. Resolves to the reason if that fails. */
   async save(): Promise<string | undefined> {
     const records = this.table.all.map(({ command, ...rest }) => ({ text: command.text, ...rest }));
-    const saved = { firstStartMs: this.#firstStartMs, records };
+    const { firstStartMs, isRetiring } = this;
+    const saved = { firstStartMs, records, ...(isRetiring && { isRetiring }) };
     const json = JSON.stringify(saved);
     if (this.#written?.json !== json) this.#written = { json, done: this.#file.write(saved) };
     try {

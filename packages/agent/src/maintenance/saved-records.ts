@@ -8,6 +8,8 @@ type SavedRecord = Omit<StoredRecord, 'command'> & { readonly text: string };
 
 export interface SavedRecords {
   readonly firstStartMs: number;
+  /** See `RecordStore.isRetiring`. */
+  readonly isRetiring?: boolean;
   readonly records: readonly SavedRecord[];
 }
 
@@ -22,16 +24,20 @@ export const recordsFormat: StateFormat<SavedRecords | undefined> = {
   empty: undefined,
   fallback: { firstStartMs: unknownStartMs, records: [] },
   salvage(data) {
-    const { firstStartMs, records } = Object(data);
-    return parseRecords({ firstStartMs, records: validEntries({ parse: parseRecord }, records) });
+    const { records, ...rest } = Object(data);
+    return parseRecords({ ...rest, records: validEntries({ parse: parseRecord }, records) });
   },
 };
 
 function parseRecords(data: unknown): SavedRecords {
-  const { firstStartMs, records } = Object(data);
+  const { firstStartMs, records, isRetiring } = Object(data);
   if (!Number.isInteger(firstStartMs) || !Array.isArray(records))
     throw new TypeError('invalid records');
-  return { firstStartMs, records: records.map(parseRecord) };
+  return {
+    firstStartMs,
+    records: records.map(parseRecord),
+    ...(isRetiring === true && { isRetiring }),
+  };
 }
 
 function parseRecord(data: unknown): SavedRecord {

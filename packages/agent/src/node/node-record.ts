@@ -11,3 +11,13 @@ export type NodeRecord = {
   | { readonly type: 'maintenance'; readonly untilMs: number; readonly reason?: string | undefined }
   | { readonly type: 'retired' }
 );
+
+/** What the plugins of a retired node have said about stopping what they run. */
+export interface RetirementReport {
+  readonly notes: readonly string[];
+  /** Why something may still be running. */
+  readonly problems: readonly string[];
+}
+
+/** How long the plugins of a retired node may take to stop what they run. */
+export const retireLimitMs = 900_000;

@@ -29,6 +29,14 @@ export interface HandlerFunctions<Options = unknown> {
    */
   reconfigure?(context: HandlerContext<Options>, before: Options): MaybePromise<void>;
   /**
+   * Called when this node has been retired and drained. Use it to stop for good whatever would outlive
+   * the agent. The plugin's signal is already aborted, and `stop` follows. It may take 15 minutes. If
+   * it throws or is interrupted, it runs again at the agent's next start.
+   *
+   * @returns Lines for `tserf retire` to print.
+   */
+  onRetire?(): MaybePromise<readonly string[] | undefined>;
+  /**
    * Called once, after all other callbacks have finished. Use it to close whatever `setup` opened.
    */
   stop?(): MaybePromise<void>;

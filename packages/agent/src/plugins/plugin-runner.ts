@@ -122,6 +122,7 @@ export class PluginRunner {
   /** Why the latest `setup` failed. */
   #setupError: string | undefined;
   #isReady = false;
+  #isRetired = false;
   #hasThreadExited = false;
   #setup: Promise<void> | undefined;
   #teardown: Promise<true> | undefined;
@@ -273,6 +274,7 @@ export class PluginRunner {
 
   async run(event: HandlerEvent, signal: AbortSignal): Promise<void> {
     await this.ready();
+    if (this.#isRetired) return;
     signal.throwIfAborted();
     const ending = this.#ending.signal;
     if (ending.aborted) throw new Error('the plugin was stopped before it could handle the event');
@@ -376,6 +378,19 @@ export class PluginRunner {
       }
     })();
     return true;
+  }
+
+  /** Ends the work of a plugin that has `onRetire`, and resolves to that function's notes. */
+  async retire(): Promise<readonly string[]> {
+    await this.ready();
+    const { onRetire } = this.#functions;
+    if (onRetire === undefined) return [];
+    this.#isRetired = true;
+    this.#ending.abort();
+    // Services that are stopped on purpose must not be reported as down.
+    await this.services.stop();
+    const notes = await onRetire();
+    return Array.isArray(notes) ? notes : [];
   }
 
   /** Resolves once the plugin has stopped, or after `limitMs`. Idempotent. */

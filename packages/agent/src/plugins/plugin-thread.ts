@@ -176,6 +176,10 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
       plugin = await loadPlugin(config);
       return resultOf(async () => functions.reconfigure?.(context, options));
     },
+    retire() {
+      stopping.abort();
+      return resultOf(async () => functions.onRetire?.());
+    },
     stop() {
       stopping.abort();
       return resultOf(async () => functions.stop?.());

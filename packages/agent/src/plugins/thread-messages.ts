@@ -83,6 +83,7 @@ export interface ThreadFunctions {
   /** Reads a pool. `abort` with the same id aborts its signal. */
   readPool(id: number, name: string): Promise<PoolReading>;
   reconfigure(config: PluginConfig): Promise<Result>;
+  retire(): Promise<Result>;
   stop(): Promise<Result>;
 }
 

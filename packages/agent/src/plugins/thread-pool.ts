@@ -149,6 +149,11 @@ export class PluginThreads {
     for (const thread of this.#threads) unwrapped(await thread.reconfigure(config));
   }
 
+  async retire(): Promise<string[]> {
+    const results = await Promise.all([...this.#threads].map((thread) => thread.retire()));
+    return [...new Set(results.map(unwrapped).filter(Array.isArray).flat())];
+  }
+
   async stop(): Promise<void> {
     const stops = [...this.#threads].map(async (thread) => unwrapped(await thread.stop()));
     try {

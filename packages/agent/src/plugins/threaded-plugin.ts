@@ -80,6 +80,7 @@ function definitionOf({ name }: PluginShape): HandlerDefinition {
         onQuery: onEvent,
         onSchedule: onEvent,
         reconfigure: () => threads.reconfigure(),
+        onRetire: () => threads.retire(),
         stop: () => threads.stop(),
       };
       const names = ['stop', ...threads.names];

@@ -390,6 +390,11 @@ export class TestHandler {
     await this.#runner.ready();
   }
 
+  /** Simulates the retirement of this node. Resolves to the lines that `onRetire` returns. */
+  retire(): Promise<readonly string[]> {
+    return this.#runner.retire();
+  }
+
   /** Stops the handler as the agent does, by aborting its signal and calling its `stop`. */
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);

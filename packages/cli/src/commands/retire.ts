@@ -1,10 +1,11 @@
 import { defineAgentCommand, type RpcClient, showValue, signerFlags } from '@tserf/command';
 import { errorCode } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
+import { awaitStop, offline } from '../maintenance/retirement.js';
 import { submitIntent } from '../maintenance/submit.js';
 
 const reminder = [
-  'Power the machine off or wipe it: its apps may still be running, and it still has the gossip key and its secrets.',
+  'Power the machine off or wipe it: it still has the gossip key and its secrets.',
   'Before you wipe it, save what you need from the shared directories and volumes of its apps. tserf has not copied them to other nodes.',
   'If the machine leaves your control, run "tserf keys rotate", change those secrets, and remove the node from your recipients. For details, see:',
   'docs/guides/security.md#a-compromised-server',
@@ -13,7 +14,7 @@ const reminder = [
 export const command = defineAgentCommand({
   usage: 'retire [options] node',
   description: [
-    'Removes a node permanently, so that it no longer counts toward any service or triggers alerts. A live node is drained and leaves the cluster, and its agent refuses to start again. A new machine can reuse the name.',
+    'Removes a node permanently, so that it no longer counts toward any service or triggers alerts. A live node is drained, stops the apps that tserf runs, and leaves the cluster, and its agent refuses to start again. A new machine can reuse the name.',
     'Waits for any running rollout to finish, and refuses to remove the last node serving a service. Requires the role retire.NODE@tserf.',
   ],
   argument: 'node',
@@ -25,6 +26,8 @@ export const command = defineAgentCommand({
     const isOwnAgent = (await client.stats())['agent']?.['name'] === node;
     const allowDowntime = context.flags['allow-downtime'];
     const delivery = await submitIntent(context, client, { verb: 'retire', node, allowDowntime });
+    const stop =
+      delivery.isDrained === undefined ? offline : await awaitStop(client, node, context.io);
     const isGone = await (isOwnAgent
       ? waitForExit(client, node)
       : waitForMember(client, node, (member) => member === undefined));
@@ -32,9 +35,9 @@ export const command = defineAgentCommand({
       ? 'and has been removed from the cluster'
       : 'but is still a member: stop its agent';
     return resultOf(delivery, {
-      isComplete: isGone,
-      lines: [`${showValue(node)} is retired, ${state}.`, ...reminder],
-      json: { node, removed: isGone },
+      isComplete: isGone && (stop.state === 'finished' || stop.state === 'offline'),
+      lines: [`${showValue(node)} is retired, ${state}.`, ...stop.lines, ...reminder],
+      json: { node, removed: isGone, shutdown: stop.state, notes: stop.lines },
     });
   },
 });

@@ -10,7 +10,7 @@ import { appNameSchema, nameSchema } from './app/names.js';
 import { optionsSchema } from './app/options.js';
 import { assignPorts } from './app/ports.js';
 import { reviewApps } from './app/review.js';
-import { hasSettings } from './app/settings.js';
+import { appsWithSettings, hasSettings } from './app/settings.js';
 import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { createApp, openAppFiles } from './create-app.js';
@@ -19,6 +19,7 @@ import { logsProtocol } from './logs/protocol.js';
 import { logsTask } from './logs/task.js';
 import { kind } from './protocol.js';
 import { removalProtocol } from './removal/protocol.js';
+import { stopApps } from './removal/retirement.js';
 import { removalTask } from './removal/task.js';
 import { resolveContent } from './resolve-content.js';
 import { appOf } from './secrets/names.js';
@@ -123,6 +124,12 @@ export default defineRolloutPlugin({
           wait: refreshMs,
         });
       },
+      async onRetire() {
+        // An app whose entry has been deleted is still running.
+        const orphans = (await appsWithSettings(context.dir)).filter((name) => !apps.has(name));
+        const entries = Object.fromEntries(orphans.map((name) => [name, {}]));
+        return stopApps(new Map([...apps, ...(await appsOf(context, secrets, entries))]));
+      },
       async stop() {
         await Promise.all([logs.stop(), removals.stop()]);
       },
@@ -136,11 +143,12 @@ const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
 async function appsOf(
   context: RolloutContext<z.output<typeof optionsSchema>>,
   secrets: Secrets,
+  entries = context.options.apps,
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
   const identity = [context.self.name, hostname(), ...ownAddresses()];
   const opened = await Promise.all(
-    Object.entries(context.options.apps).map(async ([name, entry]) => {
+    Object.entries(entries).map(async ([name, entry]) => {
       const files = await openAppFiles(context, name);
       return { name, entry, files, activePort: files.settings.salvaged.active?.port };
     }),

@@ -206,6 +206,10 @@ async function start(
       await functions.reconfigure?.(context);
       await engine.configured();
     },
+    async onRetire() {
+      await engine.stop();
+      return functions.onRetire?.();
+    },
     async stop() {
       await Promise.all([functions.stop?.(), engine.stop()]);
       content.stop();

@@ -126,6 +126,8 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    * rollouts continue.
    */
   reconfigure?(context: RolloutContext<Options>): MaybePromise<void>;
+  /** Called when this node has been retired, as in `defineHandler`, once no step is running. */
+  onRetire?(): MaybePromise<readonly string[] | undefined>;
   /** Called when the plugin stops. */
   stop?(): MaybePromise<void>;
 }

@@ -213,6 +213,11 @@ export class App implements Resource {
     return this.#list.all;
   }
 
+  /** Stops the app and its jobs permanently, but keeps its releases and data. Idempotent. */
+  stop(signal: AbortSignal): Promise<Removal> {
+    return this.#runtime.remove([], { deletesData: false, signal });
+  }
+
   /** Stops the app permanently and deletes its releases. Idempotent. */
   async remove(options: RemoveOptions): Promise<Removal> {
     this.#settings.assertReadable();

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -311,6 +312,11 @@ export class AppSettings {
 /** Whether an app has been started on this node, and not removed. */
 export function hasSettings(stateDir: string, app: string): boolean {
   return existsSync(join(stateDir, `settings-${app}.json`));
+}
+
+/** Lists the apps for which `hasSettings` is true. */
+export async function appsWithSettings(stateDir: string): Promise<string[]> {
+  return (await readdir(stateDir)).flatMap((file) => /^settings-(.+)\.json$/.exec(file)?.[1] ?? []);
 }
 
 /** The environment for an app and its commands. Secrets override `env`, but not the port. */
