@@ -14,10 +14,15 @@ vi.setConfig({ testTimeout: 120_000 });
 const shop = defineHandler({
   name: 'shop',
   options: z.object({ dir: z.string() }),
-  setup({ services, options }) {
+  setup({ services, options, self }) {
     const check = () => !existsSync(join(options.dir, 'broken'));
     services.watch('shop', check, { everyMs: 100, failures: 1, recoveries: 1, assumeUp: true });
-    return {};
+    return {
+      onRetire() {
+        if (existsSync(join(options.dir, 'stuck'))) throw new Error('it is stuck');
+        return [`stopped with drain=${self.tags['drain']}`];
+      },
+    };
   },
 });
 
@@ -124,8 +129,7 @@ test('maintenance expires automatically, and needs no signature without operator
   await invokeCommand(maintenance, ['solo', '-for=5s', '-allow-downtime'], { env: solo.env() });
 
   expect(solo.log).toContainEqual(expect.stringContaining('Maintenance of solo until'));
-  await waitFor(() => solo.member.tags['drain'] === undefined);
-  expect(solo.member.tags).toEqual({});
+  await waitFor(() => Object.keys(solo.member.tags).length === 0);
 });
 
 test('a retired node leaves and refuses to start, but a new machine can take its name', async () => {
@@ -137,6 +141,7 @@ test('a retired node leaves and refuses to start, but a new machine can take its
   const retired = await invokeCommand(retire, ['web-2'], { env: two.env(ada) });
 
   expect(retired).toMatchObject({ code: 0, stdout: expect.stringContaining('tserf keys rotate') });
+  expect(retired.stdout).toContain('shop: stopped with drain=true');
   await waitFor(() => seenBy(one, 'web-2') === undefined);
   expect(await names()).toEqual(['web-1']);
   await two.stop();
@@ -148,6 +153,23 @@ test('a retired node leaves and refuses to start, but a new machine can take its
   expect(two.member).toMatchObject({ status: 'alive', tags: {} });
 });
 
+test('a node that cannot stop its apps fails the command, and tries again when it starts', async () => {
+  await using cluster = await start(['web-1', 'web-2'], [ada]);
+  const two = cluster.node('web-2');
+  writeFileSync(join(two.dir, 'stuck'), '');
+
+  const retired = await invokeCommand(retire, ['web-2'], { env: cluster.node('web-1').env(ada) });
+
+  expect(retired).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('Problem: shop: it is stuck'),
+  });
+  await two.stop();
+  rmSync(join(two.dir, 'stuck'));
+  await Promise.allSettled([two.start()]);
+  await waitFor(() => two.log.some((line) => line.includes('shop: stopped with drain=true')));
+});
+
 test('a node that was retired while offline is removed again when it returns', async () => {
   await using cluster = await start(['web-1', 'web-2'], [ada]);
   const one = cluster.node('web-1');
@@ -156,10 +178,16 @@ test('a node that was retired while offline is removed again when it returns', a
   await waitFor(() => seenBy(one, 'web-2')?.status !== 'alive');
 
   const retired = await invokeCommand(retire, ['web-2', '-format=json'], { env: one.env(ada) });
-  expect(JSON.parse(retired.stdout)).toMatchObject({ ok: true, removed: true, stored_on: 1 });
+  expect(JSON.parse(retired.stdout)).toMatchObject({
+    ok: true,
+    removed: true,
+    shutdown: 'offline',
+    stored_on: 1,
+  });
 
   // On a slow machine, the node may leave again before it has finished starting.
   await Promise.allSettled([two.start()]);
   await waitFor(() => two.log.some((line) => line.includes('ada has retired this node')));
+  await waitFor(() => two.log.some((line) => line.includes('shop: stopped')));
   await waitFor(() => seenBy(one, 'web-2') === undefined);
 });

@@ -149,7 +149,7 @@ describe('retirement', () => {
       isDrained: true,
     });
     expect(cluster.web(2).status).toBe('alive');
-    await run(5 * second);
+    await run(10 * second);
     expect(cluster.web(2).status).toBe('pruned');
   });
 
@@ -161,7 +161,7 @@ describe('retirement', () => {
 
     await run(hour);
     await cluster.web(2).start();
-    await run(5 * second);
+    await run(10 * second);
 
     expect(cluster.web(2).status).toBe('pruned');
   });
@@ -185,7 +185,7 @@ describe('retirement', () => {
     expect(cluster.nodes.flatMap(({ records }) => records)).toEqual([]);
 
     await cluster.web(1).submit(command('retire', 'web-2'));
-    await run(5 * second);
+    await run(10 * second);
     expect(two.status).toBe('pruned');
   });
 });

@@ -101,6 +101,7 @@ export class VirtualNode {
       async prune(name) {
         cluster.node(name).status = 'pruned';
       },
+      retirePlugins: async () => ({ notes: [], problems: [] }),
       exit: async () => this.stop('left'),
     });
     const leases = new LeaseTable({

@@ -66,6 +66,7 @@ export class AgentMaintenance {
       services: () => agent.services.list().map(({ name }) => name),
       applyOwnRecord: async () => this.#applyOwnRecord(),
       prune: async (node) => world.reap(world.machine(node)),
+      retirePlugins: async () => ({ notes: [], problems: [] }),
       exit: async () => machine.leave(),
       timeline() {},
     });

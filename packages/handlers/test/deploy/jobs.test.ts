@@ -1,0 +1,282 @@
+// Jobs under systemd are tested in test/debian.
+
+import {
+  abortable,
+  defineHandler,
+  type HandlerContext,
+  type NodeRecord,
+  pause,
+  type StateFile,
+  type StateFormat,
+} from '@tserf/agent/plugin';
+import { TestHandler, testMember } from '@tserf/agent/testing';
+import type { Rollouts } from '@tserf/rollout';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { parseDefinition, writtenDefinitionSchema } from '../../src/deploy/app/definition.js';
+import { type Job, optionsSchema } from '../../src/deploy/app/options.js';
+import { AppJobs } from '../../src/deploy/jobs/app-jobs.js';
+import { failoverOrder } from '../../src/deploy/jobs/placement.js';
+
+const startMs = Date.UTC(2030, 0, 1);
+const until = (second: number) =>
+  vi.advanceTimersByTimeAsync(startMs + second * 1_000 - Date.now());
+const job = (run: string, cron = '*/5 * * * *'): Job => ({
+  cron,
+  timezone: 'UTC',
+  run,
+  timeout: 1,
+});
+
+/** A node with the app `shop`. Its jobs take 20 seconds, and the command `false` fails. */
+class Server {
+  jobs: Record<string, Job> = { report: job('v1') };
+  standing: ReturnType<Rollouts['standing']> = 'current';
+  service = 'shop';
+  condition: 'ready' | 'empty' = 'ready';
+  isInMaintenance = false;
+  handler: TestHandler | undefined;
+  stoppedMs: number | undefined;
+  /** The command of each run, and the second at which it started. */
+  readonly runs: [string, number][] = [];
+  readonly name: string;
+  readonly #all: readonly Server[];
+  #saved: unknown;
+
+  constructor(name: string, all: readonly Server[]) {
+    this.name = name;
+    this.#all = all;
+  }
+
+  async start(): Promise<void> {
+    const setup = async (context: HandlerContext) => {
+      const parts = { apps: () => new Map([['shop', this]]), standing: () => this.standing };
+      (await AppJobs.open({ ...context, stateFile: this.#stateFile }, parts)).start();
+    };
+    this.stoppedMs = undefined;
+    this.handler = await TestHandler.start(defineHandler({ name: 'deploy', setup }), {
+      node: this.name,
+      members: this.#all.flatMap(({ name }) => (name === this.name ? [] : testMember({ name }))),
+      status: () => statusOf(this.#all),
+      responders: {
+        'deploy-jobs.schedule': async ({ name, payload }, member) => {
+          const { handler, jobs = {} } = this.#all.find((each) => each.name === member) ?? {};
+          if (handler === undefined) throw new Error('it is down');
+          if (Object.keys(jobs).length === 0) return undefined;
+          return (await handler.request(name, payload)).payload;
+        },
+      },
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.handler?.stop();
+    this.handler = undefined;
+    this.stoppedMs = Date.now();
+  }
+
+  async runJob(name: string, signal: AbortSignal): Promise<void> {
+    const { run = '' } = this.jobs[name] ?? {};
+    this.runs.push([run, Math.floor((Date.now() - startMs) / 1_000)]);
+    await abortable(signal, () => pause(20_000));
+    if (run === 'false') throw new Error('exit status 1');
+  }
+
+  /** A real disk would not keep up with virtual time. */
+  readonly #stateFile = async <Value>(_path: string, format: StateFormat<Value>) => {
+    const file = {
+      value: format.schema.parse(this.#saved ?? format.empty),
+      save: async (value: Value) => {
+        file.value = value;
+        this.#saved = value;
+      },
+    };
+    return file as unknown as StateFile<Value>;
+  };
+}
+
+function statusOf(servers: readonly Server[]) {
+  const maintenance = { type: 'maintenance', by: 'ada', atMs: 0, untilMs: 2 * startMs } as const;
+  return {
+    members: servers.map(({ name, stoppedMs }) =>
+      testMember({ name, status: stoppedMs ? 'left' : 'alive' }),
+    ),
+    inventory: servers.map(({ name, service, condition, standing, stoppedMs }) => ({
+      node: name,
+      plugins: ['deploy'],
+      services: [{ name: service, condition, isBehind: standing === 'behind' }],
+      absence: stoppedMs ? ({ cause: 'stopped', sinceMs: stoppedMs } as const) : undefined,
+    })),
+    records: servers.flatMap(({ name, isInMaintenance }): NodeRecord[] =>
+      isInMaintenance ? [{ ...maintenance, node: name }] : [],
+    ),
+  };
+}
+
+/** Starts servers, and returns them in the order in which they take the job `report`. */
+async function start(count: number): Promise<[Server, Server, ...Server[]]> {
+  const nodes = Array.from({ length: count }, (_, index) => ({
+    name: `web-${index + 1}`,
+    isInMaintenance: false,
+    isBehind: false,
+  }));
+  const servers: Server[] = [];
+  for (const name of failoverOrder('job.shop.report', nodes))
+    servers.push(new Server(name, servers));
+  for (const server of servers) {
+    await server.start();
+    onTestFinished(() => server.stop());
+  }
+  return servers as [Server, Server];
+}
+
+/** Matches a time at or a few seconds after this one. */
+const soonAfter = (second: number) => expect.toSatisfy((at) => at >= second && at < second + 10);
+
+describe('a job', () => {
+  beforeEach(() => void vi.useFakeTimers({ now: startMs }));
+  afterEach(() => void vi.useRealTimers());
+
+  test('runs on one node that has a release, even if that runs only a worker', async () => {
+    const servers = await start(3);
+    const [empty, worker] = servers;
+    Object.assign(empty, { condition: 'empty', jobs: {} });
+    worker.service = 'shop.worker';
+
+    await until(400);
+
+    expect(servers.map(({ runs }) => runs)).toEqual([[], [['v1', 300]], []]);
+  });
+
+  test('moves off a node in maintenance, without repeating the run in progress', async () => {
+    const [first, second] = await start(6);
+    await until(301);
+    first.isInMaintenance = true;
+
+    await until(650);
+
+    expect([first.runs, second.runs]).toEqual([[['v1', 300]], [['v1', 600]]]);
+  });
+
+  test('runs on the only node, even if that is in maintenance and behind', async () => {
+    const [only] = await start(1);
+    Object.assign(only, { isInMaintenance: true, standing: 'behind' });
+
+    await until(310);
+
+    expect(only.runs).toEqual([['v1', 300]]);
+  });
+
+  test('that the new release has dropped does not run on a node that is behind', async () => {
+    const [behind, current] = await start(2);
+    behind.standing = 'behind';
+    current.jobs = {};
+
+    await until(400);
+
+    expect(behind.runs).toEqual([]);
+  });
+
+  test('that falls due during a change waits, and runs with the release that remains', async () => {
+    const [first, second] = await start(2);
+    await until(290);
+    Object.assign(first, { standing: 'unsettled', jobs: { other: job('broken') } });
+    await until(340);
+    Object.assign(first, { standing: 'current', jobs: { report: job('v2') } });
+
+    await until(400);
+
+    expect([first.runs, second.runs]).toEqual([[['v2', soonAfter(340)]], []]);
+  });
+
+  test.for([
+    ['before', 290, [['v1', soonAfter(400)]]],
+    [
+      'during',
+      310,
+      [
+        ['v1', 300],
+        ['v1', soonAfter(400)],
+      ],
+    ],
+    ['after', 330, [['v1', 300]]],
+  ] as const)('finishes once if the only agent stops %s its run', async ([, stopsAt, runs]) => {
+    const [only] = await start(1);
+    await until(stopsAt);
+    await only.stop();
+    await until(400);
+
+    await only.start();
+    await until(500);
+
+    expect(only.runs).toEqual(runs);
+    expect(only.handler?.warnings).toEqual([]);
+  });
+
+  test('is taken over only once its node has had time to restart its agent', async () => {
+    const [first, second] = await start(2);
+    await until(305);
+
+    await first.stop();
+    await until(400);
+
+    expect(second.runs).toEqual([['v1', soonAfter(335)]]);
+  });
+
+  test.for<[string, Partial<Server>]>([
+    ['succeeds', { jobs: { report: job('true') } }],
+    ['succeeds on a new schedule', { jobs: { report: job('true', '* * * * *') } }],
+    ['succeeds on another node', { isInMaintenance: true }],
+    ['is removed', { jobs: {} }],
+  ])('that fails is a warning, also after a restart, until it %s', async ([, change]) => {
+    const [first, second] = await start(2);
+    first.jobs = { report: job('false') };
+    await until(330);
+    await first.stop();
+    await first.start();
+    await until(500);
+    const message = `exit status 1 (to see its output, run "tserf logs shop -to name=${first.name}")`;
+    expect(first.handler?.warnings).toMatchObject([{ name: 'job.shop.report', message }]);
+    expect(second.runs).toEqual([]);
+
+    Object.assign(first, change);
+    await until(650);
+
+    expect(first.handler?.warnings).toEqual([]);
+  });
+
+  test('waits while eight others of its app are running', async () => {
+    const [only] = await start(1);
+    only.jobs = Object.fromEntries([...'abcdefghi'].map((name) => [name, job(name)]));
+
+    await until(400);
+
+    expect(only.runs.map(([, at]) => at)).toEqual([...Array(8).fill(300), soonAfter(320)]);
+  });
+});
+
+describe('a schedule', () => {
+  test.for([
+    ['61 * * * *', 'UTC', /4:5: 'jobs.a.cron'.* 61/],
+    ['0 0 30 2 *', 'UTC', /4:5: 'jobs.a.cron'.* any future date/],
+    ['* * * * * *', 'UTC', /4:5: 'jobs.a.cron' must have five fields/],
+    ['@reboot', 'UTC', /4:5: 'jobs.a.cron'.* not supported/],
+    ['@daily', 'Mars', /5:5: 'jobs.a.timezone'.* unknown time zone/],
+  ] as const)(
+    'of %s in %s is refused in a file and in an entry',
+    async ([cron, timezone, problem]) => {
+      const text = `jobs:\n  a:\n    run: x\n    cron: "${cron}"\n    timezone: ${timezone}`;
+      const shop = { jobs: { a: { run: 'x', cron, timezone } } };
+
+      await expect(parseDefinition(Buffer.from(text))).rejects.toThrow(problem);
+      expect(optionsSchema.safeParse({ apps: { shop } }).error?.issues).toMatchObject([
+        { path: ['apps', 'shop', 'jobs', 'a', expect.any(String)] },
+      ]);
+    },
+  );
+
+  test('on record stays readable if its time zone is no longer known', () => {
+    const jobs = { a: { run: 'x', cron: '@daily', timezone: 'Mars' } };
+
+    expect(writtenDefinitionSchema.safeParse({ jobs }).success).toBe(true);
+  });
+});
