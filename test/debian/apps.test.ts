@@ -51,7 +51,7 @@ const configuration = `handlers:
 const sh = (command: string) => inside(server, `set -e; cd /root\n${command}`);
 const fails = (command: string) => failureOf(server, `cd /root; ${command}`);
 const write = (path: string, text: string) => `cat > ${path} <<'END'\n${text}\nEND`;
-const pidOf = (app: string) => sh(`systemctl show -P MainPID tserf-app-run@${app}`);
+const pidOf = (app: string) => sh(`systemctl show -P MainPID tserf-app-run-web@${app}`);
 const environment = () => sh(`runuser -u tserf-app-shop -- cat /proc/${pidOf('shop')}/environ`);
 const untilInSync = () => eventually(() => sh('tserf deploy status shop'), soon);
 
@@ -75,7 +75,7 @@ beforeAll(async () => {
     tserf config check /etc/tserf
     systemctl restart tserf`);
   await eventually(() => sh('tserf members'), soon);
-  writeRelease({ run: 'echo confidential; exec sleep infinity' });
+  writeRelease({ run: 'echo confidential | tee /dev/shm/other; ipcmk -M 4321; exec sleep infinity' });
   sh('tserf deploy other 1 ./release');
 }, 900_000);
 afterAll(removeServers);
@@ -119,10 +119,11 @@ describe('a hostile release from a key that may only deploy', () => {
   let operators: string;
 
   beforeAll(() => {
+    sh('mkdir -p /run/dbus; touch /run/dbus/marker /dev/shm/host; ipcmk -M 4321');
     operators = sh('install -m 4755 /usr/bin/id /opt/setuid-id; cat /etc/tserf/operators');
-    const once = (report: string) => `if [ ! -e ~/${report} ]; then
-      { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ~/${report}.new
-      mv ~/${report}.new ~/${report}
+    const once = (report: string) => `if [ ! -e ${shop}/shared/${report} ]; then
+      { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ${shop}/shared/${report}.new
+      mv ${shop}/shared/${report}.new ${shop}/shared/${report}
     fi`;
     writeRelease({
       attack,
@@ -165,7 +166,13 @@ describe('a compromised agent', () => {
     ['app add', 'unknown request'],
     ['app add shop other', 'unknown request'],
     ['app enable shop', 'unknown request'],
-    ['app run shop run', 'unknown request'],
+    ['app start shop', 'unknown request'],
+    ['app run shop run web 0 1', 'unknown request'],
+    ['app run shop build release 0 ..', 'invalid name'],
+    ['app run shop build release 0 1:x', 'invalid name'],
+    ['app mkdir shop ..', 'invalid name'],
+    ['app rename shop 1 .', 'invalid name'],
+    ['app stop shop web@other', 'invalid name'],
     ['app cancel shop ssh', 'unknown request'],
     ['app add shop\napp add more', 'invalid request'],
     ['app add ../etc', 'invalid request'],
@@ -173,37 +180,36 @@ describe('a compromised agent', () => {
     ['app add %i', 'invalid request'],
     ['app add $(id)', 'invalid request'],
     ['app destroy ..', 'invalid app name'],
-    ['app start --all', 'invalid app name'],
+    ['app start --all web', 'invalid app name'],
     ['app add Shop', 'invalid app name'],
-    ['app start shop.socket', 'invalid app name'],
-    ['app start shop@other', 'invalid app name'],
+    ['app start shop.socket web', 'invalid app name'],
+    ['app start shop@other web', 'invalid app name'],
     [`app add ${'a'.repeat(22)}`, 'invalid app name'],
     ['app log shop --all', 'number of lines'],
     ['app log ssh 20', 'not been installed'],
     ['app add admin', 'does not belong to tserf'],
-    ['app run admin job', 'does not belong to tserf'],
+    ['app run admin job nightly 0 1', 'does not belong to tserf'],
     ['app destroy admin', 'does not belong to tserf'],
   ])('cannot request %j', (request, reason) => {
     expect(sendToRootScript(server, request)).toMatch(new RegExp(`^.*${reason}.*\nexit 1$`));
   });
 
-  test.each(['', '/control', '/shared', '/releases', '/job.log', '/check.log'])(
+  test.each(['', '/control', '/shared', '/releases', '/releases/hostile', '/writable/hostile', '/cache', '/io', '/io/input'])(
     'cannot replace the path shop%s, which root opens',
     (path) => {
       expect(fails(asAgent(`mv ${shop}${path} ${shop}${path}.old`))).toContain('Permission denied');
     },
   );
 
-  test.each(['job', 'check'])(
+  test.each(['build', 'task'])(
     'cannot read a root-owned file by linking the %s script to it',
     (slot) => {
       const dir = '/var/lib/tserf-apps/linked';
       sendToRootScript(server, 'app add linked');
-      sh(asAgent(`ln -s /etc/shadow ${dir}/control/${slot}`));
+      sendToRootScript(server, 'app mkdir linked 1');
+      sh(asAgent(`ln -s /etc/shadow ${dir}/control/${slot}.x`));
 
-      expect(sendToRootScript(server, `app run linked ${slot}`)).toMatch(/exit 1$/);
-
-      expect(sh(`cat ${dir}/${slot}.log`)).toMatch(/^[^\n]*cannot open .*Permission denied$/);
+      expect(sendToRootScript(server, `app run linked ${slot} x 0 1`)).toMatch(/^Result=exit-code.*\n.*cannot open .*Permission denied\nexit 0$/);
     },
   );
 
@@ -241,23 +247,24 @@ describe('a build', () => {
   });
 
   test('cannot leave a daemon behind', () => {
-    writeRelease({ build: 'setsid sleep infinity >/dev/null 2>&1 & echo $! > ~/daemon' });
+    writeRelease({ build: `setsid sleep infinity >/dev/null 2>&1 & echo $! > ${shop}/shared/daemon` });
 
     sh('tserf deploy shop daemon ./release');
 
     expect(fails(`ls /proc/$(cat ${shop}/shared/daemon)/`)).toContain('No such file');
   });
 
-  test("is not started while another of the app's jobs is running", async () => {
+  test("is not started while an earlier one is running", async () => {
     const dir = '/var/lib/tserf-apps/slow';
-    sh(`echo sleep infinity > ${dir}/control/job; systemctl start --no-block tserf-app-job@slow`);
-    onTestFinished(() => void sendToRootScript(server, 'app cancel slow job'));
+    sh(`echo sleep infinity > ${dir}/control/build.release
+      echo app run slow build release 0 1 | tserf-control >/dev/null 2>&1 &`);
+    onTestFinished(() => void sendToRootScript(server, 'app cancel slow build release'));
     await eventually(
-      () => expect(fails('systemctl is-active tserf-app-job@slow')).toBe('activating'),
+      () => expect(fails('systemctl is-active tserf-app-build-release@slow')).toBe('activating'),
       soon,
     );
 
-    expect(sendToRootScript(server, 'app run slow job')).toBe('exit 75');
+    expect(sendToRootScript(server, 'app run slow build release 0 1')).toBe('exit 75');
   });
 });
 
@@ -273,6 +280,15 @@ test('old releases are deleted, even with locked directories, and uploads are ke
 
   await eventually(() => expect(sh(`ls ${shop}/releases`)).toBe('2\n3'), soon);
   expect(sh(`cat ${shop}/control/current/uploads/photo`)).toBe('photo');
+});
+
+test("a build can change neither another release nor the evidence about it", () => {
+  const paths = '../3/run ../3/new ../new ../../writable/3/new ../../control/inventory.3';
+  writeRelease({ build: `for path in ${paths}; do echo >> $path && echo $path; done > ~/written; exit 1` });
+
+  expect(fails('tserf deploy shop vandal ./release')).toContain('Read-only file system');
+
+  expect(sh(`cat ${shop}/cache/written; stat -c %U ${shop}/control/inventory.3`)).toBe('tserf');
 });
 
 test('corruption is detected and repaired without a migration', () => {
@@ -299,8 +315,8 @@ test('a changed variable shows in the status until a restart applies it', async 
 });
 
 test('the status reports a process that was started from another release', async () => {
-  sh(`sed -i 's/^ln -sfn 3/ln -sfn 2/; s,releases/3,releases/2,' ${shop}/control/run
-    systemctl restart tserf-app-run@shop`);
+  sh(`sed -i 's/^ln -sfn 3/ln -sfn 2/; s,releases/3,releases/2,' ${shop}/control/run.web
+    systemctl restart tserf-app-run-web@shop`);
 
   await eventually(
     () => expect(fails('tserf deploy status shop')).toContain('another release'),
@@ -359,7 +375,7 @@ test('removing an app stops it permanently and keeps its data', () => {
   expect(sh('tserf deploy remove shop')).toContain(`${shop}/shared`);
 
   expect(pidOf('shop')).toBe('0');
-  expect(fails('systemctl is-enabled tserf-app-run@shop')).toBe('disabled');
+  expect(sh("find /etc/systemd -name '*@shop.service'")).toBe('');
   expect(sh(`ls -A ${shop}/releases`)).toBe('');
   expect(sh(`cat ${shop}/shared/uploads/photo`)).toBe('photo');
 });
@@ -374,4 +390,15 @@ test('removing an app with its data also deletes its user, even after its kind h
 
   expect(fails('ls /var/lib/tserf-apps/other')).toContain('No such file');
   expect(fails('id tserf-app-other')).toContain('no such user');
+});
+
+test("a purge deletes an app's secrets and units, and keeps only its data", () => {
+  expect(sh('grep -rl TOKEN=second /var/lib/tserf-apps')).toContain('run.web');
+
+  sh('dpkg --purge tserf');
+
+  expect(sh('ls -A /var/lib/tserf-apps/notes')).toBe('shared');
+  expect(sh('cat /var/lib/tserf-apps/notes/shared/migrations')).toBe('1 first');
+  expect(sh("find /etc/systemd -name 'tserf*'")).toBe('');
+  expect(fails('curl -fsS http://127.0.0.1:8000/')).toContain('connect');
 });

@@ -1,104 +1,112 @@
 #!/bin/sh
-# Usage: release-job.sh RELEASES_DIR VERSION ACTION [ARGUMENT...]
+# Usage: release-job.sh RELEASE_DIR WRITABLE_DIR ACTION [ARGUMENT...]
 #
-# Works on one release of an app with `run`, as the app's user. LINK_PROGRAM is a program that links the shared
-# directories into the current directory, and prints nothing if they are all linked already.
+# Works on one release of an app with `run`, as the app's user.
 #
-#   copy STAGING_DIR LINK_PROGRAM   installs what stage-release.sh has prepared, and moves an existing release aside
-#   seal                            takes the inventory, and syncs the release to disk
-#   restore                         puts back what `copy` moved aside
-#   link LINK_PROGRAM
-#   touch TOUCH_PROGRAM             runs a program that sets the modification times in the current directory
-#   verify                          prints the number of damaged files, and describes the first three
-#   delete
+#   unpack                       installs the tar archive on standard input
+#   assets PREVIOUS_DIR PATH...  adds the files that only the previous release has in these directories
+#   writable PATH...             moves directories to WRITABLE_DIR, and prints a line for each new link
+#   seal                         syncs the release to disk, and prints its inventory
+#   verify INVENTORY PATH...     prints the number of damaged files, and describes the first three; PATH is a writable one
+#   empty
 set -eu
 export LC_ALL=C
 
-# These names cannot collide, because versions never start with a dot.
-release=$1/$2 aside=$1/.replaced-$2 inventory=$1/.inventory-$2 draft=$1/.draft
-action=$3
+release=$1 writable=$2 action=$3
 shift 3
+cd "$release"
+
+fail() {
+  echo "$*" >&2
+  exit 1
+}
 
 # Lists the current directory's types, modes and link targets, followed by each file's hash. Skips Python's bytecode
 # cache, which can change at any time.
 list_files() {
-  find . -name __pycache__ -prune -o -printf '%y%m%l\t%P\n'
-  find . -name __pycache__ -prune -o -type f -printf '%P\0' | xargs -0 -r sha256sum -- | sed 's/  /\t/'
+  find . -name __pycache__ -prune -o -printf '%y%m%l\t%P\n' -type f -fprintf /tmp/files '%P\0' || true
+  xargs -0 -r sha256sum -- </tmp/files | sed 's/  /\t/'
+} 2>/dev/null
+
+# Tools such as Go make their directories read-only.
+empty() {
+  find "$release" "$writable" -mindepth 1 -delete 2>/dev/null && return
+  chmod -R u+rwX "$release" "$writable"
+  find "$release" "$writable" -mindepth 1 -delete
 }
 
-# Makes directories writable before deleting them, because tools such as Go make theirs read-only.
-delete() {
+# Leaves out manifests with random names, because Sprockets would use whichever it finds first.
+list_assets() {
   for path; do
-    if [ -d "$path" ] && [ ! -L "$path" ]; then chmod -R u+rwX "$path" || true; fi
-    rm -rf "$path"
-  done
+    [ ! -d "./$path" ] || find "./$path/" -type f ! -name '.sprockets-manifest-*' -print0
+  done | sort -z
 }
 
-# Usage: copy STAGING_DIR
-copy() {
-  delete "$aside" "$draft"
-  trap 'delete "$draft"' EXIT
-  cp -RP --preserve=mode,timestamps --reflink=auto "$1" "$draft"
-  cd "$draft/files"
-  for list in ../modes/*; do
-    mode=${list##*/}
-    [ ! -e "$list" ] || xargs -0 chmod "$mode" <"$list"
-  done
-  [ ! -e "$release" ] || mv -T "$release" "$aside"
-  mv -T "$draft/files" "$release"
+# The list .tserf-assets keeps the added files from being passed on again.
+add_assets() {
+  previous=$1
+  shift
+  {
+    list_assets "$@"
+    [ ! -f "$previous/.tserf-assets" ] || cat "$previous/.tserf-assets"
+  } | sort -z >/tmp/unwanted
+  (cd "$previous" && list_assets "$@") | comm -z -23 - /tmp/unwanted >.tserf-assets
+  (cd "$previous" && xargs -0 -r cp --parents -p --reflink=auto -t "$release") <.tserf-assets
 }
 
-seal() {
-  cd "$release"
-  list_files | sort >"$inventory.new"
-  sync -f .
-  mv "$inventory.new" "$inventory"
-  sync ..
+# A mount would be simpler than a link, but root would have to open a path that the build can replace.
+make_writable() {
+  [ "$(readlink "./$1")" != "$writable/$1" ] || return 0
+  mkdir -p "./$1" 2>/dev/null || fail "cannot make $1 writable: it is not a directory"
+  [ "$(cd -P "./$1" && pwd)" = "$(pwd -P)/$1" ] || fail "cannot make $1 writable: it is a link, or is behind one"
+  mirror_parents "./$1"
+  rm -rf "${writable:?}/$1"
+  mv -T "./$1" "$writable/$1"
+  ln -s "$writable/$1" "./$1"
+  echo "linked $1"
 }
+
+# Surrounds a moved directory with links to its former neighbors. Its code still finds ../node_modules that way.
+mirror_parents() (
+  parent=${1%/*}
+  [ "$parent" = . ] || mirror_parents "$parent"
+  [ ! -L "$writable/$parent" ] || rm "$writable/$parent"
+  mkdir -p "$writable/$parent"
+  for path in "$parent"/* "$parent"/.[!.]*; do
+    if [ -e "$path" ] && [ ! -e "$writable/$path" ]; then ln -sfT "$release/${path#./}" "$writable/$path"; fi
+  done
+)
 
 verify() {
+  inventory=$1
+  shift
   if [ ! -e "$inventory" ]; then
     printf '1\nits inventory is missing\n'
     return
   fi
-  cd "$release"
-  # The job has a private /tmp.
-  list_files 2>/dev/null | sort | comm -13 - "$inventory" | cut -f 2- | sort -u >/tmp/damaged
+  {
+    list_files | sort | comm -13 - "$inventory" | cut -f 2-
+    for path; do [ ! -L "./$path" ] || [ -d "./$path" ] || echo "$path/"; done
+  } | sort -u >/tmp/damaged
   wc -l </tmp/damaged
   head -n 3 /tmp/damaged | while IFS= read -r path; do
     if [ -e "./$path" ] || [ -L "./$path" ]; then echo "${path:-.} was changed"; else echo "$path is missing"; fi
   done
 }
 
+# The unit has a private /tmp.
 case $action in
-  copy)
-    copy "$1"
-    cd "$release"
-    sh -c "$2"
+  unpack)
+    empty
+    tar --extract --preserve-permissions --read-full-records --warning=no-timestamp --file=-
     ;;
+  assets) add_assets "$@" ;;
+  writable) for each; do make_writable "$each"; done ;;
   seal)
-    seal
-    delete "$aside"
+    sync -f .
+    list_files | sort
     ;;
-  restore)
-    if [ -e "$aside" ]; then
-      delete "$release"
-      mv -T "$aside" "$release"
-    fi
-    ;;
-  link)
-    cd "$release"
-    linked=$(sh -c "$1")
-    [ -z "$linked" ] || seal
-    ;;
-  touch)
-    cd "$release"
-    sh -c "$1"
-    ;;
-  verify) verify ;;
-  delete) delete "$draft" "$aside" "$release" "$inventory" ;;
-  *)
-    echo "unknown action: $action" >&2
-    exit 2
-    ;;
+  verify) verify "$@" ;;
+  empty) empty ;;
+  *) fail "unknown action: $action" ;;
 esac

@@ -38,7 +38,7 @@ test('reading logs needs its own role, is audited, and names the nodes that fail
   expect(all.stdout).toBe('a     | \\x1b[2Jone\na     | two\n');
   expect(all.stderr).toMatch(/^Signing logs.shop@tserf.*\nweb-2: failed: .*'log' option.*\n$/);
   expect(all.code).toBe(1);
-  expect(JSON.parse(one.stdout)).toEqual({ node: 'a', time: null, text: 'two' });
+  expect(JSON.parse(one.stdout)).toEqual({ node: 'a', process: null, time: null, text: 'two' });
   expect(one.code).toBe(0);
   expect(refused.stdout + refused.stderr).toContain('ci does not have the role logs.shop@tserf');
   expect(refused.code).toBe(1);

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { reviewApps } from '../../src/deploy/app/review.js';
 import { failureOutput } from '../../src/deploy/supervised/journal.js';
+import { failureOf } from '../../src/deploy/supervised/unit-result.js';
 import { commandScript } from '../../src/deploy/supervised/units.js';
 import { testDir } from '../shared/files.js';
 
@@ -83,12 +84,25 @@ test('a crash loop shows the output of a single crash of the new release', () =>
   expect(outputOf([...old, '* Started unit', 'listening'])).toEqual(['listening']);
 });
 
-test('the three units of an app have the same sandbox', () => {
-  const sandboxes = ['run', 'job', 'check'].map((name) => {
-    const url = new URL(`../../../cli/systemd/tserf-app-${name}@.service`, import.meta.url);
-    return /^User=[\s\S]*^LimitNOFILE=/m.exec(readFileSync(url, 'utf8'))?.[0];
-  });
+test("apps have all of the agent's restrictions", () => {
+  const restrictionsOf = (file: string) =>
+    readFileSync(new URL(`../../../cli/systemd/${file}`, import.meta.url), 'utf8').match(
+      /^(NoNew|Protect(?!System)|Restrict|Lock|Private|SystemCall).*/gm,
+    ) ?? [`none in ${file}`];
 
-  expect(sandboxes[0]).toContain('ProtectSystem=strict');
-  expect(new Set(sandboxes).size).toBe(1);
+  expect(restrictionsOf('tserf-app-.service.d/10-sandbox.conf')).toEqual(
+    expect.arrayContaining(restrictionsOf('tserf.service')),
+  );
+});
+
+test.each([
+  ['Result=oom-kill ExecMainStatus=15', false, 'out of memory'],
+  ['Result=exit-code ExecMainStatus=137', true, 'out of memory'],
+  ['Result=signal ExecMainStatus=9', true, 'out of memory'],
+  ['Result=exit-code ExecMainStatus=137', false, 'exit status 137'],
+  ['Result=exit-code ExecMainStatus=1', true, 'exit status 1, possibly out of memory'],
+  ['Result=success ExecMainStatus=0', false, 'stopped before it finished'],
+  ['', false, 'stopped before it finished'],
+])('the result %j, with an OOM kill: %s, is reported as %j', (line, hasOomKill, text) => {
+  expect(failureOf(line, 1_000, hasOomKill)?.text).toBe(text);
 });

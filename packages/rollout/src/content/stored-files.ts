@@ -1,7 +1,7 @@
 import { chmod, mkdir } from 'node:fs/promises';
 import { syncTree, withDiskFullContext } from '@tserf/agent/plugin';
 import type { Files, InstallOptions, RepairOptions } from '../resource/files.js';
-import type { SliceEnd } from '../store/jobs.js';
+import type { ArchivePosition, ArchiveSlice, SliceEnd } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';
 import type { StoreJobs } from './store-jobs.js';
 
@@ -50,6 +50,17 @@ export class StoredFiles implements Files {
       await syncTree(dir, signal);
     };
     await withDiskFullContext(dir, write());
+  }
+
+  async *archive({ modifiedMs, signal, onProgress }: InstallOptions): AsyncGenerator<Uint8Array> {
+    let from: ArchivePosition | undefined = { entry: 0, chunk: 0 };
+    while (from !== undefined) {
+      const input = { manifest: this.manifest, modifiedMs, from };
+      const slice: ArchiveSlice = await this.#jobs.run('archiveSlice', input, signal);
+      onProgress?.(slice.fraction);
+      yield slice.bytes;
+      from = slice.next;
+    }
   }
 
   async verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]> {

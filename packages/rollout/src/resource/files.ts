@@ -40,6 +40,8 @@ export interface Files {
    * `externalLinks` in the `summary` first.
    */
   install(dir: string, options: InstallOptions): Promise<void>;
+  /** Streams the files as a GNU tar archive, for a process that installs them as another user. */
+  archive(options: Omit<InstallOptions, 'previous'>): AsyncIterable<Uint8Array>;
   /** Compares a directory with the manifest. Extra files are ignored. */
   verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]>;
   /** Fixes the differences found by `verify`, and syncs the result to disk. */

@@ -12,10 +12,14 @@ import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
 import { ChunkStore } from './chunk-store.js';
 import { decompress } from './pack.js';
 import { differingEntries, loadManifest, neededChunks, unlessMissing } from './stored-manifest.js';
+import { tarEnd, tarHeader, tarPadding } from './tar.js';
 import { type Difference, differenceAt } from './tree-reader.js';
 import { TreeWriter } from './tree-writer.js';
 
 const sliceMs = 250;
+
+/** A slice of an archive ends with the chunk that takes it past this size. */
+const archiveSliceBytes = 2_000_000;
 
 /** Maximum number of batches that `findMissing` returns per call. */
 const batchesLimit = 100;
@@ -155,6 +159,48 @@ export function installSlice(input: InstallInput): SliceEnd {
     writer.write(entry, path, twin === path ? undefined : twin);
     return index + 1;
   });
+}
+
+/** The indexes of an entry, and of one of its chunks. */
+export interface ArchivePosition {
+  readonly entry: number;
+  readonly chunk: number;
+}
+
+export interface ArchiveSlice {
+  readonly bytes: Uint8Array;
+  /** Undefined after the last slice. */
+  readonly next: ArchivePosition | undefined;
+  readonly fraction: number;
+}
+
+export function archiveSlice(
+  input: JobInput & { readonly from: ArchivePosition; readonly modifiedMs: number },
+): ArchiveSlice {
+  const { store, manifest } = open(input);
+  const { entries } = manifest;
+  const parts: Uint8Array[] = [];
+  let sizeBytes = 0;
+  const add = (part: Uint8Array) => {
+    parts.push(part);
+    sizeBytes += part.length;
+  };
+  let next = input.from;
+  for (let entry = entries[next.entry]; entry !== undefined; entry = entries[next.entry]) {
+    if (sizeBytes >= archiveSliceBytes)
+      return { bytes: Buffer.concat(parts), next, fraction: next.entry / entries.length };
+    if (next.chunk === 0) tarHeader(entry, input.modifiedMs).forEach(add);
+    const chunk = entry.type === 'file' ? chunksOf(entry)[next.chunk] : undefined;
+    if (chunk === undefined) {
+      if (entry.type === 'file') add(tarPadding(entry.size));
+      next = { entry: next.entry + 1, chunk: 0 };
+    } else {
+      // The store frees its buffers as it reads on.
+      add(Buffer.from(store.readSized(chunk)));
+      next = { entry: next.entry, chunk: next.chunk + 1 };
+    }
+  }
+  return { bytes: Buffer.concat([...parts, tarEnd]), next: undefined, fraction: 1 };
 }
 
 export function verifySlice(

@@ -110,6 +110,19 @@ export function combinationProblem(
   );
 }
 
+/** Returns why a name is not that of a job or a process, including those of other nodes. */
+export function processProblem(
+  name: string,
+  entry: Layer,
+  definitions: readonly (Definition | undefined)[],
+): string | undefined {
+  if (kindOf(entry) !== 'run') return 'only apps that tserf runs have processes';
+  const all = [undefined, ...definitions].map((definition) => merged(entry, definition));
+  const names = new Set(all.flatMap(({ run, jobs }) => Object.keys({ ...run, ...jobs })));
+  if (names.has(name)) return undefined;
+  return `the app has no process or job '${name}' (it has ${[...names].join(', ') || 'none yet'})`;
+}
+
 /** Lists the settings that differ, as the lines of a diff. It reveals no value of the entry. */
 export function definitionDiff(
   before: Definition | undefined,

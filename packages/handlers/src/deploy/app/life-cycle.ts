@@ -12,7 +12,7 @@ import {
   type Version,
 } from '@tserf/rollout';
 import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
-import { combinationProblem, definitionDiff } from './definition.js';
+import { combinationProblem, definitionDiff, processProblem } from './definition.js';
 import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
@@ -348,6 +348,11 @@ export class App implements Resource {
   async *logs(options: LogOptions): AsyncGenerator<LogLine> {
     // Without its settings, the secrets that the app was started with could not be masked.
     this.#settings.assertReadable();
+    if (options.process !== undefined) {
+      const definitions = this.#list.all.map(({ definition }) => definition);
+      const problem = processProblem(options.process, this.#entry, definitions);
+      if (problem !== undefined) throw new StepError(problem);
+    }
     yield* this.#settings.masking.lines(this.#runtime.logs(options, () => this.#runningSettings()));
   }
 

@@ -1,7 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import type { Subject } from '@tserf/signing';
 import { pollReplySchema, pollSchema } from '../../shared/sessions/protocol.js';
-import { appNameSchema } from '../app/names.js';
+import { appNameSchema, processNameSchema } from '../app/names.js';
 
 /** Reading an app's output needs the role `logs.APP@tserf`. */
 export function logsSubject(app: string): Subject {
@@ -18,13 +18,18 @@ export const lineLimit = 16_384;
 export const termsSchema = z.object({
   lines: z.int().min(0).max(linesLimit),
   follows: z.boolean(),
+  process: processNameSchema.optional(),
 });
 
 export type LogsTerms = z.output<typeof termsSchema>;
 
 /** Each line of a session's output is one of these records, as JSON. */
 export const recordSchema = z.union([
-  z.object({ atMs: z.number().optional(), text: z.string().max(lineLimit + 1) }),
+  z.object({
+    atMs: z.number().optional(),
+    process: processNameSchema.optional(),
+    text: z.string().max(lineLimit + 1),
+  }),
   /** The number of lines dropped here because the reader was too slow. */
   z.object({ dropped: z.int().positive() }),
 ]);

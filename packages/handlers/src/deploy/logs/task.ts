@@ -36,7 +36,7 @@ async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promi
     void send({ dropped });
     dropped = 0;
   };
-  for await (const { atMs, text } of app.logs({ ...terms, signal: io.signal })) {
+  for await (const { atMs, process, text } of app.logs({ ...terms, signal: io.signal })) {
     count += 1;
     if (dropped > 0 || io.isFull) {
       // The app may never print again, so report the drop without waiting for its next line.
@@ -46,6 +46,7 @@ async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promi
     }
     caughtUp = send({
       atMs,
+      process,
       text: text.length > lineLimit ? `${text.slice(0, lineLimit)}…` : text,
     });
     if (count <= terms.lines) await caughtUp;

@@ -24,7 +24,9 @@ export async function* readJournal(
   { lines, follows, process: only, signal }: LogOptions,
 ): AsyncGenerator<JournalEntry> {
   const request = ['app', follows ? 'follow' : 'log', app, String(lines), ...(only ? [only] : [])];
-  const unitPattern = new RegExp(`^tserf-app-(?:run|job)-([a-z0-9-]{1,20})@${app}(?:\\.service)?$`);
+  const unitPattern = new RegExp(
+    `^tserf-app-(?:run|job)-([a-z][a-z0-9-]{0,19})@${app}(?:\\.service)?$`,
+  );
   try {
     for await (const line of controlLines(request, { signal })) {
       const entry = readJson(entrySchema, line);

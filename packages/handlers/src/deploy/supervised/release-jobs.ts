@@ -1,106 +1,176 @@
-import { chmod, mkdir } from 'node:fs/promises';
+import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
+import { chmod, rename, rm, stat } from 'node:fs/promises';
+import { Socket } from 'node:net';
 import { join } from 'node:path';
-import { removeDir, runCommand } from '@tserf/agent/plugin';
-import type { Spec, StepContext } from '@tserf/rollout';
+import { pipeline } from 'node:stream/promises';
+import { shellWord, syncDir } from '@tserf/agent/plugin';
+import { StepError } from '@tserf/rollout';
 import { describeDamage, touchScript } from '../app/file-release.js';
-import { linkSharedScript } from '../app/shared-dirs.js';
+import type { InstallStep } from '../app/runtime.js';
+import type { Settings } from '../app/settings.js';
+import { isShared, linkSharedScript } from '../app/shared-dirs.js';
 import { readProgram, withArguments } from '../app/shell-program.js';
-import { type AppUnits, buildSlot } from './units.js';
+import { type AppUnits, buildSlot, type Slot } from './units.js';
 
-const stageProgram = readProgram('stage-release.sh');
 const jobProgram = readProgram('release-job.sh');
+
+/** The root script connects this slot's standard input to `inputPipe`. */
+const unpackSlot: Slot = { kind: 'build', name: 'unpack' };
+
+/** No command of the app runs in this slot, so its output can be trusted. */
+const sealSlot: Slot = { kind: 'build', name: 'seal' };
+
+/** Enough for about a million files. */
+const inventoryLimitBytes = 256 * 1_024 ** 2;
 
 /** A signal that never aborts, for jobs that should stop only on timeout. */
 const noSignal = new AbortController().signal;
 
 /**
- * Installs, verifies and deletes a supervised app's releases, in jobs that run as the app's user.
- * Next to each release is an inventory of its files, taken after the build. The running app cannot
- * write to the release or the inventory, so any later difference counts as damage.
+ * Installs, verifies and deletes one release of a supervised app, in scripts that run as the app's
+ * user. The agent keeps an inventory of the files, taken after the build. Neither the running app
+ * nor another release's build can write to the release, so any later difference counts as damage.
  */
 export class ReleaseJobs {
   readonly #units: AppUnits;
+  readonly #version: string;
   readonly #timeoutMs: number;
+  readonly #dir: string;
+  readonly #writableDir: string;
+  readonly #inventory: string;
 
-  constructor(units: AppUnits, timeoutMs: number) {
+  constructor(units: AppUnits, version: string, timeoutMs: number) {
     this.#units = units;
+    this.#version = version;
     this.#timeoutMs = timeoutMs;
+    this.#dir = join(units.releasesDir, version);
+    this.#writableDir = join(units.writableDir, version);
+    this.#inventory = join(units.controlDir, `inventory.${version}`);
   }
 
   /**
-   * Copies a release to its final location before it is built, because a build may embed absolute
-   * paths. An existing directory is moved aside.
+   * Writes the files to their final location, because a build may embed absolute paths. They are
+   * piped to the app's user, so that they are written once, and root need not change their owner.
    */
-  async copy(spec: Spec, shared: readonly string[], step: StepContext): Promise<void> {
-    const { enter, signal } = step;
-    const staging = join(this.#units.controlDir, 'incoming');
+  async unpack(shared: readonly string[], step: InstallStep): Promise<void> {
+    const { enter, spec } = step;
     const files = await step.fetchFiles();
     enter('installing');
-    await removeDir(staging);
+    const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
+    const script = this.#action('unpack') + this.#linkShared(this.#dir, shared);
+    // A script from before a restart of the agent must not read from the pipe too.
+    await this.#units.cancel(unpackSlot);
+    await this.#units.request('mkdir', [this.#version]);
+    // The pipe is also opened for reading, and stays open, so neither side waits for the other.
+    const fd = openSync(this.#units.inputPipe, constants.O_RDWR);
+    const pipe = new Socket({ fd, readable: false });
+    const failed = new AbortController();
+    const archive = files.archive({ modifiedMs: spec.atMs, signal: step.signal, onProgress });
+    pipeline(archive, pipe, { end: false }).catch((error) => failed.abort(error));
     try {
-      const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-      // The staging directory inherits the app's group and is closed to all other users. The same
-      // holds for the copy that the job makes.
-      await mkdir(staging);
-      await chmod(staging, 0o750);
-      await files.install(join(staging, 'files'), { modifiedMs: spec.atMs, signal, onProgress });
-      const options = { dir: staging, signal, timeoutMs: this.#timeoutMs };
-      await runCommand(stageProgram, { ...options, name: 'staging the release' });
-      const action = ['copy', staging, linkSharedScript(this.#units.sharedDir, shared)];
-      await this.#run('installing the release', spec.version, action, signal);
+      const signal = AbortSignal.any([step.signal, failed.signal]);
+      await this.#run('installing the release', script, signal, unpackSlot);
+      // tar accepts an archive that ends early.
+      signal.throwIfAborted();
     } finally {
-      await removeDir(staging);
+      pipe.destroy();
     }
   }
 
-  /** Takes the inventory, and syncs the release to disk. */
-  async seal(version: string, signal: AbortSignal): Promise<void> {
-    await this.#run('syncing the release', version, ['seal'], signal);
+  /** Adds the assets of another release, except those that it has taken over itself. */
+  async addAssets(from: string, assets: readonly string[], signal: AbortSignal): Promise<void> {
+    if (assets.length === 0 || !(await this.#units.hasRelease(from))) return;
+    const script = this.#action('assets', join(this.#units.releasesDir, from), ...assets);
+    await this.#run("copying the previous release's 'assets'", script, signal);
   }
 
-  /** Restores the directory that `copy` moved aside. */
-  async restore(version: string): Promise<void> {
-    await this.#run('restoring the release', version, ['restore'], noSignal);
+  /** Adds the missing links for `shared` and `writable`. Resolves to whether there were any. */
+  async link({ shared, writable }: Settings, signal: AbortSignal): Promise<boolean> {
+    if (shared.length + writable.length === 0) return false;
+    const inner = shared.filter((path) => isShared(path, writable));
+    const outer = shared.filter((path) => !inner.includes(path));
+    const steps = [
+      'set -e',
+      `(${this.#linkShared(this.#dir, outer)})`,
+      `(${this.#action('writable', ...writable)})`,
+      `(${this.#linkShared(this.#writableDir, inner)}) >/dev/null`,
+    ];
+    return (await this.#run("linking 'shared' and 'writable'", steps.join('\n'), signal)) !== '';
   }
 
-  /** Adds links for directories that were added to `shared` after the release was installed. */
-  async link(version: string, shared: readonly string[], signal: AbortSignal): Promise<void> {
-    if (shared.length === 0) return;
-    const action = ['link', linkSharedScript(this.#units.sharedDir, shared)];
-    await this.#run("linking 'shared'", version, action, signal);
+  /** Syncs the release to disk, and takes the inventory. */
+  async seal(signal: AbortSignal): Promise<void> {
+    await this.#run('syncing the release', this.#action('seal'), signal, sealSlot);
+    const output = this.#units.outputOf(sealSlot);
+    if ((await stat(output)).size > inventoryLimitBytes)
+      throw new StepError('the release has too many files after its build');
+    const draft = join(this.#units.controlDir, 'next-inventory');
+    await pipeline(createReadStream(output), createWriteStream(draft, { flush: true }));
+    await chmod(draft, 0o640);
+    await rename(draft, this.#inventory);
+    await syncDir(this.#units.controlDir);
   }
 
   /**
    * Describes how the release differs from its inventory, or returns undefined if it matches.
-   * Additional files don't count as damage.
+   * Additional files don't count as damage, and neither do changes in writable directories.
    */
-  async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
-    const output = await this.#run('verifying the release', version, ['verify'], signal);
+  async verify(writable: readonly string[], signal: AbortSignal): Promise<string | undefined> {
+    const script = this.#action('verify', this.#inventory, ...writable);
+    const output = await this.#run('verifying the release', script, signal);
     const [count, ...findings] = output.trimEnd().split('\n');
     return describeDamage(findings, Number(count));
   }
 
-  async touch(version: string, modifiedMs: number, signal: AbortSignal): Promise<void> {
-    await this.#run('touch', version, ['touch', touchScript(modifiedMs)], signal);
+  async touch(modifiedMs: number, signal: AbortSignal): Promise<void> {
+    await this.#run('touch', `cd ${shellWord(this.#dir)} && ${touchScript(modifiedMs)}`, signal);
   }
 
-  async delete(version: string): Promise<void> {
-    await this.#run('deleting the release', version, ['delete'], noSignal);
+  /** Moves the release aside while `install` runs, and puts it back if that fails. */
+  async replace(install: () => Promise<void>): Promise<void> {
+    const aside = this.#aside();
+    await aside.#deleteDirs();
+    await this.#units.request('mkdir', [this.#version]);
+    await this.#units.request('rename', [this.#version, aside.#version]);
+    try {
+      await install();
+    } catch (error) {
+      await this.#deleteDirs();
+      await this.#units.request('rename', [aside.#version, this.#version]);
+      throw error;
+    }
+    await aside.#deleteDirs();
   }
 
-  #run(
-    name: string,
-    version: string,
-    action: readonly string[],
-    signal: AbortSignal,
-  ): Promise<string> {
-    const script = withArguments(jobProgram, [this.#units.releasesDir, version, ...action]);
-    return this.#units.run(script, {
-      name,
-      slot: buildSlot,
-      version,
-      timeoutMs: this.#timeoutMs,
-      signal,
-    });
+  async delete(): Promise<void> {
+    const aside = this.#aside();
+    if (await this.#units.hasRelease(aside.#version)) await aside.#deleteDirs();
+    await this.#deleteDirs();
+    await rm(this.#inventory, { force: true });
+  }
+
+  async #deleteDirs(): Promise<void> {
+    // This also restores the modes, which a build may have changed.
+    await this.#units.request('mkdir', [this.#version]);
+    await this.#run('deleting the release', this.#action('empty'), noSignal);
+    await this.#units.request('rmdir', [this.#version]);
+  }
+
+  /** The name cannot collide, because versions never start with an underscore. */
+  #aside(): ReleaseJobs {
+    return new ReleaseJobs(this.#units, `_${this.#version}`, this.#timeoutMs);
+  }
+
+  #linkShared(dir: string, paths: readonly string[]): string {
+    return `cd ${shellWord(dir)} || exit\n${linkSharedScript(this.#units.sharedDir, paths)}`;
+  }
+
+  #action(...words: string[]): string {
+    return withArguments(jobProgram, [this.#dir, this.#writableDir, ...words]);
+  }
+
+  #run(name: string, script: string, signal: AbortSignal, slot = buildSlot): Promise<string> {
+    const options = { name, slot, version: this.#version, timeoutMs: this.#timeoutMs, signal };
+    return this.#units.run(script, options);
   }
 }

@@ -46,9 +46,6 @@ const shownLines = 20;
 /** Maximum length of a displayed line, in characters. */
 const shownLineLimit = 2_000;
 
-/** A build can create any number of directories next to its release. Further ones are ignored. */
-const discoveredLimit = 100;
-
 /** Runs an app and all its commands under systemd, as the app's own user. */
 export class SystemdRuntime implements Runtime {
   readonly defaultDrainMs = defaultDrainMs;
@@ -82,7 +79,6 @@ export class SystemdRuntime implements Runtime {
   async discover(): Promise<Release[]> {
     return (await this.#units.releaseNames())
       .filter((name) => versionProblem(name) === undefined)
-      .slice(0, discoveredLimit)
       .map((version) => ({ version, content: {}, location: { runtime: 'systemd' } }));
   }
 
@@ -127,9 +123,9 @@ export class SystemdRuntime implements Runtime {
     }
   }
 
-  async verify(release: Release, { signal }: StepContext): Promise<string | undefined> {
+  async verify(release: Settings, { signal }: StepContext): Promise<string | undefined> {
     if (!(await this.has(release))) return this.#missing(release);
-    return this.#jobs(release).verify(release.version, signal);
+    return this.#jobs(release).verify(release.writable, signal);
   }
 
   /**
@@ -139,12 +135,7 @@ export class SystemdRuntime implements Runtime {
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
     const { version } = settings;
     if ((await this.#processes.current()) === version) await this.#processes.stop();
-    try {
-      await this.#build(settings, step);
-    } catch (error) {
-      await this.#jobs(settings).restore(version);
-      throw error;
-    }
+    await this.#jobs(settings).replace(() => this.#build(settings, step));
     this.#context.log.warn(`${this.#context.name} ${version}: rebuilt, because ${damage}`);
   }
 
@@ -158,21 +149,23 @@ export class SystemdRuntime implements Runtime {
     // The migration may have written to the release, as Rails does, so seal it again. A failure
     // here must not fail the migration.
     await this.#jobs(settings)
-      .seal(settings.version, signal)
+      .seal(signal)
       .catch((error) => this.#context.log.warn(`${this.#context.name}: ${reasonOf(error)}`));
   }
 
   touch(release: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
-    return this.#jobs(release).touch(release.version, modifiedMs, signal);
+    return this.#jobs(release).touch(modifiedMs, signal);
   }
 
   async select(settings: Settings, { signal }: StepContext): Promise<void> {
-    const { version, shared } = settings;
+    const { version } = settings;
     const commands = Object.entries(settings.run ?? {});
     if (commands.length === 0)
       throw new TserfError('MISCONFIGURED', `the settings of ${version} have no command`);
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
-    await this.#jobs(settings).link(version, shared, signal);
+    // The node's entry may have gained directories since the release was installed.
+    const jobs = this.#jobs(settings);
+    if (await jobs.link(settings, signal)) await jobs.seal(signal);
     const scripts = new Map(commands.map(([name, run]) => [name, this.#script(run, settings)]));
     await this.#processes.select(version, scripts, settings.stop_timeout);
   }
@@ -248,7 +241,7 @@ export class SystemdRuntime implements Runtime {
       const who = user.kind === 'job' ? `the job ${user.name}` : 'a command';
       throw new StepError(`${who} is still running in the release ${release.version}`);
     }
-    await this.#jobs(release).delete(release.version);
+    await this.#jobs(release).delete();
   }
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
@@ -264,15 +257,21 @@ export class SystemdRuntime implements Runtime {
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {
-    const { build } = this.#context.optionsOf(settings);
-    const { enter, signal, spec } = step;
-    await this.#jobs(settings).copy(spec, settings.shared, step);
+    const { build, assets } = this.#context.optionsOf(settings);
+    const { enter, signal } = step;
+    const jobs = this.#jobs(settings);
+    await jobs.unpack(settings.shared, step);
     if (build !== undefined) {
       enter("running 'build'");
-      await this.#run(build, settings, { name: "'build'", slot: buildSlot, signal });
+      const env = { HOME: this.#units.cacheDir, ...settings.env };
+      await this.#run(build, { ...settings, env }, { name: "'build'", slot: buildSlot, signal });
     }
     enter('syncing');
-    await this.#jobs(settings).seal(settings.version, signal);
+    const current = await this.#processes.current();
+    if (current !== undefined && current !== settings.version)
+      await jobs.addAssets(current, assets, signal);
+    if (settings.writable.length > 0) await jobs.link(settings, signal);
+    await jobs.seal(signal);
   }
 
   /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
@@ -297,7 +296,11 @@ export class SystemdRuntime implements Runtime {
   }
 
   #jobs(release: Release): ReleaseJobs {
-    return new ReleaseJobs(this.#units, this.#context.optionsOf(release).command_timeout);
+    return new ReleaseJobs(
+      this.#units,
+      release.version,
+      this.#context.optionsOf(release).command_timeout,
+    );
   }
 
   #script(command: string, settings: Settings): string {

@@ -41,7 +41,7 @@ export interface Slot {
   readonly name: string;
 }
 
-/** Everything that changes a release takes turns in this slot. */
+/** Builds, migrations and most other work on releases take turns in this slot. */
 export const buildSlot: Slot = { kind: 'build', name: 'release' };
 
 export interface ScriptOptions {
@@ -89,6 +89,12 @@ export class AppUnits {
   readonly releasesDir: string;
   /** Writable by the app. Also its home directory. */
   readonly sharedDir: string;
+  /** Contains the `writable` directories of each release. */
+  readonly writableDir: string;
+  /** The home directory of `build`. The running app cannot write to it. */
+  readonly cacheDir: string;
+  /** A named pipe that only the agent and root can open. */
+  readonly inputPipe: string;
   /** systemd keeps a directory in here for each unit, while that is running. */
   readonly runtimeDir: string;
   readonly #app: string;
@@ -102,6 +108,9 @@ export class AppUnits {
     this.controlDir = join(this.#dir, 'control');
     this.releasesDir = join(this.#dir, 'releases');
     this.sharedDir = join(this.#dir, 'shared');
+    this.writableDir = join(this.#dir, 'writable');
+    this.cacheDir = join(this.#dir, 'cache');
+    this.inputPipe = join(this.#dir, 'io', 'input');
     this.runtimeDir = join(system.runtimeDir, app);
   }
 
@@ -154,6 +163,11 @@ export class AppUnits {
       queue.length -= 1;
       if (queue.length === 0) queues.delete(path);
     }
+  }
+
+  /** The file with the whole output of the last script in a `build` slot. */
+  outputOf(slot: Slot): string {
+    return join(this.#dir, 'io', fileOf(slot));
   }
 
   /** Stops the script in a slot, if there is one, even if an earlier agent has started it. */

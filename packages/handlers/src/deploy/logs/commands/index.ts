@@ -7,10 +7,12 @@ import {
   printLine,
   showValue,
   signerFlags,
+  text,
   toFlag,
 } from '@tserf/command';
 import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
 import { findAppNodes } from '../../app/find-nodes.js';
+import { processNameSchema } from '../../app/names.js';
 import { findSessionSigner } from '../../session-signer.js';
 import { type LogsTerms, linesLimit, logsProtocol, logsSubject } from '../protocol.js';
 import { MergedLines } from './merged-lines.js';
@@ -18,13 +20,14 @@ import { MergedLines } from './merged-lines.js';
 export const command = defineAgentCommand({
   usage: 'logs [options] app',
   description: [
-    'Shows the output of an app on all its nodes, merged by time. Each line is prefixed with its node name. With -format=json, each line is an object with node, time and text.',
+    'Shows the output of an app on all its nodes, merged by time. Each line is prefixed with its node name and, if tserf runs the app, its process or job. With -format=json, each line is an object with node, process, time and text.',
     'The agent must run the "@tserf/handlers/deploy" plugin, and your SSH key needs the role logs.APP@tserf.',
     'Exits with 1 if the output is incomplete, because a node is down, a node refused the request, or lines were dropped.',
   ],
   flags: {
     f: bool('Follow: print new lines until Ctrl-C.', false),
     lines: integer('N', `Number of past lines to show per node, up to ${linesLimit}.`, 100),
+    process: text('NAME', 'Show only the output of this process or job.'),
     timestamps: bool('Show when each line was printed, in UTC.', false),
     ...toFlag,
     ...signerFlags,
@@ -34,10 +37,12 @@ export const command = defineAgentCommand({
     ['tserf logs shop -f -lines=0 -to name=web-1', 'Show what web-1 prints from now on.'],
   ],
   failure: 'Error reading the logs',
-  check: ({ flags }) =>
-    flags.lines >= 0 && flags.lines <= linesLimit
-      ? undefined
-      : `-lines must be from 0 to ${linesLimit}`,
+  check({ flags }) {
+    if (flags.lines < 0 || flags.lines > linesLimit)
+      return `-lines must be from 0 to ${linesLimit}`;
+    const { error } = processNameSchema.optional().safeParse(flags.process);
+    return error && `-process ${error.issues[0]?.message}`;
+  },
   async run(context, client) {
     const { flags, io } = context;
     const [app = ''] = context.args;
@@ -52,7 +57,11 @@ export const command = defineAgentCommand({
     if (configured.length === 0)
       throw new CommandError(`none of the selected nodes that responded has an app '${app}'`);
 
-    const terms: LogsTerms = { lines: flags.lines, follows: flags.f };
+    const terms: LogsTerms = {
+      lines: flags.lines,
+      follows: flags.f,
+      ...(flags.process && { process: flags.process }),
+    };
     const sign = await findSessionSigner(context, client, logsSubject(app));
     const ask = memberAsker(client, logsProtocol.queries.logs);
     const output = new MergedLines(context, configured, terms);

@@ -50,6 +50,8 @@ export class MergedLines implements SessionOutput {
   readonly #terms: LogsTerms;
   readonly #running: Map<string, NodeState>;
   readonly #labelWidth: number;
+  /** The length of the longest process name so far. */
+  #processWidth = 0;
   #waiting: Line[] = [];
   #timer: Timer | undefined;
 
@@ -73,7 +75,10 @@ export class MergedLines implements SessionOutput {
       state.count += 1;
       if (!this.#terms.follows && state.count > this.#terms.lines) break;
       const record = readJson(recordSchema, line) ?? { dropped: 1 };
-      if ('text' in record) state.sortMs = Math.max(state.sortMs, record.atMs ?? 0);
+      if ('text' in record) {
+        state.sortMs = Math.max(state.sortMs, record.atMs ?? 0);
+        this.#processWidth = Math.max(this.#processWidth, record.process?.length ?? 0);
+      }
       this.#waiting.push({ node, record, sortMs: state.sortMs, arrivedMs: performance.now() });
     }
     if (!this.#terms.follows) return;
@@ -113,11 +118,14 @@ export class MergedLines implements SessionOutput {
     }
     const time = isoTime(record.atMs);
     if (flags.format === 'json') {
-      printLine(io.stdout, formatJsonLine({ node, time: time ?? null, text: record.text }));
+      const { process = null, text } = record;
+      printLine(io.stdout, formatJsonLine({ node, process, time: time ?? null, text }));
       return;
     }
     // Label every line, so that one node cannot impersonate another.
-    const name = showValue(node).padEnd(this.#labelWidth);
+    const process =
+      this.#processWidth > 0 ? ` ${(record.process ?? '').padEnd(this.#processWidth)}` : '';
+    const name = showValue(node).padEnd(this.#labelWidth) + process;
     const label = flags.timestamps ? `${name} ${time ?? '-'}` : name;
     for (const text of record.text.replace(/\r$/, '').split(/\r?\n/))
       printLine(io.stdout, `${label} | ${showText(text)}`);
