@@ -123,7 +123,7 @@ async function deployAll(
 }
 
 /** Builds an app of up to 15,000 files from this repository's real dependencies. */
-function writeApp(dir: string): string {
+export function writeApp(dir: string): string {
   const modules = fileURLToPath(new URL('../../node_modules', import.meta.url));
   let count = 0;
   for (const name of readdirSync(modules).filter((each) => !/^(\.|@?tserf)/.test(each))) {

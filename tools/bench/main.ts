@@ -28,6 +28,7 @@ import { flood } from './flood.ts';
 import { memory } from './memory.ts';
 import { propagation } from './propagation.ts';
 import { rollout } from './rollout.ts';
+import { run } from './run.ts';
 import { simulated } from './simulated.ts';
 import { start } from './start.ts';
 
@@ -38,6 +39,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   flood,
   exchange,
   deploy,
+  run,
   rollout,
   memory,
   simulated,
