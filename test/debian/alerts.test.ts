@@ -111,7 +111,7 @@ test.each(['web-1', 'balancer'] as const)(
 
 test('work during maintenance causes no alert', async () => {
   await site.run('balancer', 'tserf maintenance web-3 -for 1h -reason "kernel upgrade"');
-  await site.run('web-3', 'systemctl stop nginx tserf-app-run@notes');
+  await site.run('web-3', 'systemctl stop nginx tserf-app-run-web@notes');
   await eventually(
     async () => expect(await site.run('balancer', 'tserf members -name web-3')).toContain('down='),
     patiently,

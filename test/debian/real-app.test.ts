@@ -211,7 +211,7 @@ async function untilServing(version: string, servers: readonly Machine[]): Promi
 
 /** Counts the gunicorn starts on each of the first three servers. */
 function countStarts(): Promise<number[]> {
-  const count = "journalctl -u tserf-app-run@notes | grep -c 'Starting gunicorn'";
+  const count = "journalctl -u tserf-app-run-web@notes | grep -c 'Starting gunicorn'";
   return Promise.all(webServers.map(async (server) => Number(await site.run(server, count))));
 }
 

@@ -59,7 +59,7 @@ test('a PHP release that fails only at runtime is rolled back', async () => {
 
 test('other apps cannot open the PHP-FPM socket', async () => {
   const client = 'IO::Socket::UNIX->new(shift) or die $!';
-  const connect = `perl -MIO::Socket::UNIX -e '${client}' /run/tserf-app-blog/php.sock`;
+  const connect = `perl -MIO::Socket::UNIX -e '${client}' /run/tserf-apps/blog/web/php.sock`;
 
   await sh(`runuser -u www-data -- ${connect}`);
   await expect(sh(`runuser -u tserf-app-api -- ${connect}`)).rejects.toThrow('Permission denied');

@@ -221,3 +221,34 @@ test('a full disk is reported with the file name and the error code', () => {
     expect.objectContaining({ message: expect.stringContaining('lib/a'), code: 'ENOSPC' }),
   );
 });
+
+test('tar installs an archive exactly, with long names, links and files that span slices', () => {
+  const long = `${'ü'.repeat(80)}/${'x'.repeat(200)}`;
+  const large = Buffer.alloc(5 * chunkBytes + 1, 'pattern');
+  const plain = fileSet({ '-a\\b': 'x'.repeat(512), empty: '', large, [long]: 'text' });
+  const entries = plain.contents.entries.map((each) =>
+    each.path === 'large' ? { ...each, mode: 0o500 } : each,
+  );
+  const files = new FileSet([...entries, link('link', long)], plain, limits);
+  fillStore(storeDir, files);
+
+  const slices: Uint8Array[] = [];
+  for (let from: jobs.ArchivePosition | undefined = { entry: 0, chunk: 0 }; from; ) {
+    const slice = jobs.archiveSlice({
+      storeDir,
+      limits,
+      manifest: files.manifest,
+      modifiedMs,
+      from,
+    });
+    slices.push(slice.bytes);
+    from = slice.next;
+  }
+  const archive = join(tempDir(), 'release.tar');
+  writeFileSync(archive, Buffer.concat(slices));
+  execFileSync('tar', ['-xpf', archive], { cwd: base });
+
+  expect(slices).toHaveLength(3);
+  expect(verify(base, files)).toEqual([]);
+  expect(statSync(join(base, long)).mtimeMs).toBe(modifiedMs);
+});

@@ -1,0 +1,55 @@
+import { afterAll, beforeAll } from 'vitest';
+import { buildRelease, install } from '../harness/debian-servers.ts';
+import { eventually } from '../harness/eventually.ts';
+import { Site } from './site.ts';
+
+export const shop = '/var/lib/tserf-apps/shop';
+export const soon = { withinMs: 60_000, everyMs: 200 };
+
+const configuration = {
+  handlers: [
+    {
+      use: '@tserf/handlers/deploy',
+      with: { apps: { shop: { port: 8000, drain: '1ms', healthy_for: '1ms' } } },
+    },
+  ],
+};
+
+/** Provides the tests of a file with one server that accepts the app `shop`, on port 8000. */
+export function useAppServer() {
+  let site: Site;
+  let version = 0;
+  const sh = (commands: string) => site.run('web-1', commands);
+
+  beforeAll(async () => {
+    await buildRelease(`${process.arch}.deb`);
+    site = new Site();
+    await site.add('web-1');
+    await sh(`${install}
+      ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+      tserf init -trust-domain test -bind 127.0.0.1
+      ${write('/etc/tserf/apps.yaml', JSON.stringify(configuration))}
+      systemctl restart tserf`);
+    await eventually(() => sh('tserf members'), soon);
+  }, 900_000);
+  afterAll(() => site.remove());
+
+  return {
+    sh,
+    container: () => site.container('web-1'),
+    pidOf: (name: string) => sh(`systemctl show -P MainPID tserf-app-run-${name}@shop`),
+    /** Deploys a new release, and resolves to its version. */
+    async deploy(definition: object, files: Readonly<Record<string, string>> = {}) {
+      version += 1;
+      const all = Object.entries({ ...files, 'tserf.yaml': JSON.stringify(definition) });
+      await sh(`rm -rf release
+        ${all.map(([path, text]) => write(`release/${path}`, text)).join('\n')}
+        tserf deploy shop ${version} ./release`);
+      return String(version);
+    },
+  };
+}
+
+function write(path: string, text: string): string {
+  return `mkdir -p $(dirname ${path}); cat > ${path} <<'END'\n${text}\nEND`;
+}
