@@ -11,6 +11,7 @@ import { command as deployCommand } from '../../packages/handlers/src/deploy/com
 import { type AppFiles, createApp } from '../../packages/handlers/src/deploy/create-app.js';
 import deploy from '../../packages/handlers/src/deploy/index.js';
 import { command as logsCommand } from '../../packages/handlers/src/deploy/logs/commands/index.js';
+import { stopApps } from '../../packages/handlers/src/deploy/removal/retirement.js';
 import { appContext, appFiles } from '../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
@@ -113,6 +114,17 @@ const volumes = () =>
   docker('volume', 'ls', '-q', `--filter=label=tserf.app=${app}`).split('\n').filter(Boolean);
 const patience = { withinMs: 60_000 };
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
+
+test('a retired node leaves no container that could start at boot, but keeps the volumes', async () => {
+  const resource = open({ drain: '1ms' });
+  await change(resource, await resolved('2.0'));
+
+  const notes = await stopApps(new Map([[app, resource]]));
+
+  expect(notes).toEqual([expect.stringContaining('has stopped (its data is kept in the Docker')]);
+  expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
+  expect(volumes()).toHaveLength(2);
+});
 
 test('a container is replaced by the next version, and restored if that fails', async () => {
   const resource = open();
