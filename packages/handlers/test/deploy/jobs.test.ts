@@ -234,7 +234,7 @@ describe('a job', () => {
     await first.stop();
     await first.start();
     await until(500);
-    const message = `exit status 1 (to see its output, run "tserf logs shop -to name=${first.name}")`;
+    const message = `exit status 1 (to see its output, run "tserf logs shop -process=report -to name=${first.name}")`;
     expect(first.handler?.warnings).toMatchObject([{ name: 'job.shop.report', message }]);
     expect(second.runs).toEqual([]);
 

@@ -113,7 +113,7 @@ export class AppJobs {
     } catch (cause) {
       const reason = reasonOf(cause).slice(0, reasonLimit);
       if (!signal.aborted) log.error(`${app}: ${reason}`);
-      const command = `tserf logs ${app} -to name=${shellWord(self.name)}`;
+      const command = `tserf logs ${app} -process=${job} -to name=${shellWord(self.name)}`;
       throw new Error(`${reason} (to see its output, run "${command}")`);
     } finally {
       this.#runs.delete(run);
