@@ -75,10 +75,11 @@ export class RunningPlugins {
 
   /** Passes a declared request to its plugin. Never rejects. */
   async answerRequest(request: PluginRequest): Promise<Outcome> {
-    const { handler, plugin, ...call } = request;
+    const { handler, plugin, disconnected, ...call } = request;
     const from = this.#node();
     const runner = this.#runnerFor(request);
-    if (runner !== undefined) return runner.answer({ ...call, kind: 'request', handler, from });
+    if (runner !== undefined)
+      return runner.answer({ ...call, kind: 'request', handler, from }, undefined, disconnected);
     const running = this.#runnersOf(plugin);
     if (handler === plugin && running.length > 1) {
       const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;

@@ -8,6 +8,8 @@ export interface PluginRequest extends CallBody {
   readonly handler: string;
   readonly plugin: string;
   readonly name: string;
+  /** Aborted when the RPC connection that sent the request closes. */
+  readonly disconnected?: AbortSignal;
 }
 
 /** A component that an agent runs alongside its cluster node, such as the RPC server. */

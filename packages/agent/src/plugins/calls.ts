@@ -27,6 +27,11 @@ export interface Call {
   readonly signer: string | undefined;
   /** Aborted when the handler stops or, for a query, when the entry's `timeout` expires. */
   readonly signal: AbortSignal;
+  /**
+   * Aborted when the RPC connection that sent a request closes, even after the reply. All requests
+   * of a connection get the same object. Undefined for other calls, and with `thread: true`.
+   */
+  readonly disconnected?: AbortSignal | undefined;
   /** The binary data that the sender attached; empty if there is none. */
   readonly bytes: Uint8Array;
   /**
@@ -100,6 +105,7 @@ export type Authorization =
 /** What the agent provides for one call. */
 export interface CallHooks {
   readonly signal: AbortSignal;
+  readonly disconnected?: AbortSignal | undefined;
   /** Verifies the call's signed command against the resource named in the input. */
   authorize(resource: string): Promise<Authorization>;
 }
@@ -186,7 +192,7 @@ async function dispatch(
   spec: CallSpec,
   run: AnyCallFunction,
   { json, bytes, from }: IncomingCall,
-  { signal, authorize }: CallHooks,
+  { signal, disconnected, authorize }: CallHooks,
 ): Promise<Outcome> {
   const isRead = spec.permission === 'read';
   const limitBytes = isRead ? readInputLimitBytes : inputLimitBytes;
@@ -201,6 +207,7 @@ async function dispatch(
     from,
     signer: authorization?.signer,
     signal,
+    disconnected,
     bytes,
     attach(bytes, { transfer = false } = {}) {
       attached = { bytes, transfer };

@@ -297,14 +297,18 @@ export class PluginRunner {
   }
 
   /** Handles a declared request or query. Never rejects. */
-  async answer(call: IncomingCall, signal?: AbortSignal): Promise<Outcome> {
+  async answer(
+    call: IncomingCall,
+    signal?: AbortSignal,
+    disconnected?: AbortSignal,
+  ): Promise<Outcome> {
     const { kind, name } = call;
     const declared = findCall(this.shape.protocol, kind, name);
     if (declared === undefined)
       return failure('NO_PLUGIN', `${this.#label} has no ${kind} '${printable(name)}'`);
     const action = declared.signedAction ?? '';
     const signed = new SignedCall(this.#host.operators?.(), this.shape.name, action, call);
-    const run = this.#answer(call, signed, signal).catch((error) =>
+    const run = this.#answer(call, signed, signal, disconnected).catch((error) =>
       failure('FAILED', reasonOf(withPlace(error, this.#plugin.file))),
     );
     this.#runs.add(run);
@@ -314,7 +318,12 @@ export class PluginRunner {
     return outcome;
   }
 
-  async #answer(call: IncomingCall, signed: SignedCall, signal?: AbortSignal): Promise<Outcome> {
+  async #answer(
+    call: IncomingCall,
+    signed: SignedCall,
+    signal?: AbortSignal,
+    disconnected?: AbortSignal,
+  ): Promise<Outcome> {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
     if (ending.aborted) return failure('NO_PLUGIN', `${this.#label} has been stopped`);
@@ -324,6 +333,7 @@ export class PluginRunner {
     return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
       this.#dispatch(call, {
         signal: limited,
+        disconnected,
         authorize: (resource) => signed.authorize(resource),
       }),
     );

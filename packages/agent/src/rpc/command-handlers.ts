@@ -57,6 +57,7 @@ export interface Session {
   readonly host: Agent;
   readonly subscriptions: Subscriptions;
   readonly budget: TokenBudget;
+  readonly disconnected: AbortSignal;
   /** Undefined for an agent that was not started from flags and files. */
   readonly reload: (() => Promise<ReloadReport>) | undefined;
   /** Use this for log lines that the client can trigger at will. */
@@ -240,10 +241,10 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (sections = {}) => sections,
       ),
 
-    'handler-request': (message, { host, budget, permissions }) =>
+    'handler-request': (message, { host, budget, permissions, disconnected }) =>
       attempt(
         () => {
-          const request = readPluginRequest(message);
+          const request = { ...readPluginRequest(message), disconnected };
           const answer = () => host.answerRequest(request);
           return permissions.allows('all') ? answer() : budget.ofPlugin(permissions.holder, answer);
         },

@@ -142,6 +142,7 @@ export class RpcConnection {
       host,
       subscriptions,
       budget,
+      disconnected: this.#closed.signal,
       reload,
       held,
       permissions,

@@ -11,6 +11,9 @@ import { optionsSchema } from './app/options.js';
 import { assignPorts } from './app/ports.js';
 import { reviewApps } from './app/review.js';
 import { appsWithSettings, hasSettings } from './app/settings.js';
+import { Consoles } from './console/consoles.js';
+import { discardLeftovers } from './console/leftovers.js';
+import { consoleProtocol } from './console/protocol.js';
 import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { createApp, openAppFiles } from './create-app.js';
@@ -58,7 +61,7 @@ export default defineRolloutPlugin({
   }),
   protocol: defineProtocol({
     plugin: kind.plugin,
-    requests: secretsProtocol.requests,
+    requests: { ...secretsProtocol.requests, ...consoleProtocol.requests },
     queries: {
       ...inspectionProtocol.queries,
       ...logsProtocol.queries,
@@ -67,17 +70,25 @@ export default defineRolloutPlugin({
       ...secretsProtocol.queries,
     },
   }),
-  otherRoles: ['logs.*', 'delete-data.*'],
+  otherRoles: ['logs.*', 'run.*', 'delete-data.*'],
   async setup(context, rollouts) {
     const secrets = new Secrets(context, rollouts, await openRecipient(context));
     let apps = await appsOf(context, secrets);
     const isUnsigned = () => context.options.unsigned;
     const logs = new Sessions(context, isUnsigned);
     const removals = new Sessions(context, isUnsigned);
+    const consoles = new Consoles(context, isUnsigned);
+    const leftoversGone = discardLeftovers(apps, context.log);
     const lookups = new TagLookups();
     const jobs = await AppJobs.open(context, { apps: () => apps, standing: rollouts.standing });
     return {
-      requests: secrets.requests,
+      requests: {
+        ...secrets.requests,
+        async run(poll, call) {
+          await leftoversGone;
+          return consoles.answer(poll, call, apps.get(poll.app));
+        },
+      },
       queries: {
         ...secrets.queries,
         inspectApp({ app }) {
@@ -131,7 +142,7 @@ export default defineRolloutPlugin({
         return stopApps(new Map([...apps, ...(await appsOf(context, secrets, entries))]));
       },
       async stop() {
-        await Promise.all([logs.stop(), removals.stop()]);
+        await Promise.all([logs.stop(), removals.stop(), consoles.stop()]);
       },
     };
   },

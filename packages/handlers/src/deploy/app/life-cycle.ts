@@ -12,6 +12,7 @@ import {
   type Version,
 } from '@tserf/rollout';
 import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import type { AppConsole } from './console.js';
 import { combinationProblem, definitionDiff, processProblem } from './definition.js';
 import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
@@ -281,6 +282,23 @@ export class App implements Resource {
     if (active === undefined || job === undefined || this.#runtime.runJob === undefined)
       throw new StepError(`this node cannot run the job ${name}`);
     await this.#runtime.runJob(name, job, active, signal);
+  }
+
+  /** Runs a command with the settings that the app was started with. Resolves to its exit status. */
+  async runConsole(io: AppConsole): Promise<number> {
+    const { name } = this.#context;
+    this.#settings.assertReadable();
+    const runtime = this.#runtime;
+    if (runtime.runConsole === undefined)
+      throw new StepError(
+        `${name} has the option 'dir', so it has no sandbox to run a command in (use ssh or "tserf exec")`,
+      );
+    const { active } = this.#settings;
+    if (active === undefined || !(await runtime.has(active)))
+      throw new StepError(
+        `${name} has no release on this node (see "tserf deploy status ${name}")`,
+      );
+    return runtime.runConsole(io, active);
   }
 
   get drainMs(): number | undefined {

@@ -1,6 +1,7 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
 import type { Preview, ResourceHealth, Spec, StepContext } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import type { AppConsole } from './console.js';
 import type { Masking } from './masking.js';
 import type { AppOptions, Job } from './options.js';
 import type { Current, Release } from './release.js';
@@ -76,6 +77,11 @@ export interface Runtime {
    * @throws {StepError} If the job fails or times out.
    */
   runJob?(name: string, job: Job, settings: Settings, signal: AbortSignal): Promise<void>;
+  /**
+   * Runs a command of `tserf run`, and resolves to its exit status once its output has been written
+   * and all its processes are gone. Absent if the runtime cannot confine a command to the app.
+   */
+  runConsole?(io: AppConsole, settings: Settings): Promise<number>;
   logs(options: LogOptions, running: RunningSettings): AsyncIterable<LogLine>;
 
   /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */

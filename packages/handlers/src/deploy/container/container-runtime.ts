@@ -7,12 +7,14 @@ import {
   StepError,
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import type { AppConsole } from '../app/console.js';
 import { listenersOn } from '../app/listeners.js';
 import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
 import { appLabel } from './arguments.js';
+import { discardConsoleContainers, runConsoleContainer } from './console.js';
 import { containerLogs } from './container-logs.js';
 import { createContainer, expandWords } from './create.js';
 import { Docker, noSignal } from './docker.js';
@@ -190,6 +192,11 @@ export class ContainerRuntime implements Runtime {
     };
   }
 
+  runConsole(io: AppConsole, settings: Settings): Promise<number> {
+    const release = { app: this.#name, image: referenceOf(settings), settings };
+    return runConsoleContainer(this.#docker, release, io);
+  }
+
   logs(options: LogOptions): AsyncIterable<LogLine> {
     return containerLogs(this.#docker, this.#name, options);
   }
@@ -205,6 +212,7 @@ export class ContainerRuntime implements Runtime {
     const docker = this.#docker;
     await this.deselect(signal);
     await docker.discard(migrationName(this.#name), signal);
+    await discardConsoleContainers(docker, this.#name);
     await this.#images.clear(releases);
     const list = ['volume', 'ls', `--filter=label=${appLabel}=${this.#name}`];
     const volumes = await docker.format(list, '{{.Name}}', signal);

@@ -15,12 +15,14 @@ import {
   StepError,
 } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import type { AppConsole } from '../app/console.js';
 import { changesSince } from '../app/file-release.js';
 import { mainProcessOf, versionProblem } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
+import { runConsoleUnit } from './console.js';
 import { foreignListener } from './foreign-listener.js';
 import { failureOutput, type JournalEntry, readJournal } from './journal.js';
 import { AppProcesses } from './processes.js';
@@ -229,6 +231,11 @@ export class SystemdRuntime implements Runtime {
     } catch (error) {
       throw error instanceof ShellCommandError ? new StepError(error.reason) : error;
     }
+  }
+
+  runConsole(io: AppConsole, settings: Settings): Promise<number> {
+    const scriptFor = (command: string) => this.#script(command, settings);
+    return runConsoleUnit(this.#units, { version: settings.version, scriptFor }, io);
   }
 
   logs(options: LogOptions): AsyncIterable<LogLine> {

@@ -1,5 +1,5 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { Poll, SessionEnd } from './protocol.js';
+import { type Poll, type SessionEnd, silenceLimitMs } from './protocol.js';
 
 /** The next part of a session's output. `end` is set on the last one. */
 interface Page {
@@ -14,7 +14,7 @@ export interface SessionIo {
    * a string.
    */
   readonly signal: AbortSignal;
-  /** Whether more than 2 MiB is unread, in which case `write` discards its chunk. */
+  /** Whether too much is unread, in which case `write` discards its chunk. */
   readonly isFull: boolean;
   /**
    * Returns a promise for backpressure if the reader has fallen behind. It resolves when the reader
@@ -23,16 +23,30 @@ export interface SessionIo {
   write(chunk: Uint8Array): Promise<void> | undefined;
 }
 
-/** Maximum output in one reply. */
-const pageBytes = 128 * 1_024;
+export interface SessionLimits {
+  /** How many sessions of one type may run at once. */
+  readonly running: number;
+  /** A session is stopped after this time without a poll. */
+  readonly silenceMs: number;
+  /** Maximum output in one reply. */
+  readonly pageBytes: number;
+  /** See `isFull`. */
+  readonly unreadBytes: number;
+}
 
-const unreadLimitBytes = 16 * pageBytes;
+export const defaultLimits: SessionLimits = {
+  running: 32,
+  silenceMs: silenceLimitMs,
+  pageBytes: 128 * 1_024,
+  unreadBytes: 2 * 1_024 ** 2,
+};
 
 /** Work that runs on this node, plus the output that the CLI has not yet received. */
 export class Session implements SessionIo {
   /** Resolves when the work has finished and `onEnd` is done. */
   readonly done: Promise<void>;
   readonly #stopping = new AbortController();
+  readonly #limits: SessionLimits;
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
   /** The offset of `#unread` within the whole output. */
@@ -40,7 +54,12 @@ export class Session implements SessionIo {
   #caughtUp: { readonly promise: Promise<void>; resolve(): void } | undefined;
   #end: SessionEnd | undefined;
 
-  constructor(work: (io: SessionIo) => Promise<void>, onEnd: (end: SessionEnd) => Promise<void>) {
+  constructor(
+    work: (io: SessionIo) => Promise<void>,
+    onEnd: (end: SessionEnd) => Promise<void>,
+    limits = defaultLimits,
+  ) {
+    this.#limits = limits;
     this.done = work(this)
       .then(
         (): SessionEnd => ({ result: 'succeeded' }),
@@ -61,14 +80,14 @@ export class Session implements SessionIo {
   }
 
   get isFull(): boolean {
-    return this.#unreadBytes > unreadLimitBytes;
+    return this.#unreadBytes > this.#limits.unreadBytes;
   }
 
   write(chunk: Uint8Array): Promise<void> | undefined {
     if (this.isFull) return undefined;
     this.#unread.push(Buffer.from(chunk));
     this.#unreadBytes += chunk.length;
-    if (this.#unreadBytes <= 2 * pageBytes || this.signal.aborted) return undefined;
+    if (this.#unreadBytes <= 2 * this.#limits.pageBytes || this.signal.aborted) return undefined;
     if (this.#caughtUp === undefined) {
       let resolve = () => {};
       const promise = new Promise<void>((given) => {
@@ -88,13 +107,23 @@ export class Session implements SessionIo {
     if (action === 'stop') this.stop('interrupted');
     const arrivedBytes = offset - this.#offset;
     if (action === 'wait' || arrivedBytes < 0 || arrivedBytes > this.#unreadBytes) return {};
-    const unread = Buffer.concat(this.#unread).subarray(arrivedBytes);
-    this.#unread = [unread];
-    this.#unreadBytes = unread.length;
+    this.#discard(arrivedBytes);
     this.#offset = offset;
-    const isAll = unread.length <= pageBytes;
+    const { pageBytes } = this.#limits;
+    const isAll = this.#unreadBytes <= pageBytes;
     if (isAll) this.#resumeWriter();
-    return { output: unread.subarray(0, pageBytes), end: isAll ? this.#end : undefined };
+    const output = Buffer.concat(this.#unread, Math.min(this.#unreadBytes, pageBytes));
+    return { output, end: isAll ? this.#end : undefined };
+  }
+
+  #discard(bytes: number): void {
+    let remaining = bytes;
+    this.#unread = this.#unread.flatMap((chunk) => {
+      const kept = chunk.subarray(remaining);
+      remaining -= chunk.length - kept.length;
+      return kept.length > 0 ? [kept] : [];
+    });
+    this.#unreadBytes -= bytes;
   }
 
   #resumeWriter(): void {

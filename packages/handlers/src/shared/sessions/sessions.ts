@@ -8,8 +8,8 @@ import {
   type z,
 } from '@tserf/agent/plugin';
 import { type SignedCommand, type Subject, ticketRefusal, type Verdict } from '@tserf/signing';
-import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
-import { Session, type SessionIo } from './session.js';
+import type { Poll, PollReply, SessionEnd } from './protocol.js';
+import { defaultLimits, Session, type SessionIo, type SessionLimits } from './session.js';
 
 /** The work that a poll asks this node to do. */
 export interface SessionTask<Terms> {
@@ -21,12 +21,20 @@ export interface SessionTask<Terms> {
   refusal?(terms: Terms): string | undefined;
   /** Runs the task. On failure, rejects with a message for the operator. */
   run(terms: Terms, io: SessionIo, signer: string): Promise<void>;
+  /** Receives the bytes attached to a poll of the session's owner. The reply waits for it. */
+  onPoll?(bytes: Uint8Array): Promise<void>;
   onEnd?(end: SessionEnd): void;
 }
 
 type Context = Pick<HandlerContext, 'operators' | 'self'>;
 
-const runningLimit = 32;
+interface KnownSession {
+  readonly session: Session;
+  /** A session that a request has started belongs to that connection, and ends with it. */
+  readonly disconnected: AbortSignal | undefined;
+  readonly abandon: () => void;
+  lease?: Timer;
+}
 
 /**
  * The sessions of one type on this node. Every session requires a valid signature, even with
@@ -35,20 +43,22 @@ const runningLimit = 32;
 export class Sessions {
   readonly #context: Context;
   readonly #isUnsigned: () => boolean;
-  readonly #byTicket = new Map<string, { readonly session: Session; lease?: Timer }>();
+  readonly #limits: SessionLimits;
+  readonly #byTicket = new Map<string, KnownSession>();
   /**
    * The signed commands being verified, by ticket, so that a duplicate poll is not mistaken for a
    * replay.
    */
   readonly #starting = new Map<string, Promise<string | undefined>>();
-  /** Sessions are started one at a time, because concurrent starts could exceed `runningLimit`. */
+  /** Sessions are started one at a time, because concurrent starts could exceed the limit. */
   readonly #serialize = createMutex();
 
   /**
    * @param isUnsigned Whether a node without operators accepts commands, in which case they are
    *   plain JSON.
    */
-  constructor(context: Context, isUnsigned: () => boolean = () => false) {
+  constructor(context: Context, isUnsigned: () => boolean = () => false, limits = defaultLimits) {
+    this.#limits = limits;
     this.#context = context;
     this.#isUnsigned = isUnsigned;
   }
@@ -58,22 +68,21 @@ export class Sessions {
     if (signedCommand !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
       this.#starting.set(
         ticket,
-        this.#serialize(() => this.#start(ticket, signedCommand, task)).finally(() =>
+        this.#serialize(() => this.#start(ticket, signedCommand, task, call)).finally(() =>
           this.#starting.delete(ticket),
         ),
       );
     const refusal = await this.#starting.get(ticket);
     if (refusal !== undefined) return { end: { result: 'refused', reason: refusal } };
     const known = this.#byTicket.get(ticket);
-    if (known === undefined) {
+    if (known === undefined || known.disconnected !== call.disconnected) {
       const reason = 'the node has no record of the command (its agent restarted, or lost contact)';
       return { end: { result: 'failed', reason } };
     }
     known.lease?.cancel();
-    known.lease = after(
-      silenceLimitMs,
-      () => void this.#forget(ticket, 'the CLI has disconnected'),
-    );
+    known.lease = after(this.#limits.silenceMs, known.abandon);
+    if (call.disconnected?.aborted) known.abandon();
+    await task.onPoll?.(call.bytes);
     const { output, end } = known.session.answer(poll);
     if (output !== undefined) call.attach(output);
     return { end };
@@ -86,7 +95,12 @@ export class Sessions {
   }
 
   /** Starts a session. Resolves to the reason if the command is refused. */
-  async #start<Terms>(ticket: string, text: string, task: SessionTask<Terms>) {
+  async #start<Terms>(
+    ticket: string,
+    text: string,
+    task: SessionTask<Terms>,
+    { disconnected }: Call,
+  ) {
     const { refusal, signer = '', key } = await this.#verify(ticket, text, task);
     if (refusal !== undefined) return refusal;
     const terms = termsIn(text, task);
@@ -97,8 +111,11 @@ export class Sessions {
         task.onEnd?.(end);
         await this.#context.operators?.record({ ...task.subject, text, signer, key, ...end });
       },
+      this.#limits,
     );
-    this.#byTicket.set(ticket, { session });
+    const abandon = () => void this.#forget(ticket, 'the CLI has disconnected');
+    disconnected?.addEventListener('abort', abandon);
+    this.#byTicket.set(ticket, { session, disconnected, abandon });
     return undefined;
   }
 
@@ -119,9 +136,9 @@ export class Sessions {
 
   #limitRefusal(): string | undefined {
     const running = [...this.#byTicket.values()].filter(({ session }) => session.isRunning);
-    return running.length < runningLimit
+    return running.length < this.#limits.running
       ? undefined
-      : `${runningLimit} commands are already running`;
+      : `${this.#limits.running} commands are already running`;
   }
 
   async #forget(ticket: string, reason: string): Promise<void> {
@@ -129,6 +146,7 @@ export class Sessions {
     known?.session.stop(reason);
     await known?.session.done;
     known?.lease?.cancel();
+    known?.disconnected?.removeEventListener('abort', known.abandon);
     this.#byTicket.delete(ticket);
   }
 }
