@@ -37,7 +37,13 @@ else
 fi
 
 # With cat in between, the command can open /dev/stdin even after the agent has closed the named pipe.
-command -p cat <&3 | {
+# The delay lets a command that is being stopped get its signal first, so that half an upload doesn't look complete.
+{
+  trap : TERM
+  command -p cat <&3
+  trap '' TERM
+  command -p sleep 0.2
+} | {
   # systemd ignores SIGPIPE, and the shell ignores SIGINT in the background.
   (command -p env --default-signal "$@" >&4 2>&5 3<&- 4>&- 5>&- 6>&- 7<&-)
   echo $? >&6

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { formatGoDuration, pause, within } from '@tserf/agent/plugin';
 import { CommandError, type Io, type RpcClient } from '@tserf/command';
 import { interruptSignal } from '../../../shared/sessions/follow.js';
@@ -45,7 +46,7 @@ export async function attach(client: RpcClient, io: Io, run: SignedRun): Promise
       offset += reply.output.length;
       for (const [channel, data] of frames.read(reply.output)) {
         if (channel === 'exit') exitCode = data[0];
-        else io[channel].write(data);
+        else if (!interrupted.aborted || !isReaderBehind(io)) io[channel].write(data);
       }
       if (reply.end !== undefined) break;
 
@@ -55,7 +56,9 @@ export async function attach(client: RpcClient, io: Io, run: SignedRun): Promise
         idle = new AbortController();
         await pause(Math.min((performance.now() - activeAtMs) / 10, idleDelayLimitMs), idle.signal);
       }
-      // Ctrl-C also ends the program that feeds a pipe, and that must not look like complete input.
+      // Ctrl-C also ends the program that feeds a pipe. Let the signal arrive first, or that would
+      // look like complete input.
+      await setImmediate();
       const taken = reply.wantsInput && !interrupted.aborted ? input.take() : undefined;
       if (taken?.bytes.length) activeAtMs = performance.now();
       const action = interrupted.aborted ? 'stop' : isReaderBehind(io) ? 'wait' : 'read';
@@ -68,8 +71,10 @@ export async function attach(client: RpcClient, io: Io, run: SignedRun): Promise
   } finally {
     input.close();
   }
-  if (exitCode !== undefined) return exitCode;
+  // The CLI waits only for standard output before it exits.
+  while (io.stderr.writableLength && !interrupted.aborted) await pause(idleDelayLimitMs);
   if (interrupted.aborted) return interruptedCode;
+  if (exitCode !== undefined) return exitCode;
   throw new CommandError(`${node}: ${reply.end.reason ?? 'the command has no exit status'}`);
 }
 

@@ -20,6 +20,8 @@ const failureCode = 255;
 /** The escaped command must fit in a signed text. */
 const commandLimitBytes = 16_000;
 
+const listedNodes = 5;
+
 const { format: _, ...connectionFlags } = agentFlags;
 
 export const command = defineCommand({
@@ -95,10 +97,13 @@ async function connectedNode(client: RpcClient, app: string): Promise<string> {
   if (configured.includes(node)) return node;
   if (configured.length > 0)
     throw new CommandError(
-      `${node} has no app '${app}'. Connect to a node that has it (${shortList(configured)}), for example with -rpc-addr=ssh://${configured[0]}`,
+      `${node} has no app '${app}'. Connect to a node that has it (${shortList(configured, listedNodes)}), for example with -rpc-addr=ssh://${configured[0]}`,
     );
   if (unreachable.length === 0) throw new CommandError(`no node has an app '${app}'`);
-  const names = shortList(unreachable.map(({ name }) => name));
+  const names = shortList(
+    unreachable.map(({ name }) => name),
+    listedNodes,
+  );
   throw new CommandError(`the app '${app}' is only on nodes that do not respond: ${names}`);
 }
 
