@@ -23,7 +23,7 @@ let image: string;
 let agent: Running;
 
 async function sh(commands: string): Promise<string> {
-  const variables = `PATH=${dir}:$PATH XDG_CONFIG_HOME=${dir} TSERF_RPC_ADDR=${dir}/rpc.sock TSERF_IDENTITY=${dir}/key`;
+  const variables = `PATH=${dir}:$PATH XDG_CONFIG_HOME=${dir}/config TSERF_RPC_ADDR=${dir}/rpc.sock TSERF_IDENTITY=${dir}/key`;
   const script = `set -e; exec </dev/null; cd ${dir}; export ${variables}\n${commands}`;
   const { code, stdout, stderr } = await run('bash', ['-c', script]);
   expect(code, stdout + stderr).toBe(0);

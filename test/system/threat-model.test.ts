@@ -31,6 +31,7 @@ const secret = testsIn('packages/handlers/test/shared/secrets');
 const knownHosts = testsIn('packages/handlers/test/shared/recipients/known-hosts');
 const severalFiles = testsIn('packages/handlers/test/config-push/several-files');
 const trustFile = testsIn('packages/handlers/test/config-push/trust-file');
+const consoles = testsIn('packages/handlers/test/deploy/console');
 const logs = testsIn('packages/handlers/test/deploy/logs');
 const removal = testsIn('packages/handlers/test/deploy/removal');
 const appSecrets = testsIn('packages/handlers/test/deploy/secrets/node-secrets');
@@ -155,6 +156,11 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     logs('reading logs needs its own role, is audited, and names the nodes that fail'),
     removal("deleting an app's data and secrets requires confirmation and a separate role"),
   ],
+  'use `tserf run` without the `run` role for that app, or take over or replay the command of another operator':
+    [
+      consoles('a command needs its own role, and a signature for its app, node and words'),
+      consoles('a command belongs to its connection, ends with it, and cannot be replayed'),
+    ],
   'start or commit a rollout after it has expired, even on a new node': [
     expiredSigners('an agent does not coordinate a backdated spec'),
     expiredSigners('a backdated spec is not stored, even for a resource that has none yet'),

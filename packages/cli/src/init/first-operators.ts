@@ -6,7 +6,7 @@ import { systemErrorText } from '@tserf/core/internal';
 import { readKeyLine } from '@tserf/signing';
 
 const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. Changes apply without a restart.
-# Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
+# Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, run.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
 # event.NAME@tserf, query.NAME@tserf, exec@tserf, maintenance.NODE@tserf, retire.NODE@tserf, admin@tserf
 `;
 

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +22,10 @@ const soon = { timeout: 30_000 };
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  const apps = { shop: {}, site: { dir: join(tmpdir(), `never-deployed-${process.pid}`) } };
+  const apps = {
+    shop: { image: 'registry.example/shop' },
+    site: { dir: join(tmpdir(), `never-deployed-${process.pid}`) },
+  };
   cluster = await TestCluster.start(deploy, {
     nodes: [
       { name: 'web', options: { apps } },
