@@ -22,6 +22,13 @@ export interface Step {
 /** An interactive prompt and the reader's response. */
 export type Answer = readonly [question: RegExp, text: string];
 
+/** What a site's machines start with. */
+export interface Platform {
+  readonly image: string;
+  /** Read-only mounts, as `HOST_PATH:PATH`. */
+  readonly volumes: readonly string[];
+}
+
 export const siteName = 'notes.example.com';
 
 const wheels = join(root, '.cache/wheels');
@@ -38,12 +45,11 @@ export class Site {
   ]);
   readonly #network = `guides-${process.pid}`;
   readonly #prefix = createNetwork(this.#network);
+  readonly #platform: Platform;
 
-  constructor() {
+  constructor(platform = guidePlatform()) {
+    this.#platform = platform;
     this.replacements.set('10.0.0.', this.#prefix);
-    const requirements = `--requirement=${join(root, 'examples/notes/requirements.txt')}`;
-    const options = ['--quiet', '--only-binary=:all:', '--python-version=3.11', `--dest=${wheels}`];
-    execFileSync('python3', ['-m', 'pip', 'download', ...options, requirements]);
   }
 
   container(machine: Machine): string {
@@ -64,10 +70,11 @@ export class Site {
         `--add-host=${siteName}:${this.address('balancer')}`,
         `--volume=${wheels}:/opt/wheels:ro`,
         `--volume=${join(root, 'examples')}:/opt/examples:ro`,
+        ...this.#platform.volumes.map((volume) => `--volume=${volume}:ro`),
         '--workdir=/root',
         '--env=DEBIAN_FRONTEND=noninteractive',
       ];
-      startServer(this.container(machine), options, buildGuideImage());
+      startServer(this.container(machine), options, this.#platform.image);
     }
     for (const machine of machines) {
       await untilBooted(this.container(machine));
@@ -129,6 +136,22 @@ export function stepsOf(page: string, heading: string): Step[] {
   });
   expect(steps, `${page}: ${heading}`).not.toEqual([]);
   return steps;
+}
+
+/** Downloads the packages in a requirements file, so that pip finds them on the machines. */
+export function downloadWheels(requirements: string, pythonVersion: string): void {
+  const options = [
+    '--quiet',
+    '--only-binary=:all:',
+    `--python-version=${pythonVersion}`,
+    `--dest=${wheels}`,
+  ];
+  execFileSync('python3', ['-m', 'pip', 'download', ...options, `--requirement=${requirements}`]);
+}
+
+function guidePlatform(): Platform {
+  downloadWheels(join(root, 'examples/notes/requirements.txt'), '3.11');
+  return { image: buildGuideImage(), volumes: [] };
 }
 
 /**

@@ -62,10 +62,35 @@ export function buildGuideImage(): string {
     'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv';
   return bootstrapDebian('tserf-test/debian-guides:1', 'bookworm', [
     '--include=systemd-sysv,ca-certificates,curl,openssl,openssh-client,procps,python3',
-    '--aptopt=APT::Install-Recommends "false"',
-    `--customize-hook=APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only ${downloaded}`,
-    '--skip=cleanup/apt',
+    ...downloadOptions(downloaded),
   ]);
+}
+
+/**
+ * Builds a Debian 13 image for the recipes, and returns its name. The frameworks and their databases
+ * are installed, and the other packages that the recipes use can be installed offline.
+ */
+export function buildRecipeImage(): string {
+  const installed = [
+    'systemd-sysv,ca-certificates,curl,openssl,openssh-client,procps,postgresql,redis-server',
+    'ruby-rails,ruby-rails-propshaft,ruby-bootsnap,ruby-pg,puma,php-cli,php-laravel-framework,npm',
+  ];
+  const downloaded = [
+    'python3-venv ruby-bundler ruby-dev build-essential libpq-dev libyaml-dev',
+    'composer nginx php-fpm libapache2-mod-php php-curl php-mbstring php-pgsql php-xml unzip',
+  ];
+  return bootstrapDebian('tserf-test/debian-recipes:1', 'trixie', [
+    `--include=${installed.join(',')}`,
+    ...downloadOptions(downloaded.join(' ')),
+  ]);
+}
+
+function downloadOptions(packages: string): string[] {
+  return [
+    '--aptopt=APT::Install-Recommends "false"',
+    `--customize-hook=APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only ${packages}`,
+    '--skip=cleanup/apt',
+  ];
 }
 
 function bootstrapDebian(
@@ -74,7 +99,9 @@ function bootstrapDebian(
   options: readonly string[],
 ): string {
   if (execFileSync('docker', ['image', 'ls', '--quiet', image]).length > 0) return image;
-  const script = `mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io "$@" ${release} - | docker import - ${image}`;
+  // A failure would otherwise leave an empty image in the cache.
+  const script = `mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io "$@" ${release} - | docker import - ${image} ||
+    { docker image rm ${image}; exit 1; }`;
   execFileSync('bash', ['-o', 'pipefail', '-c', script, 'bash', ...options], { stdio: 'pipe' });
   return image;
 }
