@@ -36,6 +36,13 @@ export function oneOffOptions(words: readonly string[]): string[] {
   return kept;
 }
 
+/** Turns off a container's log. Docker refuses options for the log in that case. */
+export function withoutLog(words: readonly string[]): string[] {
+  const isLogOption = (word: string, index: number) =>
+    /^--log-opt(?:=|$)/.test(word) || words[index - 1] === '--log-opt';
+  return [...words.filter((word, index) => !isLogOption(word, index)), '--log-driver=none'];
+}
+
 /**
  * Splits a command line into executable and arguments. Simple commands bypass the shell, which some
  * images lack.

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { abortable, TserfError, within } from '@tserf/agent/plugin';
 import { type AppConsole, forwardOutput } from '../app/console.js';
-import { oneOffOptions } from './arguments.js';
+import { oneOffOptions, withoutLog } from './arguments.js';
 import { type ContainerPlan, createContainer, expandWords } from './create.js';
 import { type Docker, noSignal } from './docker.js';
 import { pausingWriter } from './pausing-writer.js';
@@ -31,14 +31,13 @@ export async function runConsoleContainer(
   const [entrypoint, ...command] = io.command;
   const name = `${release.app}.tserf-run-${randomBytes(6).toString('hex')}`;
   const options = [
-    ...oneOffOptions(await expandWords(docker, 'docker_options', release, signal)),
+    // The output may be a database dump.
+    ...withoutLog(oneOffOptions(await expandWords(docker, 'docker_options', release, signal))),
     `--label=${consoleLabel}=${release.app}`,
     '--restart=no',
     '--interactive',
     // As process 1, the command would ignore signals that it doesn't handle, such as Ctrl-C.
     '--init',
-    // The output may be a database dump.
-    '--log-driver=none',
     ...(terminal === undefined
       ? ['--tty=false', '--stop-signal=SIGTERM']
       : ['--tty', '--stop-signal=SIGHUP', `--env=TERM=${terminal.type}`]),
