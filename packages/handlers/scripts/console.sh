@@ -17,6 +17,7 @@ if [ "$2" = terminal ] && ! command -p -v script >/dev/null; then
 fi
 
 # Opening a pipe for both directions first keeps the second open from waiting for an agent that has died.
+# shellcheck disable=SC2094
 exec 9<>"$1/stdin" 3<"$1/stdin" 9<>"$1/stdout" 4>"$1/stdout" 9<>"$1/stderr" 5>"$1/stderr" \
   9<>"$1/status" 6>"$1/status" 9<>"$1/control" 7<"$1/control" 9<>"$1/size" 8<"$1/size" 9>&-
 echo ready >&6

@@ -130,7 +130,8 @@ test('a command needs its own role, and a signature for its app, node and words'
 
 test('a command belongs to its connection, ends with it, and cannot be replayed', async () => {
   const started = fakeCommand(untilStopped);
-  const [owner, thief] = [await connect(), await connect()];
+  const owner = await connect();
+  const thief = await connect();
   const poll = firstPoll();
   await owner.send(poll);
   const io = started.mock.lastCall?.[0];
