@@ -44,7 +44,8 @@ beforeAll(async () => {
 afterAll(() => fleet.tearDown());
 
 test('the pool has the port that the app runs with, and no request fails while it changes', async () => {
-  const [before, next] = [await portOf('web-1'), await freePort()];
+  const before = await portOf('web-1');
+  const next = await freePort();
   await expectPort(before);
   const traffic = new Traffic(haproxy.port);
 
