@@ -22,10 +22,10 @@ fail() {
 }
 
 # Lists the current directory's types, modes and link targets, followed by each file's hash. Skips Python's bytecode
-# cache, which can change at any time.
+# cache, which can change at any time. b2sum is three times as fast as sha256sum on Debian 12.
 list_files() {
   find . -name __pycache__ -prune -o -printf '%y%m%l\t%P\n' -type f -fprintf /tmp/files '%P\0' || true
-  xargs -0 -r sha256sum -- </tmp/files | sed 's/  /\t/'
+  xargs -0 -r b2sum --length=256 -- </tmp/files | sed 's/  /\t/'
 } 2>/dev/null
 
 # Tools such as Go make their directories read-only.
