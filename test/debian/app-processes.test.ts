@@ -12,7 +12,8 @@ const run = { web: idle('serving'), 'mail-queue': idle('mailing') };
 
 test('each process is restarted by itself', async () => {
   await deploy({ run: { ...run, old: idle('old') } });
-  const [web, worker] = [await pidOf('web'), await pidOf('mail-queue')];
+  const web = await pidOf('web');
+  const worker = await pidOf('mail-queue');
 
   await sh(`kill -9 ${worker}`);
 

@@ -6,16 +6,17 @@ import { Site } from './site.ts';
 export const shop = '/var/lib/tserf-apps/shop';
 export const soon = { withinMs: 60_000, everyMs: 200 };
 
+const quick = { drain: '1ms', healthy_for: '1ms' };
 const configuration = {
   handlers: [
     {
       use: '@tserf/handlers/deploy',
-      with: { apps: { shop: { port: 8000, drain: '1ms', healthy_for: '1ms' } } },
+      with: { apps: { shop: { port: 8000, ...quick }, blog: quick } },
     },
   ],
 };
 
-/** Provides the tests of a file with one server that accepts the app `shop`, on port 8000. */
+/** Provides the tests of a file with one server that accepts `shop`, on port 8000, and `blog`. */
 export function useAppServer() {
   let site: Site;
   let version = 0;
@@ -39,12 +40,12 @@ export function useAppServer() {
     container: () => site.container('web-1'),
     pidOf: (name: string) => sh(`systemctl show -P MainPID tserf-app-run-${name}@shop`),
     /** Deploys a new release, and resolves to its version. */
-    async deploy(definition: object, files: Readonly<Record<string, string>> = {}) {
+    async deploy(definition: object, files: Readonly<Record<string, string>> = {}, app = 'shop') {
       version += 1;
       const all = Object.entries({ ...files, 'tserf.yaml': JSON.stringify(definition) });
       await sh(`rm -rf release
         ${all.map(([path, text]) => write(`release/${path}`, text)).join('\n')}
-        tserf deploy shop ${version} ./release`);
+        tserf deploy ${app} ${version} ./release`);
       return String(version);
     },
   };

@@ -75,7 +75,9 @@ beforeAll(async () => {
     tserf config check /etc/tserf
     systemctl restart tserf`);
   await eventually(() => sh('tserf members'), soon);
-  writeRelease({ run: 'echo confidential | tee /dev/shm/other; ipcmk -M 4321; exec sleep infinity' });
+  writeRelease({
+    run: 'echo confidential | tee /dev/shm/other; ipcmk -M 4321; exec sleep infinity',
+  });
   sh('tserf deploy other 1 ./release');
 }, 900_000);
 afterAll(removeServers);
@@ -194,12 +196,19 @@ describe('a compromised agent', () => {
     expect(sendToRootScript(server, request)).toMatch(new RegExp(`^.*${reason}.*\nexit 1$`));
   });
 
-  test.each(['', '/control', '/shared', '/releases', '/releases/hostile', '/writable/hostile', '/cache', '/io', '/io/input'])(
-    'cannot replace the path shop%s, which root opens',
-    (path) => {
-      expect(fails(asAgent(`mv ${shop}${path} ${shop}${path}.old`))).toContain('Permission denied');
-    },
-  );
+  test.each([
+    '',
+    '/control',
+    '/shared',
+    '/releases',
+    '/releases/hostile',
+    '/writable/hostile',
+    '/cache',
+    '/io',
+    '/io/input',
+  ])('cannot replace the path shop%s, which root opens', (path) => {
+    expect(fails(asAgent(`mv ${shop}${path} ${shop}${path}.old`))).toContain('Permission denied');
+  });
 
   test.each(['build', 'task'])(
     'cannot read a root-owned file by linking the %s script to it',
@@ -209,7 +218,9 @@ describe('a compromised agent', () => {
       sendToRootScript(server, 'app mkdir linked 1');
       sh(asAgent(`ln -s /etc/shadow ${dir}/control/${slot}.x`));
 
-      expect(sendToRootScript(server, `app run linked ${slot} x 0 1`)).toMatch(/^Result=exit-code.*\n.*cannot open .*Permission denied\nexit 0$/);
+      expect(sendToRootScript(server, `app run linked ${slot} x 0 1`)).toMatch(
+        /^Result=exit-code.*\n.*cannot open .*Permission denied\nexit 0$/,
+      );
     },
   );
 
@@ -247,14 +258,16 @@ describe('a build', () => {
   });
 
   test('cannot leave a daemon behind', () => {
-    writeRelease({ build: `setsid sleep infinity >/dev/null 2>&1 & echo $! > ${shop}/shared/daemon` });
+    writeRelease({
+      build: `setsid sleep infinity >/dev/null 2>&1 & echo $! > ${shop}/shared/daemon`,
+    });
 
     sh('tserf deploy shop daemon ./release');
 
     expect(fails(`ls /proc/$(cat ${shop}/shared/daemon)/`)).toContain('No such file');
   });
 
-  test("is not started while an earlier one is running", async () => {
+  test('is not started while an earlier one is running', async () => {
     const dir = '/var/lib/tserf-apps/slow';
     sh(`echo sleep infinity > ${dir}/control/build.release
       echo app run slow build release 0 1 | tserf-control >/dev/null 2>&1 &`);
@@ -282,9 +295,11 @@ test('old releases are deleted, even with locked directories, and uploads are ke
   expect(sh(`cat ${shop}/control/current/uploads/photo`)).toBe('photo');
 });
 
-test("a build can change neither another release nor the evidence about it", () => {
+test('a build can change neither another release nor the evidence about it', () => {
   const paths = '../3/run ../3/new ../new ../../writable/3/new ../../control/inventory.3';
-  writeRelease({ build: `for path in ${paths}; do echo >> $path && echo $path; done > ~/written; exit 1` });
+  writeRelease({
+    build: `for path in ${paths}; do echo >> $path && echo $path; done > ~/written; exit 1`,
+  });
 
   expect(fails('tserf deploy shop vandal ./release')).toContain('Read-only file system');
 

@@ -58,7 +58,12 @@ test('aborting a waiting job does not stop one that was started before the agent
     throw new ControlError('busy', 75);
   });
 
-  const job = units.run('true', { name: 'job', slot: buildSlot, version: '1', signal: aborter.signal });
+  const job = units.run('true', {
+    name: 'job',
+    slot: buildSlot,
+    version: '1',
+    signal: aborter.signal,
+  });
 
   await expect(job).rejects.toThrow('aborted');
   expect(verbs).toEqual(['add', 'run']);
