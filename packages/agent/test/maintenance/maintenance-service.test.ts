@@ -30,6 +30,7 @@ test('maintenance that expires while the agent starts does not leave it drained'
   const services = new NodeServices({ setTag: vi.fn(), flushTags: vi.fn(), log: vi.fn() });
 
   await new MaintenanceService(agent as unknown as Agent, {
+    retirePlugins: async () => ({ notes: [], problems: [] }),
     store,
     services,
     operators: () => undefined,

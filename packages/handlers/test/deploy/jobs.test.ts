@@ -133,7 +133,8 @@ async function start(count: number): Promise<[Server, Server, ...Server[]]> {
 const soonAfter = (second: number) => expect.toSatisfy((at) => at >= second && at < second + 10);
 
 describe('a job', () => {
-  beforeEach(() => void vi.useFakeTimers({ now: startMs }));
+  // The first run is due at 300 seconds.
+  beforeEach(() => void vi.useFakeTimers({ now: startMs + 280_000 }));
   afterEach(() => void vi.useRealTimers());
 
   test('runs on one node that has a release, even if that runs only a worker', async () => {
@@ -148,7 +149,7 @@ describe('a job', () => {
   });
 
   test('moves off a node in maintenance, without repeating the run in progress', async () => {
-    const [first, second] = await start(6);
+    const [first, second] = await start(5);
     await until(301);
     first.isInMaintenance = true;
 
