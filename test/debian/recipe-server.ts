@@ -45,7 +45,7 @@ export class RecipeServer {
     await this.run(packages?.text ?? 'false');
     await this.run(`mkdir ${app}; cd ${app}
       [ ! -e /opt/fixtures/${app}/create.sh ] || sh /opt/fixtures/${app}/create.sh
-      cp -r /opt/fixtures/${app}/. .
+      cp -r /opt/fixtures/${app}/. .; rm -f create.sh
       echo "CREATE USER ${app} PASSWORD 'database-password'; CREATE DATABASE ${app} OWNER ${app}" |
         runuser -l postgres -c psql`);
 
