@@ -54,10 +54,7 @@ beforeAll(async () => {
     'web-2',
     `echo INVITATION | tserf init -join\n${accepting('{ shop: { processes: [worker] } }')}`,
   );
-  await eventually(
-    async () => expect(await sh('tserf deploy status shop || true')).toContain('web-2'),
-    soon,
-  );
+  await eventually(async () => expect(await sh('tserf members')).toMatch(/web-2 .*alive/), soon);
   await sh(`mkdir shop\n${write('shop/web.js', web)}`);
 }, 900_000);
 afterAll(() => site.remove());

@@ -77,7 +77,7 @@ export type Action =
   | { readonly type: NodeStep | 'refresh' | 'blame'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };
 
-export type FailureCode = 'node-failed' | 'rejected' | 'last-serving-node' | 'no-healthy-node';
+type FailureCode = 'node-failed' | 'rejected' | 'last-serving-node' | 'no-healthy-node';
 
 export interface Failure {
   readonly code: FailureCode;

@@ -42,7 +42,7 @@ const minCheckIntervalMs = 1_000;
 
 const onlyForNodes = "is not allowed here: set it in the app's entry in the nodes' configuration";
 
-export const definitionSchema = z.strictObject(layerShape).superRefine((layer, context) => {
+const definitionSchema = z.strictObject(layerShape).superRefine((layer, context) => {
   const forbidden = [...forbiddenIn(layer)];
   for (const problem of forbidden.length > 0 ? forbidden : layerProblems(layer))
     context.addIssue({ code: 'custom', ...problem });
@@ -129,7 +129,9 @@ export function definitionDiff(
   after: Definition | undefined,
   entry: Layer,
 ): string {
-  const [old, next, overridden] = [flattened(before), flattened(after), flattened(entry)];
+  const old = flattened(before);
+  const next = flattened(after);
+  const overridden = flattened(entry);
   const names = new Set([...next.keys(), ...old.keys()]);
   const changed = [...names].filter((name) => old.get(name) !== next.get(name));
   const lines = changed.flatMap((name) => {
