@@ -1,6 +1,6 @@
 import { maintenanceProtocol, type OutputOf, retireLimitMs } from '@tserf/agent/plugin';
 import { printLine, type RpcClient, type SignerContext, showValue } from '@tserf/command';
-import { errorCode, pause } from '@tserf/core/internal';
+import { after, errorCode, pause } from '@tserf/core/internal';
 
 const { retirement } = maintenanceProtocol.queries;
 
@@ -40,7 +40,7 @@ export async function awaitStop(
   const startMs = performance.now();
   const endMs = startMs + retireLimitMs;
   const notice = `Waiting: ${showValue(node)} is draining and stopping its apps`;
-  const timer = setTimeout(() => printLine(io.stderr, notice), noticeMs);
+  const timer = after(noticeMs, () => printLine(io.stderr, notice));
   try {
     for (let heardMs = startMs; performance.now() < heardMs + silenceLimitMs; await pause(pollMs)) {
       const report = await askNode(client, node);
@@ -52,7 +52,7 @@ export async function awaitStop(
     if (errorCode(error) !== 'CLOSED') throw error;
     return unknown;
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
   }
 }
 

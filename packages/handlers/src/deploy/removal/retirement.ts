@@ -1,4 +1,4 @@
-import { pause, reasonOf } from '@tserf/agent/plugin';
+import { pause, reasonOf, withSignal } from '@tserf/agent/plugin';
 import type { App } from '../app/life-cycle.js';
 import { agentApp } from '../app/names.js';
 
@@ -32,7 +32,7 @@ async function stopApp(name: string, app: RetiredApp): Promise<string[]> {
   const isEmpty = await app.isEmpty().catch(() => false);
   if (!isEmpty) await pause(Math.min(app.drainMs ?? 0, drainLimitMs));
   // An app without a release may still have a build or a migration running.
-  const { keptData, mayStillRun } = await app.stop(AbortSignal.timeout(stopLimitMs));
+  const { keptData, mayStillRun } = await withSignal([], stopLimitMs, (signal) => app.stop(signal));
   if (isEmpty || name === agentApp) return [];
   const state = mayStillRun ? 'may still be running, because tserf does not run it' : 'has stopped';
   return [`${name} ${state}${keptData === undefined ? '' : ` (its data is kept in ${keptData})`}`];
