@@ -1,5 +1,7 @@
 import { chmod, mkdir } from 'node:fs/promises';
-import { syncTree, withDiskFullContext } from '@tserf/agent/plugin';
+import type { Socket } from 'node:net';
+import { promisify } from 'node:util';
+import { freeBytes, syncTree, withDiskFullContext } from '@tserf/agent/plugin';
 import type { Files, InstallOptions, RepairOptions } from '../resource/files.js';
 import type { ArchivePosition, ArchiveSlice, SliceEnd } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';
@@ -52,13 +54,15 @@ export class StoredFiles implements Files {
     await withDiskFullContext(dir, write());
   }
 
-  async *archive({ modifiedMs, signal, onProgress }: InstallOptions): AsyncGenerator<Uint8Array> {
+  async archive(pipe: Socket, { modifiedMs, signal, onProgress }: InstallOptions): Promise<void> {
+    const write = promisify<Uint8Array, void>(pipe.write.bind(pipe));
     let from: ArchivePosition | undefined = { entry: 0, chunk: 0 };
     while (from !== undefined) {
       const input = { manifest: this.manifest, modifiedMs, from };
       const slice: ArchiveSlice = await this.#jobs.run('archiveSlice', input, signal);
       onProgress?.(slice.fraction);
-      yield slice.bytes;
+      await write(slice.bytes);
+      freeBytes(slice.bytes);
       from = slice.next;
     }
   }

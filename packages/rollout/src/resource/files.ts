@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { FileChange } from '../manifest/changes.js';
 import type { ManifestSummary } from '../manifest/validate.js';
 import type { StoredEntry } from '../store/jobs.js';
@@ -40,8 +41,11 @@ export interface Files {
    * `externalLinks` in the `summary` first.
    */
   install(dir: string, options: InstallOptions): Promise<void>;
-  /** Streams the files as a GNU tar archive, for a process that installs them as another user. */
-  archive(options: Omit<InstallOptions, 'previous'>): AsyncIterable<Uint8Array>;
+  /**
+   * Writes the files to a pipe as a GNU tar archive, for a process that installs them as another
+   * user. Leaves the pipe open.
+   */
+  archive(pipe: Socket, options: Omit<InstallOptions, 'previous'>): Promise<void>;
   /** Compares a directory with the manifest. Extra files are ignored. */
   verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]>;
   /** Fixes the differences found by `verify`, and syncs the result to disk. */

@@ -7,7 +7,13 @@ import { dirname, join } from 'node:path';
 import { freeBytes, TserfError } from '@tserf/agent/job';
 import { type Batch, batchesOf, chunksIn } from '../manifest/batches.js';
 import { changesBetween, type FileChange } from '../manifest/changes.js';
-import { type Chunk, chunksOf, type Entry, type ManifestLimits } from '../manifest/manifest.js';
+import {
+  type Chunk,
+  chunkBytes,
+  chunksOf,
+  type Entry,
+  type ManifestLimits,
+} from '../manifest/manifest.js';
 import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
 import { ChunkStore } from './chunk-store.js';
 import { decompress } from './pack.js';
@@ -19,7 +25,7 @@ import { TreeWriter } from './tree-writer.js';
 const sliceMs = 250;
 
 /** A slice of an archive ends with the chunk that takes it past this size. */
-const archiveSliceBytes = 2_000_000;
+const archiveSliceBytes = 8_000_000;
 
 /** Maximum number of batches that `findMissing` returns per call. */
 const batchesLimit = 100;
@@ -179,28 +185,29 @@ export function archiveSlice(
 ): ArchiveSlice {
   const { store, manifest } = open(input);
   const { entries } = manifest;
-  const parts: Uint8Array[] = [];
+  // This leaves room for the last chunk and its header.
+  const bytes = Buffer.allocUnsafe(archiveSliceBytes + 1.5 * chunkBytes);
   let sizeBytes = 0;
   const add = (part: Uint8Array) => {
-    parts.push(part);
+    bytes.set(part, sizeBytes);
     sizeBytes += part.length;
   };
   let next = input.from;
   for (let entry = entries[next.entry]; entry !== undefined; entry = entries[next.entry]) {
     if (sizeBytes >= archiveSliceBytes)
-      return { bytes: Buffer.concat(parts), next, fraction: next.entry / entries.length };
+      return { bytes: bytes.subarray(0, sizeBytes), next, fraction: next.entry / entries.length };
     if (next.chunk === 0) tarHeader(entry, input.modifiedMs).forEach(add);
     const chunk = entry.type === 'file' ? chunksOf(entry)[next.chunk] : undefined;
     if (chunk === undefined) {
       if (entry.type === 'file') add(tarPadding(entry.size));
       next = { entry: next.entry + 1, chunk: 0 };
     } else {
-      // The store frees its buffers as it reads on.
-      add(Buffer.from(store.readSized(chunk)));
+      add(store.readSized(chunk));
       next = { entry: next.entry, chunk: next.chunk + 1 };
     }
   }
-  return { bytes: Buffer.concat([...parts, tarEnd]), next: undefined, fraction: 1 };
+  add(tarEnd);
+  return { bytes: bytes.subarray(0, sizeBytes), next: undefined, fraction: 1 };
 }
 
 export function verifySlice(

@@ -48,7 +48,8 @@ function longName(flag: string, name: string): Uint8Array[] {
 }
 
 function headerBlock({ flag, name, target = '', mode = 0, size, modifiedMs = 0 }: Header): Buffer {
-  const block = Buffer.alloc(blockBytes);
+  // Unlike `alloc`, this takes the block from a pool.
+  const block = Buffer.allocUnsafe(blockBytes).fill(0);
   const writeNumber = (value: number, offset: number, length: number) => {
     const digits = value.toString(8).padStart(length - 1, '0');
     if (digits.length < length) block.write(digits, offset);
@@ -66,8 +67,7 @@ function headerBlock({ flag, name, target = '', mode = 0, size, modifiedMs = 0 }
   block.write(target, 157, nameBytes);
   block.write('ustar  ', 257);
   // The checksum counts its own field as spaces.
-  let checksum = 8 * 0x20;
-  for (const byte of block) checksum += byte;
+  const checksum = block.reduce((sum, byte) => sum + byte, 8 * 0x20);
   writeNumber(checksum, 148, 8);
   return block;
 }

@@ -23,7 +23,8 @@ export async function run({ url, name, input }: JobTask): Promise<unknown> {
   if (typeof exported !== 'function') throw new Error(`${url} exports no function '${name}'`);
   try {
     const result = await exported(input);
-    const buffers = result instanceof Uint8Array ? largeBuffer(result) : [];
+    const bytes = result?.bytes ?? result;
+    const buffers = bytes instanceof Uint8Array ? largeBuffer(bytes) : [];
     return move({ [valueSymbol]: { result } satisfies JobOutcome, [transferableSymbol]: buffers });
   } catch (error) {
     return { error: { message: errorText(error), code: errorCode(error) } } satisfies JobOutcome;

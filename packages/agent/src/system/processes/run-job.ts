@@ -33,9 +33,9 @@ let idle: NodeJS.Timeout | undefined;
  * Runs a module's exported function in a worker thread, so that a long computation does not block
  * the agent. All plugins share a small thread pool.
  *
- * The input and result are cloned, except that a large `Uint8Array` result is transferred, so the
- * job must not keep it. Errors keep only their message and `code`. Each thread loads its own copy
- * of the module's imports, so prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
+ * The input and result are cloned. Only a large `Uint8Array`, as the result or as its `bytes`, is
+ * transferred, so the job must not keep it. Errors keep only their message and `code`. Each thread
+ * loads its own copy of the module's imports, so prefer `@tserf/agent/job` to `@tserf/agent/plugin`.
  *
  * @throws {Error} If the function throws or the job times out.
  * @example

@@ -65,8 +65,9 @@ export class ReleaseJobs {
     const fd = openSync(this.#units.inputPipe, constants.O_RDWR);
     const pipe = new Socket({ fd, readable: false });
     const failed = new AbortController();
-    const archive = files.archive({ modifiedMs: spec.atMs, signal: step.signal, onProgress });
-    pipeline(archive, pipe, { end: false }).catch((error) => failed.abort(error));
+    const fail = (error: unknown) => failed.abort(error);
+    pipe.on('error', fail);
+    files.archive(pipe, { modifiedMs: spec.atMs, signal: step.signal, onProgress }).catch(fail);
     try {
       const signal = AbortSignal.any([step.signal, failed.signal]);
       await this.#run('installing the release', script, signal, unpackSlot);
