@@ -34,6 +34,6 @@ export {
   StepError,
 } from './resource/resource.js';
 export { runStepCommand } from './resource/restart-markers.js';
-export { healthOf, serviceLog, serviceShape, stepError } from './resource/service.js';
+export { healthOf, lastLines, serviceLog, serviceShape, stepError } from './resource/service.js';
 export type { StoredEntry } from './store/jobs.js';
 export type { Difference } from './store/tree-reader.js';

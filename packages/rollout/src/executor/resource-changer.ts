@@ -276,7 +276,8 @@ export class ResourceChanger {
       const passedMs = this.#host.nowMs() - sinceMs;
       if (isHealthy && passedMs >= forMs) return;
       if (!isHealthy && passedMs >= timeoutMs) {
-        const output = problem.output || (await health.output(signal));
+        // The check's output says that the service fails, and its log may say why.
+        const output = [problem.output, await health.output(signal)].filter(Boolean).join('\n');
         const summary = isStarting
           ? `not healthy after ${timeoutMs / 1_000} s`
           : `became unhealthy after ${Math.round((sinceMs - beganMs) / 1_000)} s`;

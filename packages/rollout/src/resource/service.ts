@@ -15,6 +15,10 @@ import { InterruptedStepError, type ResourceHealth, StepError } from './resource
 
 const shownLines = 20;
 const shownCharacters = 4_000;
+const shownFrames = 3;
+
+/** A line of a stack trace from Node.js, Java, Ruby or PHP. */
+const stackFrame = /^\s+(at|from) |:\d+:in [`'][^']*'$|^#\d+ \//;
 
 /**
  * The zod shape of the standard options for a service that uses a resource, such as an app or a
@@ -134,6 +138,19 @@ export function stepError(error: unknown, mask?: (output: string) => string): St
   return new Failure(error.summary, lastLines(error.output, mask));
 }
 
-function lastLines(output: string, mask = (text: string) => text): string {
-  return mask(output).trimEnd().split('\n').slice(-shownLines).join('\n').slice(-shownCharacters);
+/**
+ * Shortens a program's output to the lines that may explain its failure: the last 20, counting only
+ * the first three frames of each stack trace, because the error often comes before them.
+ *
+ * @param mask Hides secrets, before the output is shortened.
+ */
+export function lastLines(output: string, mask = (text: string) => text): string {
+  const lines: string[] = [];
+  let frames = 0;
+  for (const line of mask(output).trimEnd().split('\n')) {
+    frames = stackFrame.test(line) ? frames + 1 : 0;
+    if (frames <= shownFrames) lines.push(line);
+    else if (frames === shownFrames + 1) lines.push('    …');
+  }
+  return lines.slice(-shownLines).join('\n').slice(-shownCharacters);
 }

@@ -8,6 +8,7 @@ import {
 } from '@tserf/agent/plugin';
 import {
   healthOf,
+  lastLines,
   manifestOf,
   type Preview,
   type ResourceHealth,
@@ -42,8 +43,6 @@ const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
 const startedMs = 2_000;
 
 const checkSlot: Slot = { kind: 'task', name: 'check' };
-
-const shownLines = 20;
 
 /** Maximum length of a displayed line, in characters. */
 const shownLineLimit = 2_000;
@@ -338,7 +337,7 @@ export class SystemdRuntime implements Runtime {
     });
     for await (const entry of this.#context.masking.lines(journal))
       entries.push({ ...entry, text: entry.text.slice(0, shownLineLimit) });
-    return failureOutput(entries).slice(-shownLines).join('\n');
+    return lastLines(failureOutput(entries).join('\n'));
   }
 
   #dirOf(version: string): string {
