@@ -24,7 +24,6 @@
 
 export { z } from 'zod';
 export { duration, durationOrZero } from './config/duration-schema.js';
-export { parseOptionsFile } from './config/options-file.js';
 export { localPath } from './config/path-schema.js';
 export type { ScheduleEvent } from './node/events/event-pattern.js';
 export {
@@ -34,6 +33,7 @@ export {
   type OptionsReview,
 } from './plugins/define-handler.js';
 export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
+export { parseOptionsFile } from './plugins/options-file.js';
 export { problemText } from './plugins/problem-text.js';
 export type { LoopOptions, Supervise } from './system/supervisor.js';
 

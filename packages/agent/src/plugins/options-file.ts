@@ -1,10 +1,15 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { printable } from '@tserf/core/internal';
+import { aboutKey } from '../config/issue-text.js';
+import { optionProblems } from '../config/option-problems.js';
+import { placeText } from '../config/origin.js';
+import {
+  locate,
+  type Problem,
+  SourceSyntaxError,
+  type SourceValue,
+} from '../config/source-tree.js';
 import { TserfError } from '../system/tserf-error.js';
-import { aboutKey } from './issue-text.js';
-import { optionProblems } from './option-problems.js';
-import { placeText } from './origin.js';
-import { locate, type Problem, SourceSyntaxError, type SourceValue } from './source-tree.js';
 
 const shownLimit = 20;
 
@@ -33,7 +38,7 @@ export async function parseOptionsFile(
 
 async function syntaxTreeOf(name: string, text: string): Promise<SourceValue> {
   // Loaded on demand, because most plugins read no YAML.
-  const { readSource } = await import('./yaml-source.js');
+  const { readSource } = await import('../config/yaml-source.js');
   try {
     return readSource(text, { isYaml: true });
   } catch (error) {

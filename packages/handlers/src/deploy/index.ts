@@ -43,9 +43,7 @@ const refreshMs = 10_000;
  *   - use: "@tserf/handlers/deploy"
  *     with:
  *       apps:
- *         shop:
- *           run: node server.js
- *           health: http://127.0.0.1:8080/health
+ *         shop: {} # defined by the tserf.yaml of each release
  * ```
  */
 export default defineRolloutPlugin({
