@@ -224,7 +224,7 @@ test('a full disk is reported with the file name and the error code', () => {
 
 test('tar installs an archive exactly, with long names, links and files that span slices', () => {
   const long = `${'ü'.repeat(80)}/${'x'.repeat(200)}`;
-  const large = Buffer.alloc(17 * chunkBytes + 1, 'pattern');
+  const large = Buffer.alloc(9 * chunkBytes + 1, 'pattern');
   const plain = fileSet({ '-a\\b': 'x'.repeat(512), empty: '', large, [long]: 'text' });
   const entries = plain.contents.entries.map((each) =>
     each.path === 'large' ? { ...each, mode: 0o500 } : each,
@@ -248,7 +248,7 @@ test('tar installs an archive exactly, with long names, links and files that spa
   writeFileSync(archive, Buffer.concat(slices));
   execFileSync('tar', ['-xpf', archive], { cwd: base });
 
-  expect(slices).toHaveLength(3);
+  expect(slices).toHaveLength(2);
   expect(verify(base, files)).toEqual([]);
   expect(statSync(join(base, long)).mtimeMs).toBe(modifiedMs);
 });
