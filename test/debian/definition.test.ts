@@ -34,9 +34,9 @@ function deploy(args: string, text = definition): Promise<string> {
   return sh(`${write('shop/tserf.yaml', text)}\ntserf deploy ${args} ./shop`);
 }
 
-function accepting(apps: string): string {
+function accepting(apps: string, verb = 'restart'): string {
   const configuration = `handlers: [{ use: "@tserf/handlers/deploy", with: { apps: ${apps} } }]`;
-  return `${write('/etc/tserf/apps.yaml', configuration)}\nsystemctl restart tserf`;
+  return `${write('/etc/tserf/apps.yaml', configuration)}\nsystemctl ${verb} tserf`;
 }
 
 beforeAll(async () => {
@@ -134,6 +134,31 @@ test('a release that lacks the process of a node changes nothing', async () => {
   await expect(deploy('shop 5', renamed)).rejects.toThrow('lists worker, but the release has only');
 
   expect(await status()).toMatch(/^shop +4 /m);
+});
+
+test("a change of a node's processes shows only once it has been rolled out", async () => {
+  const entry = (text: string) => site.run('web-2', accepting(`{ shop: ${text} }`, 'reload'));
+  const untilShown = (...lines: RegExp[]) =>
+    eventually(async () => {
+      const text = await status();
+      for (const line of lines) expect(text).toMatch(line);
+    }, soon);
+
+  await entry('{ processes: [queue] }');
+  await untilShown(/'processes'/, /^shop\.worker +4 +2\/2 /m);
+  expect(await status()).not.toContain('shop.queue');
+  await deploy('shop 6', definition.replace('worker:', 'queue:'));
+  await untilShown(/^shop\.queue +6 +2\/2 /m);
+
+  await entry('{}');
+  await untilShown(/'processes'/, /^shop +6 +1\/1 /m);
+  await sh('tserf deploy restart shop');
+  await untilShown(/^shop +6 +2\/2 /m);
+
+  await entry('{ processes: [worker] }');
+  await untilShown(/'processes'/, /^shop +6 +2\/2 /m);
+  await deploy('shop 7');
+  await untilShown(/^shop +7 +1\/1 /m, /^shop\.worker +7 +2\/2 /m);
 });
 
 test('removing the app removes its workers from the status', async () => {

@@ -92,7 +92,7 @@ export interface ParticipantContext {
  */
 export class Participant implements PlanNode {
   readonly name: string;
-  readonly service: string | undefined;
+  service: string | undefined;
   readonly lease: NodeLease;
   readonly steps: StepDriver;
   state: NodeState | undefined;
@@ -395,10 +395,13 @@ export class Participant implements PlanNode {
   async #check(): Promise<MessageReply<'check'>> {
     if (!this.#needsCheck) return notNeeded;
     const { host, spec } = this.#context;
-    const input = { resource: spec.resource, rollout: spec.id };
+    const input = { resource: spec.resource, rollout: spec.id, service: this.service };
     const { reply } = await host.ask(this.name, 'check', input);
     this.#needsCheck = reply?.status !== 'not-needed';
-    return reply ?? { status: 'running' };
+    if (reply?.status !== 'moved') return reply ?? { status: 'running' };
+    // The lease may not cover the new service, so from now on, only `check` watches the node.
+    this.service = undefined;
+    return { status: 'running' };
   }
 
   async #run(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {

@@ -116,6 +116,7 @@ export class Condition {
       name,
       condition,
       isDrained: false,
+      version: this.#journal.actual?.version,
       checks: [health],
     }));
   }

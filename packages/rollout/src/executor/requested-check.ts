@@ -19,8 +19,9 @@ export class RequestedCheck {
     this.#host = host;
   }
 
-  async run(resource: string): Promise<MessageReply<'check'>> {
-    this.#result ??= this.#check(resource).catch((error) => ({
+  /** @param watched The service whose reports the coordinator gets. */
+  async run(resource: string, watched: string | undefined): Promise<MessageReply<'check'>> {
+    this.#result ??= this.#check(resource, watched).catch((error) => ({
       status: 'failed',
       reason: clipReason(reasonOf(error)),
     }));
@@ -30,11 +31,13 @@ export class RequestedCheck {
     return reply;
   }
 
-  async #check(name: string): Promise<MessageReply<'check'>> {
+  async #check(name: string, watched: string | undefined): Promise<MessageReply<'check'>> {
     const { signal } = this.#host;
     const resource = this.#host.resource(name);
     const { service, health, companions } = resource ?? {};
-    const isMonitored = service !== undefined && health?.watch !== undefined;
+    if (watched !== undefined && service !== undefined && service !== watched)
+      return { status: 'moved' };
+    const isMonitored = watched !== undefined && health?.watch !== undefined;
     if (health === undefined || (isMonitored && !companions?.size)) return { status: 'not-needed' };
     if (!isMonitored) await health.check(signal);
     const companion = await failingCompanion(resource, signal);

@@ -136,7 +136,7 @@ export class Target {
     if (admission === undefined || admission.isFinished)
       return { status: 'failed', reason: 'it no longer takes part in the rollout' };
     const { spec, check } = admission;
-    return check.run(restartedOwner(this.#parts.host.kind, spec) ?? spec.resource);
+    return check.run(restartedOwner(this.#parts.host.kind, spec) ?? spec.resource, message.service);
   }
 
   async commit({ envelope, entry }: MessageInput<'commit'>): Promise<Acknowledgment> {

@@ -248,9 +248,15 @@ export const engineMessages = {
   ),
   /** Asks a target to run its health check. That is `not-needed` if lease renewals cover it. */
   check: message(
-    rolloutShape,
+    {
+      ...rolloutShape,
+      /** The service that the coordinator watches through lease renewals. */
+      service: z.string().max(64).optional(),
+    },
     z.discriminatedUnion('status', [
       only('not-needed'),
+      // The change has given the resource another service.
+      only('moved'),
       only('running'),
       only('passed'),
       z.object({

@@ -18,7 +18,7 @@ import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
-import { assertMainProcessStarted, companionsOf, mainServiceOf } from './processes.js';
+import { companionsOf, mainServiceOf } from './processes.js';
 import {
   definedOptionsOf,
   isSameRelease,
@@ -54,7 +54,6 @@ interface AppParts {
  * it, because the options may have changed since.
  */
 export class App implements Resource {
-  readonly service: string;
   /** Where new releases are installed. */
   readonly #location: Location;
   readonly #runtimeAt: AppParts['runtimeAt'];
@@ -69,7 +68,6 @@ export class App implements Resource {
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
 
   constructor(context: AppContext, entry: Layer, parts: AppParts) {
-    this.service = mainServiceOf(context.name, entry);
     this.#location = locationOf(entry);
     this.#runtimeAt = parts.runtimeAt;
     this.#context = context;
@@ -246,7 +244,6 @@ export class App implements Resource {
     return {
       ...health,
       check: async (signal) => {
-        assertMainProcessStarted(this.#context.name, this.#settings.optionsOf(active), active);
         const result = await masking.masked(health.check(signal));
         // A full or slow disk must not fail the check. The next one tries again.
         this.#settings.confirmCheck(active, inEffect.health).catch((error) => {
@@ -258,6 +255,10 @@ export class App implements Resource {
       },
       output: async (signal) => (await masking.masker())(await health.output(signal)),
     };
+  }
+
+  get service(): string {
+    return mainServiceOf(this.#context.name, this.#settings.active ?? this.#entry);
   }
 
   get companions(): Resource['companions'] {

@@ -1,7 +1,7 @@
 // How an app's processes appear as services.
 
 import type { InventoryNode } from '@tserf/agent/plugin';
-import { type ResourceHealth, StepError } from '@tserf/rollout';
+import type { ResourceHealth } from '@tserf/rollout';
 import { mainProcessOf, webProcess } from './names.js';
 import type { Layer } from './options.js';
 import type { Runtime } from './runtime.js';
@@ -25,14 +25,6 @@ export function companionsOf(
     if (health !== undefined) companions.set(`${app}.${name}`, health);
   }
   return companions;
-}
-
-/** After a change of `processes`, the check of what still runs says nothing about the new service. */
-export function assertMainProcessStarted(app: string, configured: Layer, active: Layer = {}): void {
-  if (configured.run === undefined || active.run === undefined) return;
-  const main = mainProcessOf(Object.keys(configured.run));
-  if (Object.hasOwn(configured.run, main) && !Object.hasOwn(active.run, main))
-    throw new StepError(`${main} has not been started (run "tserf deploy restart ${app}")`);
 }
 
 /** Returns the nodes on which an app is configured, including those that run only its workers. */

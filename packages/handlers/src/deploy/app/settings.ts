@@ -28,6 +28,7 @@ import { settingDigests } from './setting-digests.js';
 
 /** The options that take effect when the app starts, apart from `env` and its location. */
 const startOptions = [
+  'processes',
   'run',
   'port',
   'stop_timeout',
@@ -44,6 +45,7 @@ const startOptions = [
 const dependentOptions = ['after', 'health'] as const;
 
 const settingsSchema = releaseSchema.extend({
+  processes: z.array(z.string()).optional(),
   /** The commands of this node's processes, by name. */
   run: z.record(z.string(), z.string()).optional(),
   port: z.int().optional(),
@@ -149,7 +151,8 @@ export class AppSettings {
       active !== undefined && (active.isRestored || this.#pendingOptions(active).length > 0);
     const { after, health } = isBehind ? active : this.options;
     // A check that has been removed from the options never comes back.
-    return { after, health: this.options.health && health };
+    const hasCheck = (this.#entry.health ?? active?.definition?.['health']) !== undefined;
+    return { after, health: hasCheck ? health : undefined };
   }
 
   /** Describes the node's entry. `pendingChange` says whether it has been applied. */
