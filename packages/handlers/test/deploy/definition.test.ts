@@ -7,7 +7,7 @@ import {
   resolveOptions,
 } from '../../src/deploy/app/definition.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
-import { mainServiceOf } from '../../src/deploy/app/processes.js';
+import { mainServiceOf, separatedData } from '../../src/deploy/app/processes.js';
 
 const parse = (text: string) => parseDefinition(Buffer.from(text));
 const entryOf = (shop: object) => optionsSchema.parse({ apps: { shop } }).apps['shop'] ?? {};
@@ -132,7 +132,7 @@ describe("a node's entry", () => {
   test.for([
     [{}, undefined, 'there is nothing to run'],
     [{ processes: ['wroker'] }, shop, 'lists wroker, but the release has only web, worker'],
-    [{}, { run: { api: './api' }, health: '/up' }, 'need a process named web'],
+    [{}, { run: { api: './api' }, health: '/up' }, "'health' needs a process named web"],
     [{ writable: ['media'] }, shop, 'is already covered by media'],
   ] as const)('%j does not go with %j', ([entry, definition, problem]) => {
     expect(combinationProblem(entryOf(entry), definition)).toContain(problem);
@@ -142,10 +142,24 @@ describe("a node's entry", () => {
 test("a diff shows the changed settings, and those that have no effect, without the node's values", () => {
   const next = { ...shop, run: './web', env: { ...shop.env, CURRENCY: 'USD', TOKEN: 'none' } };
 
-  expect(definitionDiff(shop, next, entryOf({ env: { TOKEN: 'hunter2' } })).split('\n')).toEqual([
+  expect(
+    definitionDiff(shop, next, entryOf({ env: { TOKEN: 'hunter2' } }), []).split('\n'),
+  ).toEqual([
     '-env.CURRENCY: EUR',
     '+env.CURRENCY: USD',
     "+env.TOKEN: none (no effect, because the node's entry sets it)",
     '-run.worker: ./worker',
   ]);
+});
+
+test('a dry run says that a secret overrides a changed variable', () => {
+  expect(definitionDiff({}, { env: { MODE: 'a' } }, {}, ['MODE'])).toBe(
+    '+env.MODE: a (no effect, because a secret sets it)',
+  );
+});
+
+test("only a node without a web process is warned that it lacks the others' uploads", () => {
+  expect(separatedData({ processes: ['worker'], shared: ['media'] })).toContain('write to media');
+  expect(separatedData({ processes: ['web'], shared: ['media'] })).toBeUndefined();
+  expect(separatedData({ processes: ['worker'] })).toBeUndefined();
 });

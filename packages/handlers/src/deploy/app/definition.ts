@@ -100,9 +100,10 @@ export function combinationProblem(
     return `there is nothing to run: add 'run' to the file ${definitionFile} at the top of the release`;
   const unknown = entry.processes?.find((name) => !names.includes(name));
   if (unknown !== undefined)
-    return `this node's 'processes' lists ${unknown}, but the release has only ${names.join(', ')}`;
+    return `this node's 'processes' lists ${unknown}, but the release has only ${names.join(', ')} (the node cannot run it until you change its entry and reload)`;
+  const subject = entry.port === undefined ? "a path in 'health'" : "this node's 'port'";
   if (!names.includes(webProcess) && (entry.port ?? healthPathOf(options.health)) !== undefined)
-    return `'port' and a path in 'health' need a process named ${webProcess}, but the release has only ${names.join(', ')}`;
+    return `${subject} needs a process named ${webProcess}, but the release has only ${names.join(', ')}`;
   const [problem] = layerProblems(options);
   return (
     problem &&
@@ -128,14 +129,18 @@ export function definitionDiff(
   before: Definition | undefined,
   after: Definition | undefined,
   entry: Layer,
+  secretNames: readonly string[],
 ): string {
   const old = flattened(before);
   const next = flattened(after);
-  const overridden = flattened(entry);
+  const overrides = new Map([
+    ...[...flattened(entry).keys()].map((name) => [name, "the node's entry"] as const),
+    ...secretNames.map((name) => [`env.${name}`, 'a secret'] as const),
+  ]);
   const names = new Set([...next.keys(), ...old.keys()]);
   const changed = [...names].filter((name) => old.get(name) !== next.get(name));
   const lines = changed.flatMap((name) => {
-    const note = overridden.has(name) ? " (no effect, because the node's entry sets it)" : '';
+    const note = overrides.has(name) ? ` (no effect, because ${overrides.get(name)} sets it)` : '';
     const line = (mark: string, value: string | undefined) =>
       value === undefined ? [] : [`${mark}${name}: ${value}${note}`];
     return [...line('-', old.get(name)), ...line('+', next.get(name))];

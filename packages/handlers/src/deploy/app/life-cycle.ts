@@ -18,7 +18,7 @@ import { fetchDefinition } from './file-release.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
-import { companionsOf, mainServiceOf } from './processes.js';
+import { companionsOf, mainServiceOf, separatedData } from './processes.js';
 import {
   definedOptionsOf,
   isSameRelease,
@@ -336,6 +336,7 @@ export class App implements Resource {
       this.#runtime.warning?.(),
       this.overridden(),
       active && ignoredDefinition(active),
+      active && separatedData(active),
     ]);
     return warnings.filter((each) => each !== undefined).join('; ') || undefined;
   }
@@ -354,7 +355,8 @@ export class App implements Resource {
     await assertPortIsFree(this.#context, settings, this.#runtimeAt(settings.location));
     const running = (await this.isEmpty()) ? undefined : await this.#runningSettings();
     const preview = await this.#runtimeAt(settings.location).preview?.(settings, running, step);
-    const diff = definitionDiff(running?.definition, settings.definition, this.#entry);
+    const secretNames = Object.keys(settings.secrets);
+    const diff = definitionDiff(running?.definition, settings.definition, this.#entry, secretNames);
     const changes = (preview?.changes ?? []).map((change) =>
       change.path === definitionFile
         ? { note: ignoredDefinition(settings), ...change, diff }

@@ -1,6 +1,6 @@
 // How an app's processes appear as services.
 
-import type { InventoryNode } from '@tserf/agent/plugin';
+import { type InventoryNode, shortList } from '@tserf/agent/plugin';
 import type { ResourceHealth } from '@tserf/rollout';
 import { mainProcessOf, webProcess } from './names.js';
 import type { Layer } from './options.js';
@@ -25,6 +25,13 @@ export function companionsOf(
     if (health !== undefined) companions.set(`${app}.${name}`, health);
   }
   return companions;
+}
+
+/** Warns about a worker that would look in vain for what the web servers have stored. */
+export function separatedData({ processes, shared = [] }: Layer): string | undefined {
+  if (processes === undefined || processes.includes(webProcess) || shared.length === 0)
+    return undefined;
+  return `its processes don't see what other nodes write to ${shortList(shared, 3)}, unless you have mounted a network file system there`;
 }
 
 /** Returns the nodes on which an app is configured, including those that run only its workers. */

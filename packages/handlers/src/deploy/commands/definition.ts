@@ -44,7 +44,8 @@ export async function definitionContent(files: FileSet): Promise<Content> {
   try {
     return { defines: Object.keys(await parseDefinition(bytes)) };
   } catch (error) {
-    throw error instanceof TserfError ? refusal(error.message) : error;
+    if (!(error instanceof TserfError)) throw error;
+    throw refusal(`${error.message}\n(The file can have ${definableOptions.join(', ')}.)`);
   }
 }
 
