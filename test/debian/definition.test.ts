@@ -10,7 +10,7 @@ import { Site, stepsOf } from './site.ts';
 const soon = { withinMs: 120_000, everyMs: 1_000 };
 const data = '/var/lib/tserf-apps/shop/shared/data';
 
-const definition = `migrate: echo "$DEPLOY_VERSION" >> data/migrations
+const definition = `migrate: echo "$DEPLOY_VERSION" | tee -a data/migrations
 run:
   web: /usr/lib/tserf/node web.js
   worker: while [ ! -e data/broken ]; do sleep 1; done; echo no queue; exit 1
@@ -71,6 +71,7 @@ test('one repository deploys as two apps, and each process has its line in the s
 
   expect([await page(), await page(8001)]).toEqual(['shop EUR', 'shop-staging XTS']);
   expect(await sh(`cat ${data}/migrations`)).toBe('1');
+  expect(await sh('tserf logs shop -process=migrate')).toMatch(/^web-1 migrate +\| 1$/m);
   await eventually(async () => {
     const lines = await sh('tserf status');
     expect(lines).toMatch(/^shop +1 +1\/1 /m);

@@ -120,6 +120,8 @@ export function processProblem(
   if (kindOf(entry) !== 'run') return 'only apps that tserf runs have processes';
   const all = [undefined, ...definitions].map((definition) => merged(entry, definition));
   const names = new Set(all.flatMap(({ run, jobs }) => Object.keys({ ...run, ...jobs })));
+  for (const step of ['build', 'migrate'] as const)
+    if (all.some((options) => options[step] !== undefined)) names.add(step);
   if (names.has(name)) return undefined;
   return `the app has no process or job '${name}' (it has ${[...names].join(', ') || 'none yet'})`;
 }

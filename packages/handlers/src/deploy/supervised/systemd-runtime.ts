@@ -143,6 +143,7 @@ export class SystemdRuntime implements Runtime {
   async migrate(command: string, settings: Settings, { signal }: StepContext): Promise<void> {
     await this.#run(command, settings, {
       name: "'migrate'",
+      label: 'migrate',
       slot: buildSlot,
       signal,
       isUninterruptible: true,
@@ -270,7 +271,11 @@ export class SystemdRuntime implements Runtime {
     if (build !== undefined) {
       enter("running 'build'");
       const env = { HOME: this.#units.cacheDir, ...settings.env };
-      await this.#run(build, { ...settings, env }, { name: "'build'", slot: buildSlot, signal });
+      await this.#run(
+        build,
+        { ...settings, env },
+        { name: "'build'", label: 'build', slot: buildSlot, signal },
+      );
     }
     enter('syncing');
     const current = await this.#processes.current();

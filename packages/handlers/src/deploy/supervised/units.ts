@@ -48,6 +48,8 @@ export interface ScriptOptions {
   /** The script's name in error messages, such as `'build'`. */
   readonly name: string;
   readonly slot: Slot;
+  /** Keeps the end of a `build` slot's output for `tserf logs`, under this name. */
+  readonly label?: string;
   /** The release that the script uses. See `usersOf`. */
   readonly version: string;
   /** systemd enforces it, even while the agent is down. By default, there is no limit. */
@@ -238,6 +240,7 @@ export class AppUnits {
   async #runWhenFree(script: string, options: ScriptOptions): Promise<string[]> {
     const { slot, version, signal, timeoutMs = 0 } = options;
     const words = [slot.kind, slot.name];
+    const label = options.label === undefined ? [] : [options.label];
     if (slot.kind === 'job' && (await this.#isRunning(slot)))
       return this.request('wait', words, signal);
     // Don't let health checks use the reserve, or it would be gone by the time it is needed.
@@ -246,7 +249,11 @@ export class AppUnits {
     let busyUntilMs = 0;
     while (!signal.aborted) {
       try {
-        return await this.request('run', [...words, String(Math.ceil(timeoutMs)), version], signal);
+        return await this.request(
+          'run',
+          [...words, String(Math.ceil(timeoutMs)), version, ...label],
+          signal,
+        );
       } catch (error) {
         if (signal.aborted && !isBusy(error)) break;
         if (!isBusy(error)) throw error;

@@ -27,7 +27,10 @@ export const command = defineAgentCommand({
   flags: {
     f: bool('Follow: print new lines until Ctrl-C.', false),
     lines: integer('N', `Number of past lines to show per node, up to ${linesLimit}.`, 100),
-    process: text('NAME', 'Show only the output of this process or job.'),
+    process: text(
+      'NAME',
+      'Show only the output of this process or job, or that of build or migrate.',
+    ),
     timestamps: bool('Show when each line was printed, in UTC.', false),
     ...toFlag,
     ...signerFlags,
