@@ -14,6 +14,8 @@ const definition = `migrate: echo "$DEPLOY_VERSION" | tee -a data/migrations
 run:
   web: /usr/lib/tserf/node web.js
   worker: while [ ! -e data/broken ]; do sleep 1; done; echo no queue; exit 1
+jobs:
+  report: { cron: "@yearly", run: echo 100 $CURRENCY }
 health: /up
 health_timeout: 15s
 healthy_for: 1s
@@ -77,6 +79,12 @@ test('one repository deploys as two apps, and each process has its line in the s
     expect(lines).toMatch(/^shop +1 +1\/1 /m);
     expect(lines).toMatch(/^shop\.worker +1 +2\/2 /m);
   }, soon);
+});
+
+test('a job can be run by hand, and its run is listed', async () => {
+  expect(await sh('tserf run shop -job=report')).toContain('100 EUR');
+
+  expect(await sh('tserf deploy jobs shop')).toMatch(/report +@yearly UTC .* succeeded on web-1/);
 });
 
 test('a setting shows in a dry run, rolls out, and comes back with a rollback', async () => {

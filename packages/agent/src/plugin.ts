@@ -65,7 +65,11 @@ export { Owners, RequestError } from '@tserf/core/internal';
 // Cluster-wide cron jobs.
 
 export { type CronProblem, cronProblem } from './handlers/schedule/cron.js';
-export { type ScheduledTask, ScheduledTasks } from './handlers/schedule/scheduled-tasks.js';
+export {
+  type ScheduledTask,
+  type ScheduledTaskState,
+  ScheduledTasks,
+} from './handlers/schedule/scheduled-tasks.js';
 
 // Service health.
 

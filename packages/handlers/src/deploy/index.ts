@@ -18,6 +18,7 @@ import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { createApp, openAppFiles } from './create-app.js';
 import { AppJobs } from './jobs/app-jobs.js';
+import { jobsProtocol } from './jobs/protocol.js';
 import { logsProtocol } from './logs/protocol.js';
 import { logsTask } from './logs/task.js';
 import { kind } from './protocol.js';
@@ -62,6 +63,7 @@ export default defineRolloutPlugin({
     requests: { ...secretsProtocol.requests, ...consoleProtocol.requests },
     queries: {
       ...inspectionProtocol.queries,
+      ...jobsProtocol.queries,
       ...logsProtocol.queries,
       ...removalProtocol.queries,
       ...containerProtocol.queries,
@@ -75,10 +77,10 @@ export default defineRolloutPlugin({
     const isUnsigned = () => context.options.unsigned;
     const logs = new Sessions(context, isUnsigned);
     const removals = new Sessions(context, isUnsigned);
-    const consoles = new Consoles(context, isUnsigned);
     const leftoversGone = discardLeftovers(apps, context.log);
     const lookups = new TagLookups();
     const jobs = await AppJobs.open(context, { apps: () => apps, standing: rollouts.standing });
+    const consoles = new Consoles(context, isUnsigned, jobs);
     return {
       requests: {
         ...secrets.requests,
@@ -93,6 +95,7 @@ export default defineRolloutPlugin({
           if (apps.has(app)) return 'configured';
           return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
         },
+        jobs: ({ app }) => jobs.reportsOf(app),
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
         remove: (poll, call) =>
           removals.answer(poll, call, removalTask(poll, apps.get(poll.app), rollouts)),

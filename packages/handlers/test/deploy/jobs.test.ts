@@ -15,6 +15,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { parseDefinition, writtenDefinitionSchema } from '../../src/deploy/app/definition.js';
 import { type Job, optionsSchema } from '../../src/deploy/app/options.js';
 import { AppJobs } from '../../src/deploy/jobs/app-jobs.js';
+import { jobsResult } from '../../src/deploy/jobs/command.js';
 import { failoverOrder } from '../../src/deploy/jobs/placement.js';
 
 const startMs = Date.UTC(2030, 0, 1);
@@ -35,6 +36,7 @@ class Server {
   condition: 'ready' | 'empty' = 'ready';
   isInMaintenance = false;
   handler: TestHandler | undefined;
+  scheduled: AppJobs | undefined;
   stoppedMs: number | undefined;
   /** The command of each run, and the second at which it started. */
   readonly runs: [string, number][] = [];
@@ -50,7 +52,8 @@ class Server {
   async start(): Promise<void> {
     const setup = async (context: HandlerContext) => {
       const parts = { apps: () => new Map([['shop', this]]), standing: () => this.standing };
-      (await AppJobs.open({ ...context, stateFile: this.#stateFile }, parts)).start();
+      this.scheduled = await AppJobs.open({ ...context, stateFile: this.#stateFile }, parts);
+      this.scheduled.start();
     };
     this.stoppedMs = undefined;
     this.handler = await TestHandler.start(defineHandler({ name: 'deploy', setup }), {
@@ -127,6 +130,13 @@ async function start(count: number): Promise<[Server, Server, ...Server[]]> {
     onTestFinished(() => server.stop());
   }
   return servers as [Server, Server];
+}
+
+function listOn(...servers: Server[]) {
+  const reports = servers.map(
+    ({ name, scheduled }) => [name, scheduled?.reportsOf('shop') ?? []] as const,
+  );
+  return jobsResult('shop', new Map(reports), []);
 }
 
 /** Matches a time at or a few seconds after this one. */
@@ -243,6 +253,50 @@ describe('a job', () => {
     await until(650);
 
     expect(first.handler?.warnings).toEqual([]);
+  });
+
+  test('that has failed is listed, until it succeeds by hand on any node', async () => {
+    const [first, second] = await start(2);
+    first.jobs = { report: job('false') };
+    await until(310);
+    expect(listOn(first, second).text).toContain(`running on ${first.name}`);
+    await until(330);
+    expect(listOn(first, second)).toMatchObject({
+      text: expect.stringMatching(`30 s ago +failed on ${first.name} +in 4.5 min`),
+      exitCode: 1,
+    });
+    expect(listOn(second).text).toContain('unknown');
+
+    const failing = () => Promise.reject(new Error('exit status 2'));
+    await expect(second.scheduled?.runNow('shop', 'report', failing)).rejects.toThrow('status 2');
+    expect(first.handler?.warnings).toHaveLength(1);
+    await second.scheduled?.runNow('shop', 'report', async () => {});
+
+    expect(first.handler?.warnings).toEqual([]);
+    expect(listOn(first, second).text).toContain(`succeeded on ${second.name}`);
+  });
+
+  test.for([0, 1])(
+    'never runs by hand and on schedule at once (by hand on node %i)',
+    async (index) => {
+      const servers = await start(2);
+      const byHand = () => servers[index]?.scheduled?.runNow('shop', 'report', () => pause(60_000));
+      await until(290);
+
+      void byHand();
+      await until(360);
+
+      expect(servers[0].runs).toEqual([['v1', soonAfter(350)]]);
+      await expect(byHand()).rejects.toThrow('already running');
+    },
+  );
+
+  test("that doesn't exist cannot be run by hand", async () => {
+    const [only] = await start(1);
+
+    await expect(only.scheduled?.runNow('shop', 'constructor', vi.fn())).rejects.toThrow(
+      "shop has no job 'constructor' (it has report)",
+    );
   });
 
   test('waits while eight others of its app are running', async () => {

@@ -7,6 +7,7 @@ import type { HandlerContext } from '../../plugins/handler-context.js';
 import { listFormat } from '../../state/format.js';
 import type { StateFile } from '../../state/state-file.js';
 import { reasonOf } from '../../system/reason-of.js';
+import { TserfError } from '../../system/tserf-error.js';
 import { cronProblem, cronSchedule } from './cron.js';
 import type { Schedule } from './schedule.js';
 import { type ScheduledHandler, Schedules } from './schedules.js';
@@ -32,6 +33,18 @@ export interface ScheduledTask {
   run(event: ScheduleEvent): unknown;
 }
 
+/** What one node knows about a {@link ScheduledTask}. Times are milliseconds since the epoch. */
+export interface ScheduledTaskState {
+  /** Whether this node is running it. */
+  readonly isRunning: boolean;
+  /** Undefined if the schedule is invalid or has no further occurrence. */
+  readonly nextMs: number | undefined;
+  /** The latest finished run. Its result is `unknown` if another node has done it. */
+  readonly lastRun:
+    | { readonly scheduledAt: number; readonly result: 'succeeded' | 'failed' | 'unknown' }
+    | undefined;
+}
+
 const taskLimit = 1_000;
 
 /**
@@ -47,8 +60,8 @@ const recordSchema = z.object({
   /** The schedule that `progress` refers to. */
   when: z.string(),
   progress: z.object({ sinceMs: time, finishedMs: time }),
-  /** Set if the latest run that is known to have finished has failed on this node. */
-  failure: z.object({ scheduledAt: time, message: z.string() }).optional(),
+  /** Set if the latest run that is known to have finished was on this node. */
+  ownRun: z.object({ scheduledAt: time, problem: z.string().optional() }).optional(),
 });
 
 type TaskRecord = Readonly<z.output<typeof recordSchema>>;
@@ -139,6 +152,35 @@ export class ScheduledTasks {
     this.#save();
   }
 
+  /** Returns undefined for an unknown task. */
+  stateOf(name: string): ScheduledTaskState | undefined {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return undefined;
+    const { record, schedule } = entry;
+    const nextMs = typeof schedule === 'string' ? undefined : schedule.next(Date.now());
+    return {
+      isRunning: this.#schedules.schedulerOf(name)?.isRunning ?? false,
+      nextMs: Number.isFinite(nextMs) ? nextMs : undefined,
+      lastRun: lastRunOf(record),
+    };
+  }
+
+  /**
+   * Runs `work` on this node in place of a task's `run`, such as at an operator's request. Scheduled
+   * runs wait for it. If it succeeds, it counts as the latest run, which clears the task's warning.
+   *
+   * @throws {TserfError} `NOT_FOUND` for an unknown task, or `CONFLICT` while a node is running it.
+   *   An error from `work` is passed on, and raises no warning.
+   */
+  async runNow(name: string, work: () => Promise<void>): Promise<void> {
+    const scheduler = this.#schedules.schedulerOf(name);
+    if (scheduler === undefined) throw new TserfError('NOT_FOUND', `${name} is not scheduled`);
+    await scheduler.runNow(async ({ scheduledAt }) => {
+      await work();
+      this.#recordRun(name, { scheduledAt });
+    });
+  }
+
   #entryFor({ name, cron, timezone = 'UTC' }: ScheduledTask): Entry {
     checkName(name);
     const when = `${cron} ${timezone}`;
@@ -170,26 +212,30 @@ export class ScheduledTasks {
         witnesses,
         saved: entry.record.progress,
         save: (progress) => {
-          const { failure } = entry.record;
-          const isOutdated = failure !== undefined && failure.scheduledAt < progress.finishedMs;
-          this.#update(entry, { progress, failure: isOutdated ? undefined : failure });
+          const { ownRun } = entry.record;
+          const isOutdated = ownRun !== undefined && ownRun.scheduledAt < progress.finishedMs;
+          this.#update(entry, { progress, ownRun: isOutdated ? undefined : ownRun });
         },
       },
     };
   }
 
   async #run(task: ScheduledTask, event: ScheduleEvent): Promise<boolean> {
-    let failure: TaskRecord['failure'];
+    let problem: string | undefined;
     try {
       await task.run(event);
     } catch (error) {
       if (this.#context.signal.aborted) return false;
-      failure = { scheduledAt: event.scheduledAt, message: reasonOf(error).slice(0, reasonLimit) };
+      problem = reasonOf(error).slice(0, reasonLimit);
     }
-    // The task may have been removed or given another schedule in the meantime.
-    const entry = this.#entries.get(task.name);
-    if (entry !== undefined) this.#update(entry, { failure });
+    this.#recordRun(task.name, { scheduledAt: event.scheduledAt, problem });
     return true;
+  }
+
+  #recordRun(name: string, ownRun: TaskRecord['ownRun']): void {
+    // The task may have been removed or given another schedule in the meantime.
+    const entry = this.#entries.get(name);
+    if (entry !== undefined) this.#update(entry, { ownRun });
   }
 
   #update(entry: Entry, changes: Partial<TaskRecord>): void {
@@ -202,7 +248,7 @@ export class ScheduledTasks {
   #warn({ record, schedule }: Entry): void {
     const problem =
       typeof schedule === 'string' ? `its schedule is invalid: ${schedule}` : undefined;
-    this.#context.services.warn(record.name, problem ?? record.failure?.message);
+    this.#context.services.warn(record.name, problem ?? record.ownRun?.problem);
   }
 
   /** Tasks keep running on a full disk. */
@@ -210,4 +256,14 @@ export class ScheduledTasks {
     const records = [...this.#entries.values()].map(({ record }) => record);
     if (!isDeepStrictEqual(records, this.#file.value)) void this.#file.save(records);
   }
+}
+
+function lastRunOf({ ownRun, progress }: TaskRecord): ScheduledTaskState['lastRun'] {
+  if (ownRun !== undefined) {
+    const { scheduledAt, problem } = ownRun;
+    return { scheduledAt, result: problem === undefined ? 'succeeded' : 'failed' };
+  }
+  return progress.finishedMs > 0
+    ? { scheduledAt: progress.finishedMs, result: 'unknown' }
+    : undefined;
 }

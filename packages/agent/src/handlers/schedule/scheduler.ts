@@ -17,6 +17,7 @@ import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import type { Supervise } from '../../system/supervisor.js';
+import { TserfError } from '../../system/tserf-error.js';
 import type { Schedule } from './schedule.js';
 
 /** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
@@ -134,6 +135,10 @@ export class Scheduler {
     return this.#schedule.next(Date.now());
   }
 
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
   /** Resolves after `stop`, once any run in progress has finished. */
   start(): Promise<void> {
     let hasFinishedRun = false;
@@ -160,6 +165,26 @@ export class Scheduler {
       this.#finishedMs = Math.max(this.#finishedMs, finishedMs);
     this.#save();
     return this.#progress;
+  }
+
+  /**
+   * Runs `work` outside the schedule, and keeps scheduled runs from starting meanwhile. If it
+   * succeeds, it counts as the latest run.
+   *
+   * @throws {TserfError} `CONFLICT` if a run is in progress.
+   */
+  async runNow(work: (event: ScheduleEvent) => Promise<void>): Promise<void> {
+    const conflict = new TserfError('CONFLICT', 'it is already running');
+    if (this.#isRunning) throw conflict;
+    const scheduledAt = Date.now();
+    this.#isRunning = true;
+    try {
+      if (await this.#isRunningOn(this.#others)) throw conflict;
+      await work({ type: 'schedule', scheduledAt });
+    } finally {
+      this.#isRunning = false;
+    }
+    await this.#finish(scheduledAt);
   }
 
   #save(): void {
@@ -203,12 +228,8 @@ export class Scheduler {
     if (rank > 0 && !(await this.#areAllAbsent(candidates.slice(0, rank)))) return false;
     // Check with the successors first, because one of them may have been the owner before a
     // membership change.
-    const replies = await this.#exchangeWith(candidates.slice(rank + 1));
-    const isRunningElsewhere = replies.some(
-      (reply) => typeof reply === 'object' && reply.isRunning,
-    );
-    if (isRunningElsewhere || Date.now() < this.#dueMs || this.#stopping.signal.aborted)
-      return false;
+    if (await this.#isRunningOn(candidates.slice(rank + 1))) return false;
+    if (this.#isRunning || Date.now() < this.#dueMs || this.#stopping.signal.aborted) return false;
     return this.#host.isReady() && this.#run();
   }
 
@@ -246,11 +267,23 @@ export class Scheduler {
     this.#isRunning = true;
     const isFinished = await this.#host.run({ type: 'schedule', scheduledAt });
     this.#isRunning = false;
-    if (!isFinished) return false;
+    if (isFinished) await this.#finish(scheduledAt);
+    return isFinished;
+  }
+
+  async #finish(scheduledAt: number): Promise<void> {
     this.#finishedMs = Math.max(this.#finishedMs, scheduledAt);
     this.#save();
-    await this.#exchangeWith(this.#host.candidates().filter((name) => name !== this.#host.self()));
-    return true;
+    await this.#exchangeWith(this.#others);
+  }
+
+  get #others(): string[] {
+    return this.#host.candidates().filter((name) => name !== this.#host.self());
+  }
+
+  async #isRunningOn(members: readonly string[]): Promise<boolean> {
+    const replies = await this.#exchangeWith(members);
+    return replies.some((reply) => typeof reply === 'object' && reply.isRunning);
   }
 
   #exchangeWith(members: readonly string[]): Promise<PeerReply[]> {

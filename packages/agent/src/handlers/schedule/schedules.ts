@@ -91,6 +91,12 @@ export class Schedules {
     return { at: next.at, member: next.member };
   }
 
+  /** Returns a handler's scheduler. While a run from its previous schedule lasts, it is that one. */
+  schedulerOf(name: string): Scheduler | undefined {
+    const all = [...this.#removed, ...this.#byKey.values()];
+    return all.find(({ handler }) => handler.name === name)?.scheduler;
+  }
+
   /** Handles `progressRequest`. */
   respond(request: IncomingRequest): Progress | undefined {
     const { key, progress } = Object(request.json());

@@ -12,6 +12,7 @@ export const nameSchema = z
 export const subcommands = [
   'cancel',
   'forget',
+  'jobs',
   'promote',
   'remove',
   'restart',

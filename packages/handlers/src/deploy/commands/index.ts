@@ -53,6 +53,10 @@ export const command = defineRolloutCommand(kind, {
     return `the nodes will delete the secrets of ${app}. The running app keeps its values, so set them again before the next deploy or restart`;
   },
   commands: commandTable({
+    jobs: [
+      "Lists an app's scheduled jobs and their runs",
+      async () => (await import('../jobs/command.js')).jobsCommand,
+    ],
     remove: [
       'Stops an app everywhere, and deletes its releases',
       async () => (await import('../removal/command.js')).removeCommand,

@@ -25,8 +25,12 @@ export class OpenConsole implements AppConsole {
   #onResize: ((size: TerminalSize) => void) | undefined;
   #onProgress: (() => void) | undefined;
 
-  constructor(terms: RunTerms, io: SessionIo, size: TerminalSize = { rows: 24, columns: 80 }) {
-    this.command = terms.commandLine;
+  constructor(
+    terms: Pick<AppConsole, 'command'> & Pick<RunTerms, 'terminal'>,
+    io: SessionIo,
+    size: TerminalSize = { rows: 24, columns: 80 },
+  ) {
+    this.command = terms.command;
     this.signal = io.signal;
     this.#io = io;
     this.#size = size;

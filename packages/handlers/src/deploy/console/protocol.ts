@@ -5,7 +5,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import type { Subject } from '@tserf/signing';
 import { pollReplySchema, pollSchema } from '../../shared/sessions/protocol.js';
-import { appNameSchema } from '../app/names.js';
+import { appNameSchema, processNameSchema } from '../app/names.js';
 
 /** Running a command as an app needs the role `run.APP@tserf`. */
 export function runSubject(app: string): Subject {
@@ -25,7 +25,11 @@ const wordSchema = z.string().refine((word) => !word.includes('\0'));
 /** The extra fields of a signed `run` command. */
 export const termsSchema = z.object({
   node: z.string(),
-  commandLine: z.tuple([wordSchema.min(1)], wordSchema),
+  /** An executable and its arguments, or one of the app's jobs. */
+  commandLine: z.union([
+    z.tuple([wordSchema.min(1)], wordSchema),
+    z.object({ job: processNameSchema }),
+  ]),
   /** The value of `TERM`, if the command gets a terminal. */
   terminal: terminalTypeSchema.optional(),
 });

@@ -7,12 +7,14 @@ import {
   type ScheduledTask,
   ScheduledTasks,
   shellWord,
+  TserfError,
 } from '@tserf/agent/plugin';
 import type { Rollouts } from '@tserf/rollout';
 import type { App } from '../app/life-cycle.js';
 import type { Job } from '../app/options.js';
 import { kind } from '../protocol.js';
 import { failoverOrder, type JobNode, jobNodes, mayRunJobs } from './placement.js';
+import type { JobReport } from './protocol.js';
 
 interface JobsParts extends Pick<Rollouts, 'standing'> {
   /** Returns the apps of the current configuration, by name. */
@@ -53,6 +55,27 @@ export class AppJobs {
     });
   }
 
+  reportsOf(app: string): JobReport[] {
+    this.#schedule();
+    return Object.entries(this.#jobs.get(app) ?? {}).flatMap(([name, { cron, timezone }]) => {
+      const state = this.#tasks.stateOf(taskName(app, name));
+      return state === undefined ? [] : { name, cron, timezone, ...state };
+    });
+  }
+
+  /** Passes a job's command to `run`, outside its schedule. See `ScheduledTasks.runNow`. */
+  async runNow(app: string, job: string, run: (command: string) => Promise<void>): Promise<void> {
+    const jobs = new Map(Object.entries(this.#parts.apps().get(app)?.jobs ?? {}));
+    const definition = jobs.get(job);
+    if (definition === undefined) {
+      const known = [...jobs.keys()].join(', ') || 'none';
+      throw new TserfError('NOT_FOUND', `${app} has no job '${job}' (it has ${known})`);
+    }
+    // The deploy that has added the job may have ended a moment ago.
+    this.#schedule();
+    await this.#tasks.runNow(taskName(app, job), () => run(definition.run));
+  }
+
   #schedule(): void {
     const jobs = [...this.#parts.apps()].map(([name, app]) => {
       // A release that fails its check must not reset the jobs of the one that comes back.
@@ -79,7 +102,7 @@ export class AppJobs {
   }
 
   #taskFor(app: string, job: string, definition: Job): ScheduledTask {
-    const name = `job.${app}.${job}`;
+    const name = taskName(app, job);
     const isCurrent = () => this.#parts.apps().get(app)?.jobs[job] === definition;
     return {
       name,
@@ -119,4 +142,8 @@ export class AppJobs {
       this.#runs.delete(run);
     }
   }
+}
+
+function taskName(app: string, job: string): string {
+  return `job.${app}.${job}`;
 }

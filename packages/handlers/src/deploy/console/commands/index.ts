@@ -6,9 +6,11 @@ import {
   defineCommand,
   type RpcClient,
   signerFlags,
+  text,
   withAgent,
 } from '@tserf/command';
 import { findAppNodes } from '../../app/find-nodes.js';
+import { processNameSchema } from '../../app/names.js';
 import { findSessionSigner } from '../../session-signer.js';
 import { type RunTerms, runSubject, terminalTypeSchema } from '../protocol.js';
 import { attach } from './attach.js';
@@ -25,7 +27,7 @@ const listedNodes = 5;
 const { format: _, ...connectionFlags } = agentFlags;
 
 export const command = defineCommand({
-  usage: 'run [options] app command ...',
+  usage: 'run [options] app [command ...]',
   description: [
     "Runs a command with an app's current release, variables and secrets, in its sandbox or in a new container. It runs on the node that you are connected to. Put -- before the command. A single argument is a shell command; multiple arguments are treated as an executable and its arguments.",
     'The command gets a terminal if you have one and redirect nothing. Input and output pass through unchanged, so secrets are not masked. The command is stopped when the connection ends.',
@@ -33,6 +35,7 @@ export const command = defineCommand({
     "Exits with the command's exit code, with 130 if you interrupt it, and with 255 if tserf could not run it to its end.",
   ],
   flags: {
+    job: text('NAME', "Run one of the app's scheduled jobs now, instead of a command."),
     'no-tty': bool('Do not give the command a terminal.', false),
     ...signerFlags,
     ...connectionFlags,
@@ -40,10 +43,15 @@ export const command = defineCommand({
   examples: [
     ['tserf run shop -- venv/bin/python manage.py shell', 'Open a Django shell.'],
     ["tserf run shop -- 'pg_dump $DATABASE_URL' > dump.sql", 'Download a dump of the database.'],
+    ['tserf run shop -job=nightly', 'Repeat a job that has failed.'],
     ['tserf run -rpc-addr=ssh://ada@web-2 shop -- bash', 'Open a shell on web-2.'],
   ],
   isProgram: true,
-  check({ args }) {
+  check({ args, flags }) {
+    if (flags.job === undefined && args.length < 2) return 'missing argument: command';
+    if (flags.job !== undefined && args.length > 1) return '-job cannot be combined with a command';
+    const { error } = processNameSchema.optional().safeParse(flags.job);
+    if (error !== undefined) return `-job ${error.issues[0]?.message}`;
     if (args[1]?.trim() === '') return 'the command is empty';
     return Buffer.byteLength(JSON.stringify(args)) > commandLimitBytes
       ? `the command is longer than ${commandLimitBytes} bytes (pass a script on standard input)`
@@ -60,7 +68,7 @@ export const command = defineCommand({
       const usesTerminal = !flags['no-tty'] && hasTerminal(io);
       const terms: RunTerms = {
         node,
-        commandLine: commandLineOf(executable, args),
+        commandLine: flags.job === undefined ? commandLineOf(executable, args) : { job: flags.job },
         terminal: usesTerminal
           ? terminalTypeSchema.catch('xterm').parse(io.env['TERM'])
           : undefined,
@@ -107,6 +115,6 @@ async function connectedNode(client: RpcClient, app: string): Promise<string> {
   throw new CommandError(`the app '${app}' is only on nodes that do not respond: ${names}`);
 }
 
-function literalPattern(text: string): string {
-  return text.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&');
+function literalPattern(name: string): string {
+  return name.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&');
 }
