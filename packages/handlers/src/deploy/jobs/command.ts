@@ -24,8 +24,10 @@ export const jobsCommand = defineAgentCommand({
     if (configured.length + unreachable.length === 0)
       throw new CommandError(`no node has an app '${app}'`);
     const { outputs, unknown } = outputsOf(
-      await askMembers(configured, (nodes) =>
-        client.ask(jobsProtocol.queries.jobs, { app }, { nodes }),
+      await askMembers(
+        configured,
+        (nodes) => client.ask(jobsProtocol.queries.jobs, { app }, { nodes, timeoutMs: 3_000 }),
+        { tries: 3 },
       ),
     );
     const silent = [...unreachable.map(({ name }) => name), ...unknown.keys()];
