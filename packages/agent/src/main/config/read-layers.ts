@@ -26,6 +26,16 @@ export const agentFormat: ConfigFormat<Settings> = {
  */
 export async function readLayers(
   flags: AgentFlags,
+  options?: { readonly runsScripts: boolean },
+): Promise<SettingsLayer[]> {
+  const given = await readGivenLayers(flags, options);
+  const instance = await locating(given, () => instanceLayer(mergeLayers(given)));
+  return instance === undefined ? given : [instance, ...given];
+}
+
+/** Like `readLayers`, but without this machine's instance metadata. */
+export async function readGivenLayers(
+  flags: AgentFlags,
   { runsScripts = false } = {},
 ): Promise<SettingsLayer[]> {
   const fromFlags: SettingsLayer = { settings: settingsOfFlags(flags), origin: flagOrigin };
@@ -36,9 +46,7 @@ export async function readLayers(
   const ofFiles = files.flatMap(({ layer }) => layer ?? []);
   const { layers, conflicts } = mergeHandlerEntries(ofFiles);
   throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
-  const given = [...layers, fromFlags];
-  const instance = await locating(given, () => instanceLayer(mergeLayers(given)));
-  return instance === undefined ? given : [instance, ...given];
+  return [...layers, fromFlags];
 }
 
 function refuseUntrusted(paths: readonly string[]): void {

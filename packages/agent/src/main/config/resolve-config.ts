@@ -5,7 +5,7 @@ import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
 import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
-import { readLayers } from './read-layers.js';
+import { readGivenLayers, readLayers } from './read-layers.js';
 
 /**
  * Builds a validated configuration from defaults, files and flags (protocol/agent §4). `notice` is
@@ -46,7 +46,7 @@ export async function resolveLayers(
  * @throws {ConfigError} If a file cannot be read.
  */
 export async function readSettings(flags: AgentFlags): Promise<Settings> {
-  return mergeLayers(await readLayers(flags));
+  return mergeLayers(await readGivenLayers(flags));
 }
 
 /**

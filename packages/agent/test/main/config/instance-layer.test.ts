@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
-import { resolveConfig } from '../../../src/main/config/resolve-config.js';
+import { readSettings, resolveConfig } from '../../../src/main/config/resolve-config.js';
 import { showConfig } from '../../../src/main/config/show-config.js';
 import { configured } from '../../running.js';
 
@@ -63,4 +63,10 @@ test('an unknown path is reported with its position', async () => {
   await expect(resolve(flags)).rejects.toThrow(
     /^'ec2\.tags\.rack': the instance has no metadata "placement\/rack" in .*\.yaml:2:11$/,
   );
+});
+
+test('the settings for an instance can be read on another machine', async () => {
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+
+  expect(await readSettings(configured('yaml', yaml))).toMatchObject({ bind: '0.0.0.0:7000' });
 });
