@@ -4,6 +4,7 @@ import { type StateFormat, validEntries } from '../state/format.js';
 import type { StateFile } from '../state/state-file.js';
 import type { StateFiles } from '../state/state-files.js';
 import { reasonOf } from '../system/reason-of.js';
+import type { Downtime } from './service-report.js';
 
 const time = z.number().nonnegative();
 
@@ -111,20 +112,22 @@ export class CheckHistory {
     everyMs: number,
   ): void {
     const nowMs = this.#nowMs();
-    const old = this.services.get(name) ?? {
-      sinceMs: nowMs,
-      isDown,
-      minutes: {},
-      hours: {},
-      days: {},
-    };
+    const old = this.services.get(name) ?? newRecord(nowMs, isDown);
     const sinceMs = old.isDown === isDown ? old.sinceMs : nowMs;
     const { minutes, hours, days } = old;
     this.services.set(name, { isDown, reason, warning, sinceMs, minutes, hours, days });
-    addShare(minutes, Math.floor(nowMs / minuteMs), retention.minutes, isHealthy, everyMs);
-    addShare(hours, Math.floor(nowMs / hourMs), retention.hours, isHealthy, everyMs);
-    addShare(days, Math.floor(nowMs / dayMs), retention.days, isHealthy, everyMs);
+    addPeriod(old, nowMs, isHealthy, everyMs);
     if (old.isDown !== isDown || nowMs - this.#savedMs > saveMs) void this.save();
+  }
+
+  /** Records downtime that has just ended. At most a day of it counts. */
+  addDowntime(name: string, { forMs, reason }: Downtime): void {
+    const nowMs = this.#nowMs();
+    const old = this.services.get(name) ?? newRecord(nowMs, false);
+    this.services.set(name, { ...old, reason, sinceMs: old.isDown ? old.sinceMs : nowMs });
+    for (let leftMs = Math.min(Math.round(forMs), dayMs); leftMs > 0; leftMs -= minuteMs)
+      addPeriod(old, Math.max(0, nowMs - leftMs), false, Math.min(leftMs, minuteMs));
+    void this.save();
   }
 
   /** Returns how long the service has been in its current state, and its uptime ratios. */
@@ -175,6 +178,16 @@ export class CheckHistory {
   #nowMs(): number {
     return Math.round(this.#originMs + performance.now());
   }
+}
+
+function newRecord(sinceMs: number, isDown: boolean): ServiceRecord {
+  return { sinceMs, isDown, minutes: {}, hours: {}, days: {} };
+}
+
+function addPeriod(record: ServiceRecord, atMs: number, isHealthy: boolean, forMs: number): void {
+  addShare(record.minutes, Math.floor(atMs / minuteMs), retention.minutes, isHealthy, forMs);
+  addShare(record.hours, Math.floor(atMs / hourMs), retention.hours, isHealthy, forMs);
+  addShare(record.days, Math.floor(atMs / dayMs), retention.days, isHealthy, forMs);
 }
 
 function addShare(shares: Shares, at: number, count: number, isHealthy: boolean, ms: number): void {

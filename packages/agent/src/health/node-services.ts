@@ -162,9 +162,14 @@ export class NodeServices {
     else this.#declarations.set(plugin, now);
     for (const name of [...(before?.keys() ?? []), ...now.keys()])
       if (before?.get(name)?.condition !== now.get(name)?.condition) this.#fresh.forget(name);
-    for (const [name, { condition }] of before ?? [])
-      if (condition === 'changing' && !this.isChanging(name))
-        for (const each of this.#plugins) each.changed(name);
+    for (const [name, { condition }] of before ?? []) {
+      if (condition !== 'changing' || now.get(name)?.condition === 'changing') continue;
+      const downtime = now.get(name)?.downtime;
+      for (const each of this.#plugins) {
+        if (downtime && !this.#isInMaintenance) each.recordDowntime(name, downtime);
+        if (!this.isChanging(name)) each.changed(name);
+      }
+    }
     this.#host.changed?.();
     // Tags change in order, so no member sees the end of a drain with the old port.
     await Promise.all([this.#updatePorts(), this.#updateDrain()]);

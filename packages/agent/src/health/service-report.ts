@@ -10,6 +10,11 @@ import type {
 
 type Standing = { readonly behindOn: readonly string[] } | 'unconfirmed';
 
+export interface Downtime {
+  readonly forMs: number;
+  readonly reason: string;
+}
+
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
@@ -27,6 +32,11 @@ export interface ServiceDeclaration {
    * and to the status.
    */
   readonly standing?: Standing | undefined;
+  /**
+   * How long a failed change kept the service down, while its checks were paused. It is read only
+   * from the declaration that ends `changing`. It lowers the uptime, and raises no alert.
+   */
+  readonly downtime?: Downtime | undefined;
   /** Lets the status warn about settings that differ between the nodes of the service. */
   readonly settings?: SettingDigests | undefined;
   /**

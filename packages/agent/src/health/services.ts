@@ -170,14 +170,21 @@ export class ServiceTracker implements Services {
     this.#node = node;
     this.#history = new CheckHistory(host);
     this.#warnings = new Warnings(host);
-    this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
-      const isHealthy = problem === undefined;
-      const state = this.#watcher.states.get(name) ?? newService;
-      this.#history.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
-      this.#warnAbout(name, state);
-      const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
-      if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
-    });
+    this.#watcher = new Watcher(
+      host,
+      (name, { problem }, forMs) => {
+        const isHealthy = problem === undefined;
+        const state = this.#watcher.states.get(name) ?? newService;
+        this.#history.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
+        this.#warnAbout(name, state);
+        const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
+        if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
+      },
+      (name, downtime) => {
+        this.#history.addDowntime(name, downtime);
+        this.#measure(name);
+      },
+    );
     node.add(this.#watcher);
   }
 
@@ -354,11 +361,17 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(`the settings of the service "${name}" are invalid or too large`);
     if (port !== undefined && !isPort(port))
       throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
+    const { downtime } = service;
+    if (downtime !== undefined && !(downtime.forMs >= 0))
+      throw new TypeError(`the downtime of the service "${name}" must be 0 ms or more`);
     return {
       name,
       condition,
       isDrained: Boolean(isDrained),
       ...(port !== undefined && { port }),
+      ...(downtime && {
+        downtime: { forMs: downtime.forMs, reason: shortText(downtime.reason) ?? '' },
+      }),
       ...(isExpected && { isExpected: true }),
       ...(standing && {
         standing:

@@ -6,6 +6,7 @@ import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
 import { afterChange, afterCheck, type CheckState, newService } from './check-state.js';
 import type { HealthGauge } from './gauges.js';
+import type { Downtime } from './service-report.js';
 import type { Doubt } from './vocabulary.js';
 
 /** A service to be watched. */
@@ -63,6 +64,7 @@ export class Watcher {
   readonly states = new Map<string, CheckState>();
   readonly #host: WatcherHost;
   readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
+  readonly #onDowntime: (name: string, downtime: Downtime) => void;
   readonly #watched = new Map<string, Watched>();
   /** Starting services, with the `performance.now()` time at which their grace period expires. */
   readonly #starting = new Map<string, number>();
@@ -72,9 +74,11 @@ export class Watcher {
   constructor(
     host: WatcherHost,
     onResult: (name: string, result: CheckResult, everyMs: number) => void = () => {},
+    onDowntime: (name: string, downtime: Downtime) => void = () => {},
   ) {
     this.#host = host;
     this.#onResult = onResult;
+    this.#onDowntime = onDowntime;
   }
 
   /** Replaces the set of watched services. */
@@ -143,6 +147,14 @@ export class Watcher {
     if (watched === undefined) return undefined;
     if (watched.inconclusive >= watched.service.failures) return 'inconclusive';
     return this.states.has(name) ? undefined : 'no-result';
+  }
+
+  /** Records a failure that the paused checks have missed, without marking the service as down. */
+  recordDowntime(name: string, downtime: Downtime): void {
+    const state = this.states.get(name);
+    if (state === undefined) return;
+    this.states.set(name, { ...state, reason: downtime.reason });
+    this.#onDowntime(name, downtime);
   }
 
   /** Notes that a rollout has changed a service. */

@@ -408,3 +408,22 @@ describe('what a node publishes', () => {
     },
   );
 });
+
+test('the downtime of a failed change counts once, and announces nothing', async () => {
+  const { plugin, announced } = await openNode();
+  const services = plugin();
+  services.watch('shop', () => true, { everyMs: 1_000 });
+  await advance(120_000);
+  await services.declare(undrained('changing'));
+  await advance(40_000);
+
+  const downtime = { forMs: 40_000, reason: 'it crashed' };
+  const ready = undrained('ready').map((each) => ({ ...each, downtime }));
+  await services.declare(ready);
+  await services.declare(ready);
+
+  expect(services.list()).toMatchObject([
+    { state: 'up', forMs: 0, reason: 'it crashed', day: expect.closeTo(0.75) },
+  ]);
+  expect(announced).toEqual([]);
+});

@@ -137,3 +137,39 @@ test.for(['old shop', 'current'])(
     await expect.poll(state, { timeout: 10_000 }).toBe('up');
   },
 );
+
+test('a failed release lowers the uptime without marking the app as down, and a slow start does not', async () => {
+  const [dir, starting] = [join(root, 'shop'), join(root, 'starting')];
+  // The first check after each start fails.
+  const health = {
+    command: `! rm ${starting} && grep -q good ${dir}/current/text`,
+    every: '100ms',
+  };
+  const shop = {
+    dir,
+    after: `touch ${starting}`,
+    health,
+    health_timeout: '2s',
+    healthy_for: '1ms',
+  };
+  await using handler = await TestHandler.start(deploy, {
+    options: { apps: { shop }, unsigned: true },
+  });
+  const update = async (version: string) => {
+    const content = { manifest: await uploadTo(handler, kind, { text: version }) };
+    return rollOut(handler, kind, { type: 'update', resource: 'shop', version, content, to: {} });
+  };
+  const service = () => handler.services[0];
+
+  await update('good-1');
+  expect(await update('good-2')).toMatchObject({ result: 'succeeded' });
+  await expect.poll(service, { timeout: 30_000 }).toMatchObject({ day: 1 });
+  expect(await update('bad')).toMatchObject({ result: 'failed' });
+
+  expect(service()).toMatchObject({
+    state: 'up',
+    reason: expect.stringContaining('during a change: not healthy after 2 s'),
+  });
+  expect(service()?.day).toBeLessThan(1);
+  expect(handler.member('self').tags).toEqual({});
+}, 120_000);

@@ -4,16 +4,28 @@ import type { ManagedResource } from '../host/managed-resource.js';
 import { type ResourceHealth, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
+/** The failed check of a companion, as opposed to that of the resource's own service. */
+export class CompanionError extends StepError {
+  readonly service: string;
+
+  constructor(service: string, message: string) {
+    super(message);
+    this.service = service;
+  }
+}
+
 /** Checks a resource's companions, and returns the first one that fails. */
 export async function failingCompanion(
   resource: ManagedResource | undefined,
   signal: AbortSignal,
-): Promise<{ readonly reason: string; readonly health: ResourceHealth } | undefined> {
+): Promise<
+  { readonly name: string; readonly reason: string; readonly health: ResourceHealth } | undefined
+> {
   for (const [name, health] of resource?.companions ?? []) {
     try {
       await health.check(signal);
     } catch (error) {
-      return { reason: `${name}: ${stepError(error).message}`, health };
+      return { name, reason: `${name}: ${stepError(error).message}`, health };
     }
   }
   return undefined;
@@ -33,7 +45,7 @@ export function overallHealth(resource: ManagedResource): ResourceHealth | undef
       const companion = await failingCompanion(resource, signal);
       if (companion === undefined) return {};
       failing = companion.health;
-      throw new StepError(companion.reason);
+      throw new CompanionError(companion.name, companion.reason);
     },
     output: (signal) => failing.output(signal),
   };

@@ -39,11 +39,13 @@ export class Condition {
   isEmpty = false;
   /** Whether a release was due for a restart, such as for new secrets, as of the last `update`. */
   isStale = false;
+  /** A service that is being removed already counts as empty, so that its drain is no outage. */
+  isRemoving = false;
   readonly #name: string;
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
   readonly #journal: ChangeJournal;
-  readonly #changer: Pick<ResourceChanger, 'isUnhealthy'>;
+  readonly #changer: Pick<ResourceChanger, 'isUnhealthy' | 'downtime'>;
   readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
   /** The result of the last local check. */
@@ -94,9 +96,11 @@ export class Condition {
     const isSwitching = this.activity === 'switching' && resource.drainMs !== undefined;
     const isBroken = this.#changer.isUnhealthy && health !== undefined;
     const idle = this.isEmpty ? 'empty' : 'ready';
+    const busy = this.isRemoving ? 'empty' : 'changing';
     return {
       name: resource.service,
-      condition: this.activity === 'idle' ? idle : 'changing',
+      condition: this.activity === 'idle' ? idle : busy,
+      downtime: this.#changer.downtime.of(resource.service),
       isDrained: this.isEmpty || isSwitching || isBroken,
       isExpected: this.isEmpty && this.#parts.store.newest(this.#name)?.content !== undefined,
       // Only a release sets the service's version. Files that the service merely reads are
@@ -116,6 +120,7 @@ export class Condition {
       name,
       condition,
       isDrained: false,
+      downtime: this.#changer.downtime.of(name),
       version: this.#journal.actual?.version,
       checks: [health],
     }));
@@ -215,7 +220,7 @@ export class Condition {
    * no matter who installed it, because it would otherwise count as serving when it is dead.
    */
   get #health(): ResourceHealth | undefined {
-    if (this.isEmpty || this.awaitsRelease) return undefined;
+    if (this.isEmpty || this.isRemoving || this.awaitsRelease) return undefined;
     const resource = this.#resource;
     const { actual, problem } = this.#journal;
     const isInstalled = actual?.content !== undefined || problem !== undefined;
@@ -271,6 +276,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
       version: known.version ?? part.version,
+      downtime: known.downtime ?? part.downtime,
       port: known.port ?? part.port,
       settings: known.settings ?? part.settings,
       checks: [...known.checks, ...part.checks.filter(isNew)],

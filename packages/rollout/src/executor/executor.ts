@@ -306,8 +306,10 @@ export class Executor {
    */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.stateProblem !== undefined) throw new StepError(this.stateProblem);
-    await this.#runOrThrow((change) => {
+    await this.#runOrThrow(async (change) => {
       this.#admission = undefined;
+      this.condition.isRemoving = true;
+      await this.#parts.publish();
       return this.#changer.uninstall(change, work);
     });
   }
@@ -432,7 +434,9 @@ export class Executor {
     const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
     await this.condition.update().catch(log);
     this.condition.activity = 'idle';
+    this.condition.isRemoving = false;
     await this.#parts.publish().catch(log);
+    this.#changer.downtime.clear();
     const isDropped = task.isPreparing && task.aborter.signal.aborted;
     if (!isDropped) await this.#settle(task, error).catch(log);
     this.#task = undefined;

@@ -7,7 +7,8 @@ import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { awaitDrain, awaitRouting } from './balancer-waits.js';
 import { HaltedError, RestoredError } from './change-errors.js';
-import { overallHealth } from './companions.js';
+import { CompanionError, overallHealth } from './companions.js';
+import { ChangeDowntime } from './downtime.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
 
 /**
@@ -21,6 +22,9 @@ const attemptsLimit = 2;
 
 /** A supervisor that stops a whole process tree may signal a command this long before the agent. */
 const stopSignalMs = 1_000;
+
+/** The head start of a removal's inventory entry. A drain that arrives first looks like an outage. */
+const removalNoticeMs = 2_000;
 
 const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange => ({
   spec,
@@ -57,6 +61,7 @@ export class ResourceChanger {
   isUnhealthy = false;
   /** Whether a change has put the service back into rotation, and only watches its health. */
   isWatching = false;
+  readonly downtime = new ChangeDowntime();
 
   constructor(name: string, host: RolloutHost, journal: ChangeJournal) {
     this.#name = name;
@@ -67,6 +72,8 @@ export class ResourceChanger {
   async uninstall(change: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
     const { resource } = change;
     const isEmpty = await resource.isEmpty?.();
+    if (!isEmpty && resource.drainMs !== undefined)
+      await pauseStep(this.#host, removalNoticeMs, change.signal);
     await change.setSwitching(true);
     if (!isEmpty) await awaitDrain(this.#host, resource, change);
     change.enter('removing');
@@ -196,9 +203,12 @@ export class ResourceChanger {
 
   async #start(version: Spec | undefined, change: ChangeContext): Promise<void> {
     const { resource } = change;
+    const beganMs = this.#host.nowMs();
     try {
       await this.#runToEnd(change, () => resource.start(version, change));
     } catch (error) {
+      // A service that needs no drain usually survives a failed reload, so only its check can tell.
+      if (resource.drainMs !== undefined) this.downtime.observe(resource.service, beganMs);
       // Ignore the failure if the service has no release yet. There may be nothing to reload, and
       // failing would block the first release, which waits for this change.
       if (!change.awaitsRelease || change.signal.aborted) throw error;
@@ -265,12 +275,15 @@ export class ResourceChanger {
     const beganMs = this.#host.nowMs();
     let sinceMs = beganMs;
     while (health !== undefined && !awaitsRelease) {
+      const checkedMs = this.#host.nowMs();
       const problem = await abortable(signal, () => health.check(signal)).then(
         () => undefined,
         stepError,
       );
       signal.throwIfAborted();
       const isHealthy = problem === undefined;
+      const failing = problem instanceof CompanionError ? problem.service : resource.service;
+      this.downtime.observe(isHealthy ? undefined : failing, checkedMs);
       if (isHealthy !== wasHealthy) sinceMs = this.#host.nowMs();
       wasHealthy = isHealthy;
       const passedMs = this.#host.nowMs() - sinceMs;
@@ -300,6 +313,7 @@ export class ResourceChanger {
     const { signal } = this.#host;
     // The plugin is stopping, so leave the rollback to the next start.
     if (signal.aborted) return failure;
+    this.downtime.markFailed(message);
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
     const pending = { ...back, isRollingBack: true, failure: { message, output } };
     // A rollback may skip whatever the change has not touched, so it makes up for no earlier one.
@@ -312,6 +326,8 @@ export class ResourceChanger {
     } catch (error) {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
+      // The scheduled checks take over from here.
+      this.downtime.observe(undefined, this.#host.nowMs());
       const problem = stepError(error).message;
       const hasStarted = this.#journal.pending?.phase === 'check';
       await this.#journal.confirm(spec, hasStarted ? startFailure : problem);
