@@ -42,6 +42,7 @@ describe('the list of commands', () => {
     ['memeber', 'members'],
     ['mem', 'members'],
     ['jion', 'join'],
+    ['restart', 'tserf deploy restart'],
     ['force_leave', 'force-leave'],
     ['version2', 'version'],
   ])('the unknown command %s suggests the closest name', async (typed, nearest) => {

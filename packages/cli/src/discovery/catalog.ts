@@ -8,7 +8,7 @@ import { optionalCommands } from './optional-commands.js';
 
 /** The commands that a group of packages contributes. */
 interface Contribution {
-  readonly commands: CommandEntry[];
+  readonly commands: (CommandEntry & Partial<Pick<Declaration, 'suggest'>>)[];
   /** Commands that are declared but unusable. Loading one rejects with the reason. */
   readonly broken: CommandEntry[];
   readonly problems: string[];
@@ -40,6 +40,12 @@ export class Catalog {
     const findIn = ({ commands, broken }: Contribution) =>
       named(commands, name) ?? named(broken, name);
     return named(this.#own, name) ?? findIn(this.#readBuiltIn()) ?? findIn(this.#readThirdParty());
+  }
+
+  /** Returns the commands that declare `word` as a subcommand to suggest. */
+  parentsOf(word: string): readonly string[] {
+    const commands = [...this.#readBuiltIn().commands, ...this.#readThirdParty().commands];
+    return namesOf(commands.filter(({ suggest }) => suggest?.includes(word)));
   }
 
   isFromPackage(name: string): boolean {
@@ -117,6 +123,7 @@ function collect(
         name,
         summary: first.summary,
         group: first.group,
+        suggest: first.suggest,
         load: () => load(first),
       });
       continue;

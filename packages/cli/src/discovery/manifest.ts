@@ -13,6 +13,8 @@ export interface Declaration {
   readonly summary: string;
   /** Its heading in `tserf --help`. */
   readonly group: string | undefined;
+  /** The subcommands to suggest when one is typed without this command. */
+  readonly suggest: readonly string[];
   /** What to import, such as `@acme/backup/commands`. */
   readonly specifier: string;
   readonly owner: PackageLocation;
@@ -56,11 +58,13 @@ export function readDeclarations(
         'the name must be up to 32 lowercase letters, digits and "-", starting with a letter',
       );
     if (!isObject(entry)) return invalid('expected an object with "summary" and "export"');
-    const { summary, group, export: subpath } = entry;
+    const { summary, group, suggest = [], export: subpath } = entry;
     if (typeof summary !== 'string' || summary === '')
       return invalid('"summary" must be a line of text');
     if (group !== undefined && (typeof group !== 'string' || group === ''))
       return invalid('"group" must be a line of text');
+    if (!Array.isArray(suggest) || suggest.some((each) => typeof each !== 'string'))
+      return invalid('"suggest" must be a list of subcommands');
     if (typeof subpath !== 'string' || !isSubpath(subpath) || !exports)
       return invalid(
         '"export" must be a subpath in the package\'s "exports", such as "./commands"',
@@ -69,6 +73,7 @@ export function readDeclarations(
       name,
       summary: showValue(summary),
       group: group && showValue(group),
+      suggest,
       specifier: owner.name + subpath.slice(1),
       owner,
     };

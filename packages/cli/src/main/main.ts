@@ -125,7 +125,11 @@ function explainCommands(
     return wantsHelp ? 0 : NO_COMMAND;
   }
   const names = commands.map((entry) => entry.name);
-  const guess = didYouMean(name, names) || '. Run "tserf -h" to list the commands.';
+  const meant = catalog.parentsOf(name).map((parent) => `"tserf ${parent} ${name}"`);
+  const guess =
+    meant.length > 0
+      ? `. Did you mean ${meant.join(' or ')}?`
+      : didYouMean(name, names) || '. Run "tserf -h" to list the commands.';
   printLine(stderr, `${warnings}Unknown command ${JSON.stringify(name)}${guess}`);
   return NO_COMMAND;
 }
