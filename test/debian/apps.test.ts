@@ -387,7 +387,7 @@ test('an app keeps running while its release list is unreadable, and recovers wi
 });
 
 test('removing an app stops it permanently and keeps its data', () => {
-  expect(sh('tserf deploy remove shop')).toContain(`${shop}/shared`);
+  expect(sh('tserf deploy remove shop -yes')).toContain(`${shop}/shared`);
 
   expect(pidOf('shop')).toBe('0');
   expect(sh("find /etc/systemd -name '*@shop.service'")).toBe('');

@@ -171,7 +171,7 @@ test("a change of a node's processes shows only once it has been rolled out", as
 });
 
 test('removing the app removes its workers from the status', async () => {
-  expect(await sh('tserf deploy remove shop')).toContain('2 nodes');
+  expect(await sh('tserf deploy remove shop -yes')).toContain('2 nodes');
 
   await eventually(
     async () => expect(await sh('tserf status')).not.toMatch(/^shop\.worker.* serving/m),

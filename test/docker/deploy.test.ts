@@ -332,7 +332,7 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds(app, '3');
   expect(await logs()).toBe('web | first\n');
 
-  expect(await succeeds('remove', app)).toMatch('its data is kept in the Docker volumes');
+  expect(await succeeds('remove', app, '-yes')).toMatch('its data is kept in the Docker volumes');
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
   await succeeds(app, '3');
   expect(await logs()).toBe('web | moved\n');

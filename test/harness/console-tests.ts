@@ -114,7 +114,7 @@ export function testConsole({ app, sh, agentPid, revive, listTraces }: ConsoleNo
   test('removing the app stops its commands, and then it has no release', slow, async () => {
     await startStubborn();
 
-    await sh(`tserf deploy remove ${app}`);
+    await sh(`tserf deploy remove ${app} -yes`);
 
     await exitCode();
     await untilGone();

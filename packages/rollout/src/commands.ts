@@ -14,7 +14,7 @@ export type {
 export { planOf, planProblem, restartFlags } from './commands/flags.js';
 export { rolloutResult, watchRollout } from './commands/follow.js';
 export { resultText } from './commands/progress-text.js';
-export { askNodeStatuses } from './commands/status.js';
+export { askNodeStatuses, resourceHint } from './commands/status.js';
 export { Submitter } from './commands/submit.js';
 export {
   chunkBytes,

@@ -26,6 +26,7 @@ export {
   type HistoryEntry,
   historyEntrySchema,
   isInEffect,
+  isRolloutAction,
   withoutCorrected,
 } from './protocol/history.js';
 export {

@@ -81,7 +81,7 @@ function asksForHelp<T extends FlagTable>(
   if (at < 0) return false;
   if (definition.startsProgram)
     return args.slice(0, at).filter((word) => !word.startsWith('-')).length < 2;
-  if (!definition.isProgram) return true;
+  if (definition.programAt === undefined) return true;
   try {
     parseFlags(definition.flags, args, definition);
     return true;

@@ -152,11 +152,11 @@ export interface Syntax {
   /** The second argument starts another executable's command line, as in `ssh HOST ls -l`. */
   readonly startsProgram?: boolean;
   /**
-   * The arguments are another executable's command line, as in `run -- df -h`. That executable's
-   * flags are rejected unless they follow `--`. Otherwise, a user who typed `run shutdown -h` to
-   * get help could end up running the command.
+   * The index of the argument that starts another executable's command line: 0 in `exec -- df -h`.
+   * That executable's flags are rejected unless they follow `--`. Otherwise, a user who typed
+   * `exec shutdown -h` to get help could end up running the command.
    */
-  readonly isProgram?: boolean;
+  readonly programAt?: number;
 }
 
 /** Parses the flags in `args`, up to any `--`. Throws a `FlagError` at the first invalid one. */
@@ -165,7 +165,7 @@ export function parseFlags<const T extends FlagTable>(
   args: readonly string[],
   syntax: Syntax = {},
 ): ParsedFlags<T> {
-  const { hasPayload, startsProgram, isProgram } = syntax;
+  const { hasPayload, startsProgram, programAt } = syntax;
   const values: Record<string, unknown> = {};
   for (const [name, flag] of Object.entries(table)) values[name] = flag.fallback;
   const given: GivenFlag[] = [];
@@ -186,9 +186,9 @@ export function parseFlags<const T extends FlagTable>(
 
     const { name, inline } = splitFlag(argument);
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
-    if (flag === undefined && isProgram && words.length > 0)
+    if (flag === undefined && programAt !== undefined && words.length > programAt)
       throw new ProgramFlagError(
-        `if ${argument} is for ${words[0]}, put the tserf options first, then --, then the command`,
+        `if ${argument} is for ${words[programAt]}, put the tserf options first, then --, then the command`,
       );
     if (flag === undefined)
       throw new FlagError(`flag provided but not defined: -${name}`, `-${name}`);

@@ -96,6 +96,7 @@ export default defineRolloutPlugin({
           return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
         },
         jobs: ({ app }) => jobs.reportsOf(app),
+        overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
         remove: (poll, call) =>
           removals.answer(poll, call, removalTask(poll, apps.get(poll.app), rollouts)),

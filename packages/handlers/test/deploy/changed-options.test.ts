@@ -115,7 +115,7 @@ test('a removal follows the kind that the app was started with', async () => {
   await using site = await deployed();
   await site.change({ dir: undefined, image: 'shop' });
 
-  expect(await site.command('remove', 'shop')).toMatchObject({ code: 0 });
+  expect(await site.command('remove', 'shop', '-yes')).toMatchObject({ code: 0 });
 
   expect(readdirSync(join(root, 'old/releases'))).toEqual([]);
 });

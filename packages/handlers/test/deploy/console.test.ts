@@ -113,6 +113,22 @@ test.each([
   expect(result).toEqual({ code: 255, stdout: '', stderr: expect.stringContaining(message) });
 });
 
+test('a flag without -- is attributed to the command, not the app', async () => {
+  expect((await invokeCommand(command, ['shop', 'ls', '-la'])).stderr).toContain(
+    'if -la is for ls,',
+  );
+});
+
+test('the suggested address keeps the SSH user', async () => {
+  const flags = { 'rpc-addr': undefined, 'rpc-auth': undefined, 'rpc-timeout': undefined };
+  const { stderr } = await invokeCommand(command, ['shop', 'true'], {
+    env: { TSERF_RPC_ADDR: 'ssh://ada@db' },
+    connect: () => connectToAgent(rpcTarget(flags, cluster.node('db').env())),
+  });
+
+  expect(stderr).toContain('-rpc-addr=ssh://ada@web');
+});
+
 test('a command needs its own role, and a signature for its app, node and words', async () => {
   const started = fakeCommand(async () => 0);
   const { send } = await connect();

@@ -47,6 +47,7 @@ test('reading logs needs its own role, is audited, and names the nodes that fail
     { result: 'succeeded' },
   ]);
   expect((await logs(ada, 'shpo')).stdout).toContain("has an app 'shpo'");
+  expect((await logs(ada, 'shop.worker')).stdout).toContain('tserf logs shop -process=worker');
 });
 
 test("a member cannot read an app's logs without a signature, or by replaying a command", async () => {

@@ -2,10 +2,12 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readStatus } from '@tserf/agent/plugin';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
+import { connectToAgent, rpcTarget } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
 import { newTickets } from '@tserf/signing';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { command as secretCommand } from '../../src/deploy/commands/secret/index.js';
 import deploy from '../../src/deploy/index.js';
 import { removalProtocol } from '../../src/deploy/removal/protocol.js';
@@ -49,6 +51,8 @@ async function deployed(names: readonly string[], app: object = {}) {
     cluster,
     command,
     deployShop,
+    source,
+    history: async () => (await run(['history'], { env: cluster.node('lb').env() })).stdout,
     pathIn,
     optionsOf,
     [Symbol.asyncDispose]: () => cluster.stop(),
@@ -58,11 +62,22 @@ async function deployed(names: readonly string[], app: object = {}) {
 const failure = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
 
 test('removing an app keeps its data, is not an outage, and allows a later deploy', async () => {
-  await using site = await deployed(['a'], { drain: '200ms' });
+  await using site = await deployed(['a'], { drain: '1s' });
   const { cluster, command, pathIn } = site;
   const node = cluster.node('a');
 
-  const removed = await command(ci, 'remove', 'shop');
+  expect(await command(ci, 'remove', 'shop')).toMatchObject(failure('add -yes'));
+  expect(await command(ci, 'status', 'shop')).toMatchObject({ code: 0 });
+  const flags = { 'rpc-addr': undefined, 'rpc-auth': undefined, 'rpc-timeout': undefined };
+  const client = await connectToAgent(rpcTarget(flags, cluster.node('lb').env()));
+  onTestFinished(() => client.close());
+  const state = async () => (await readStatus(client)).status.services[0]?.state;
+  await expect.poll(state, patience).toBe('ok');
+
+  const removing = command(ci, 'remove', 'shop', '-yes');
+  await expect.poll(state, patience).not.toBe('ok');
+  expect(await state()).toBe('undeployed');
+  const removed = await removing;
 
   expect(removed).toMatchObject({ code: 0 });
   expect(removed.stdout).toBe(
@@ -76,14 +91,21 @@ test('removing an app keeps its data, is not an outage, and allows a later deplo
     result: 'succeeded',
     command: expect.stringContaining('"verb":"remove"'),
   });
-  expect(await command(ci, 'remove', 'shop')).toMatchObject({ code: 0 });
+  expect(removed.output).toContain('Removing shop from 1 node');
+  expect(await site.history()).toMatch(
+    /ci +forget shop +succeeded\n.* ci +remove shop, keeping its data +succeeded on a/,
+  );
+  expect(await command(ci, 'rollback', 'shop', '1')).toMatchObject(
+    failure('shop was removed or forgotten'),
+  );
+  expect(await command(ci, 'remove', 'shop', '-yes')).toMatchObject({ code: 0 });
 
   expect(await site.deployShop()).toMatchObject({ code: 0 });
   expect(existsSync(pathIn('a', 'current/uploads/photo'))).toBe(true);
 }, 300_000);
 
 test("deleting an app's data and secrets requires confirmation and a separate role", async () => {
-  await using site = await deployed(['a']);
+  await using site = await deployed(['a'], { env: { TOKEN: 'none' } });
   const { cluster, command, pathIn } = site;
   const { ticketKey, ticketFor } = newTickets();
   const signedCommand = ci.sign({ action: 'deploy', resource: 'shop', verb: 'remove', ticketKey });
@@ -105,7 +127,10 @@ test("deleting an app's data and secrets requires confirmation and a separate ro
       env: cluster.node('lb').env(ada),
       input: Buffer.from('swordfish'),
     });
-  expect(await secret('set', 'shop', 'TOKEN', '-new-recipients=accept')).toMatchObject({ code: 0 });
+  expect(await secret('set', 'shop', 'TOKEN', '-new-recipients=accept')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('Warning: env TOKEN has no effect'),
+  });
   const filesWithSecret = () =>
     spawnSync('grep', ['-rl', 'swordfish', cluster.node('a').dir]).stdout.toString();
   expect(filesWithSecret()).not.toBe('');
@@ -113,6 +138,7 @@ test("deleting an app's data and secrets requires confirmation and a separate ro
   const { stdout } = await command(ada, 'remove', 'shop', '-delete-data', '-yes', '-format=json');
 
   expect(JSON.parse(stdout)).toMatchObject({ ok: true, nodes: [{ name: 'a', kept_data: null }] });
+  expect(await site.history()).toMatch(/ada +remove shop, deleting its data +succeeded on a/);
   expect(existsSync(pathIn('a', 'shared'))).toBe(false);
   await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
 }, 300_000);
@@ -126,7 +152,7 @@ test('reports a node that is offline or no longer has the app configured, and fi
   await cluster.node('b').leave({ isTemporary: true });
   await cluster.node('c').reconfigure({});
 
-  const partial = await command(ci, 'remove', 'shop');
+  const partial = await command(ci, 'remove', 'shop', '-yes');
 
   expect(partial).toMatchObject(failure('shop was removed from 1 of 3 nodes'));
   expect(partial.stdout).toMatch(/b: .*rerun this command when the node is back/);
@@ -134,7 +160,7 @@ test('reports a node that is offline or no longer has the app configured, and fi
 
   await cluster.node('b').start();
   await cluster.node('c').reconfigure(site.optionsOf('c'));
-  expect(await command(ci, 'remove', 'shop')).toMatchObject({ code: 0 });
+  expect(await command(ci, 'remove', 'shop', '-yes')).toMatchObject({ code: 0 });
   for (const name of ['a', 'b', 'c']) expect(readdirSync(pathIn(name, 'releases'))).toEqual([]);
 });
 
@@ -147,9 +173,21 @@ test('refuses while a rollout of the app is running', async () => {
   const repair = site.deployShop();
   await vi.waitFor(() => expect(existsSync(`${hold}-seen`)).toBe(true), patience);
 
-  const refused = await site.command(ci, 'remove', 'shop');
+  const refused = await site.command(ci, 'remove', 'shop', '-yes');
   rmSync(hold);
 
   expect(refused).toMatchObject(failure('a rollout of shop is running'));
   expect(await repair).toMatchObject({ code: 0 });
+}, 300_000);
+
+test('suggests the app for a misspelled name', async () => {
+  await using site = await deployed(['a']);
+
+  for (const args of [
+    ['remove', 'shpo'],
+    ['shpo', '2', site.source],
+    ['rollback', 'shpo', '1'],
+    ['forget', 'shpo'],
+  ])
+    expect(await site.command(ada, ...args)).toMatchObject(failure('Did you mean "shop"?'));
 }, 300_000);

@@ -1,6 +1,7 @@
 import {
   bool,
   type Command,
+  CommandError,
   commandTable,
   defineAgentCommand,
   defineCommandGroup,
@@ -30,6 +31,7 @@ import {
   askStatus,
   printingWarnings,
   requireKnown,
+  resourceHint,
   statusResult,
   verifyAll,
 } from './status.js';
@@ -113,9 +115,14 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const allowRejections = definition.allowsRejections?.(own) || undefined;
       const plan = { ...planOf(own.flags), allowRejections };
       if (flags['dry-run'])
-        return dryRunResult(staged, await submitter.operator.dryRun(staged, plan));
+        return dryRunResult(
+          staged,
+          await submitter.operator.dryRun(staged, plan).catch(withHint(submitter)),
+        );
 
-      const rollout = await submitter.submit(staged, { plan, waits: !flags['no-wait'] });
+      const rollout = await submitter
+        .submit(staged, { plan, waits: !flags['no-wait'] })
+        .catch(withHint(submitter));
       return followRollout(submitter, rollout, { review });
     },
   });
@@ -155,7 +162,11 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
       const pace = { plan, waits: !flags['no-wait'] };
-      const rollout = await submitRollback(submitter, { version: args[1], to: flags.to }, pace);
+      const rollout = await submitRollback(
+        submitter,
+        { version: args[1], to: flags.to },
+        pace,
+      ).catch(withHint(submitter));
       return followRollout(submitter, rollout, { review: definition.review });
     },
   });
@@ -180,7 +191,9 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const pace = { plan: planOf(flags), waits: !flags['no-wait'] };
       try {
-        const rollout = await submitter.submit({ type: 'restart', resource, to: flags.to }, pace);
+        const rollout = await submitter
+          .submit({ type: 'restart', resource, to: flags.to }, pace)
+          .catch(withHint(submitter));
         return await followRollout(submitter, rollout, { review: printingWarnings(submitter) });
       } catch (error) {
         if (!(error instanceof NoReleaseError)) throw error;
@@ -263,10 +276,20 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
         printLine(io.stderr, showValue(`Warning: ${warning}`));
         if (!(await isConfirmed(io, `Forget ${showValue(resource)}?`, flags.yes))) return 1;
       }
-      await submitter.forget();
+      await submitter.forget().catch(withHint(submitter));
       return { text: `${showValue(resource)} is no longer managed`, json: { resource } };
     },
   });
+}
+
+/** Rethrows the agent's refusal, suggesting a similar resource if no node accepts this one. */
+function withHint({ options: { client, kind, resource } }: Submitter) {
+  return async (error: unknown): Promise<never> => {
+    if (!(error instanceof Error) || error.name !== 'CallError') throw error;
+    const status = await askStatus(client, kind, resource).catch(() => undefined);
+    const hint = status?.length === 0 ? await resourceHint(client, kind, resource) : '';
+    throw error.message.endsWith(hint) ? error : new CommandError(error.message + hint);
+  };
 }
 
 function openSubmitter(

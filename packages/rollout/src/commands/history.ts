@@ -105,6 +105,9 @@ function lineOf(entry: Entry): readonly string[] {
       rollback: `rollback ${target.join(' → ')}`,
       restart: `restart ${resource}`,
       reconcile: target.join(' '),
+      forget: `forget ${resource}`,
+      remove: `remove ${resource}, keeping its data`,
+      purge: `remove ${resource}, deleting its data`,
     }[action];
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;

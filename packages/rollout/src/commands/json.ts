@@ -70,7 +70,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
   };
 }
 
-/** Returns an entry's version, or null for a restart, in which each node keeps its own version. */
+/** Returns an entry's version, or null if the action applies to whichever version a node has. */
 function versionOf({ action, version }: Pick<HistoryEntry, 'action' | 'version'>): string | null {
-  return action === 'restart' ? null : version;
+  return ['update', 'rollback', 'reconcile'].includes(action) ? version : null;
 }

@@ -127,9 +127,21 @@ export async function requireKnown(
   status: Status,
 ): Promise<void> {
   if (status.length > 0) return;
-  const known = (await askStatus(client, kind)).map((each) => each.resource);
-  const hint = similarResourceHint(resource, known) || didYouMean(resource, known);
-  throw new CommandError(`no node has ${resource}${hint}`);
+  throw new CommandError(`no node has ${resource}${await resourceHint(client, kind, resource)}`);
+}
+
+/**
+ * Returns the end of an error message that suggests a similar resource for a misspelled one, or an
+ * empty string. Never rejects, because that would hide the error.
+ */
+export async function resourceHint(
+  client: RpcClient,
+  kind: RolloutKind,
+  resource: string,
+): Promise<string> {
+  const known = (await askStatus(client, kind).catch(() => [])).map((each) => each.resource);
+  if (known.includes(resource)) return '';
+  return similarResourceHint(resource, known) || didYouMean(resource, known);
 }
 
 /**

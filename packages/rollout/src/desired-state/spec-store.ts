@@ -9,6 +9,7 @@ import {
 import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import {
@@ -159,9 +160,18 @@ export class SpecStore {
 
   /** Returns the error for a command that needs a version when the resource has none. */
   noVersionError(resource: string): Error {
+    const { kind } = this.#host;
+    const isForgotten = (name: string) =>
+      this.of(name).length > 0 && this.newest(name)?.content === undefined;
+    if (isForgotten(resource))
+      return new TserfError(
+        'NOT_FOUND',
+        `${resource} was removed or forgotten, so it has no version: roll one out first`,
+      );
+    const known = this.resources.filter((name) => !isForgotten(name) && !ownerOf(kind, name));
     return new TserfError(
       'NOT_FOUND',
-      `${resource} has no version yet${similarResourceHint(resource, this.resources)}`,
+      `${resource} has no version yet${similarResourceHint(resource, known)}`,
     );
   }
 

@@ -2,13 +2,13 @@ import { readJson, TserfError } from '@tserf/agent/plugin';
 import { signingOrder } from '../desired-state/signing-order.js';
 import { askAll, type NoReply, noReplyTexts } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
-import { isInEffect } from '../protocol/history.js';
+import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { type RollbackRefusal, RollbackRefusedError } from '../protocol/rollback.js';
 import { isProven } from '../protocol/rollout-key.js';
-import { type Envelope, readSpec, type Signed } from '../protocol/spec.js';
+import { currentVersion, type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 import { expiringSpecs, renew } from './renewals.js';
@@ -101,7 +101,8 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
 
 /** Stops managing a resource on all nodes. Installed versions are left in place. */
 async function forget(parts: EngineParts, envelope: Envelope): Promise<null> {
-  const { host, store, verifier, coordinator } = parts;
+  const { host, store, verifier, coordinator, history } = parts;
+  const beganMs = host.clockMs();
   const spec = await coordinator.verified(envelope);
   if (spec.content !== undefined)
     throw new TserfError('INVALID', 'a spec with content requires a rollout');
@@ -113,8 +114,21 @@ async function forget(parts: EngineParts, envelope: Envelope): Promise<null> {
       `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
     );
   await verifier.record(spec, 'succeeded', 'forget');
+  const entry: HistoryEntry = {
+    id: spec.id,
+    resource: spec.resource,
+    action: 'forget',
+    version: currentVersion.version,
+    by: await verifier.signerOf(spec),
+    coordinator: host.self.name,
+    beganMs,
+    endedMs: host.clockMs(),
+    result: 'succeeded',
+    nodes: sampleOf([]),
+  };
+  await history.add(entry);
   // Silent members get the spec through anti-entropy, like those that are down.
-  await askAll(host, 'commit', { envelope }, { tries: 2 });
+  await askAll(host, 'commit', { envelope, entry }, { tries: 2 });
   return null;
 }
 

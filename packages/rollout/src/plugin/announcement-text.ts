@@ -11,6 +11,9 @@ export function announcementText(entry: HistoryEntry): string {
       rollback: `rollback of ${resource} to ${version}`,
       restart: `restart of ${resource}`,
       reconcile: `reconciliation of ${resource} ${version}`,
+      forget: `forgetting ${resource}`,
+      remove: `removal of ${resource}`,
+      purge: `removal of ${resource} and its data`,
     }[action];
   const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;
   const where = nodes.count === 0 ? '' : ` on ${count}`;

@@ -183,7 +183,7 @@ async function start(
     status: () => readStatus(engine.requests.status),
     standing: (resource) => engine.standing(resource),
     refresh: () => engine.refresh(),
-    uninstall: (resource, work) => uninstall(engine.parts, resource, work),
+    uninstall: (resource, removal, work) => uninstall(engine.parts, resource, removal, work),
   };
   const functions: RolloutFunctions & { readonly requests?: object; readonly queries?: object } =
     definition.setup === undefined ? definition : await definition.setup(context, rollouts);

@@ -77,10 +77,16 @@ export interface Rollouts {
    * resource. No steps run in the meantime. The caller must already have verified the operator's
    * command.
    *
+   * @param removal For the history: the command's signer, and whether `work` deletes the resource's
+   *   data. If `by` is empty, the entry names whoever ran `forget`.
    * @throws {Error} If the resource is still managed, if it stays busy for a minute, or if `work`
    *   rejects.
    */
-  uninstall(resource: string, work: (signal: AbortSignal) => Promise<void>): Promise<void>;
+  uninstall(
+    resource: string,
+    removal: { readonly by: string; readonly deletesData: boolean },
+    work: (signal: AbortSignal) => Promise<void>,
+  ): Promise<void>;
 }
 
 /** The functions that a rollout plugin implements. Only `resource` is required. */

@@ -16,19 +16,20 @@ export type RolloutAction = z.output<typeof rolloutActionSchema>;
 export const titleLimit = 200;
 
 /**
- * A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the
- * epoch.
+ * A finished rollout, reconciliation or removal, for `tserf history`. Times are milliseconds since
+ * the epoch.
  */
 export const historyEntrySchema = z.object({
   id: idSchema,
   resource: resourceSchema,
-  action: z.enum([...rolloutActionSchema.options, 'reconcile']),
-  /** `current` for a restart. */
+  /** `remove` keeps the resource's data, and `purge` deletes it too. */
+  action: z.enum([...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge']),
+  /** `current` for a restart, a `forget` or a removal. */
   version: versionNameSchema,
   /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
   title: z.string().max(titleLimit).optional(),
   by: nameSchema,
-  /** For a reconciliation, the node itself. */
+  /** For a reconciliation or a removal, the node itself. */
   coordinator: nameSchema,
   beganMs: z.number(),
   endedMs: z.number(),
@@ -44,7 +45,7 @@ export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
 
 /**
  * The history is split into two logs that are compared separately, because all targets store the
- * same rollout entries, whereas reconciliation entries differ on each node.
+ * same rollout entries, whereas reconciliations and removals differ on each node.
  */
 export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
 
@@ -71,8 +72,13 @@ export function withoutCorrected(entries: readonly HistoryEntry[]): HistoryEntry
   return entries.filter(({ id }) => !corrected.has(id));
 }
 
+/** Whether an action is carried out by a rollout. */
+export function isRolloutAction(action: HistoryEntry['action']): action is RolloutAction {
+  return rolloutActionSchema.options.some((each) => each === action);
+}
+
 export function logOf({ action }: HistoryEntry): HistoryLog {
-  return action === 'reconcile' ? 'reconciliations' : 'rollouts';
+  return ['reconcile', 'remove', 'purge'].includes(action) ? 'reconciliations' : 'rollouts';
 }
 
 /**

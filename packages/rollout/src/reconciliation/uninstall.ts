@@ -1,7 +1,10 @@
-import { TserfError } from '@tserf/agent/plugin';
+import { reasonOf, TserfError } from '@tserf/agent/plugin';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import { clipReason, sampleOf } from '../protocol/limits.js';
+import { currentVersion } from '../protocol/spec.js';
 
 /** How long an uninstall waits for other work on the service. */
 const waitLimitMs = 60_000;
@@ -9,6 +12,36 @@ const pollMs = 250;
 
 /** See `Rollouts.uninstall`. */
 export async function uninstall(
+  parts: NodeParts,
+  name: string,
+  { by, deletesData }: { readonly by: string; readonly deletesData: boolean },
+  work: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const { host, history, store } = parts;
+  const beganMs = host.clockMs();
+  const record = (outcome: Pick<HistoryEntry, 'result' | 'reason'>) =>
+    history.add({
+      id: host.newId(),
+      resource: name,
+      action: deletesData ? 'purge' : 'remove',
+      version: currentVersion.version,
+      by: by || (store.newest(name)?.by ?? ''),
+      coordinator: host.self.name,
+      beganMs,
+      endedMs: host.clockMs(),
+      nodes: sampleOf([host.self.name]),
+      ...outcome,
+    });
+  try {
+    await uninstallWhenIdle(parts, name, work);
+  } catch (error) {
+    await record({ result: 'failed', reason: clipReason(reasonOf(error)) });
+    throw error;
+  }
+  await record({ result: 'succeeded' });
+}
+
+async function uninstallWhenIdle(
   { host, executors, antiEntropy }: NodeParts,
   name: string,
   work: (signal: AbortSignal) => Promise<void>,

@@ -62,14 +62,18 @@ function releaseStory(entry: Entry): Story {
     rollback: 'Rollback to',
     restart: 'Restart of',
     reconcile: 'Reconciliation to',
+    forget: 'Forgetting',
+    remove: 'Removal of',
+    purge: 'Removal and data deletion of',
   };
-  const subject = releaseName(name, action === 'restart' ? '' : version);
+  const hasVersion = ['update', 'rollback', 'reconcile'].includes(action);
+  const subject = releaseName(name, hasVersion ? version : '');
   const what = entry.title === undefined ? `${actions[action]} ${subject}` : `"${entry.title}"`;
   if (type === 'started') return ['updating', `${what} started`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
   if (type === 'incomplete') return ['problem', `${what} is incomplete`];
   if (type === 'canceled') return ['hollow', `${what} was canceled`];
-  if (action === 'reconcile')
+  if (['reconcile', 'remove', 'purge'].includes(action))
     return [type === 'failed' ? 'problem' : 'done', `${what} ${type} on `, nodes];
   if (type === 'failed') return ['problem', `${what} failed`];
   return ['done', `${what} succeeded`, nodeCount > 0 ? ` on ${count(nodeCount)}` : ''];

@@ -7,6 +7,7 @@ import {
 } from '@tserf/core/internal';
 import {
   type HistoryEntry,
+  isRolloutAction,
   protocolVersion,
   type RolloutProtocol,
   rolloutProtocol,
@@ -58,8 +59,8 @@ export class KindView {
     const running = this.resources.flatMap(({ name: resource, rollout }) =>
       rollout && !rollout.end ? [{ ...rollout, resource, beganMs: rollout.at }] : [],
     );
-    const started = [...this.#history.entries, ...running].filter(
-      ({ action }) => action !== 'reconcile',
+    const started = [...this.#history.entries, ...running].filter(({ action }) =>
+      isRolloutAction(action),
     );
     return [
       ...started.map((rollout) => startEntry(rollout, plugin)),
@@ -135,7 +136,7 @@ export class KindView {
   #rolloutOf(name: string, byNode: ReadonlyMap<string, ReportedResource>): Rollout | undefined {
     const all: Rollout[] = [...byNode.values()].flatMap(({ rollout }) => rollout ?? []);
     const last = this.#history.entries.findLast(
-      ({ resource, action }) => resource === name && action !== 'reconcile',
+      ({ resource, action }) => resource === name && isRolloutAction(action),
     );
     if (last !== undefined && !all.some(({ id }) => id === last.id)) all.push(fromHistory(last));
     const endOf = ({ end }: Rollout) => end?.at ?? Number.MAX_VALUE;
@@ -168,7 +169,7 @@ function fromHistory(finished: HistoryEntry): Rollout {
   const state = result === 'succeeded' ? 'done' : 'failed';
   return {
     id,
-    action: finished.action === 'reconcile' ? 'update' : finished.action,
+    action: isRolloutAction(finished.action) ? finished.action : 'update',
     version,
     by,
     coordinator,

@@ -13,5 +13,11 @@ export const inspectionProtocol = defineProtocol({
       input: z.object({ app: appNameSchema }),
       output: z.enum(['configured', 'orphaned', 'absent']),
     },
+    /** Describes the app's variables and secrets that have no effect on this node, if any. */
+    overridden: {
+      permission: 'plugin',
+      input: z.object({ app: appNameSchema }),
+      output: z.string().nullable(),
+    },
   },
 });

@@ -8,13 +8,14 @@ import {
   groupNodes,
   isConfirmed,
   memberAsker,
+  printLine,
   type Result,
   type RpcClient,
   showValue,
   signerFlags,
   yesFlag,
 } from '@tserf/command';
-import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
+import { askNodeStatuses, resourceHint, Submitter } from '@tserf/rollout/commands';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
 import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
@@ -41,7 +42,7 @@ const outputLimit = 16_384;
 export const removeCommand = defineAgentCommand({
   usage: 'deploy remove [options] app',
   description: [
-    "Drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints their location. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    "After a confirmation, drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints their location. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
     'Your SSH key needs the role deploy.APP@tserf. With -delete-data, it also needs delete-data.APP@tserf, plus secret.APP/*@tserf if the app has secrets.',
     'Exits with 1 if the app may still be installed on any node, such as one that is down. The command is safe to rerun.',
   ],
@@ -55,7 +56,7 @@ export const removeCommand = defineAgentCommand({
   },
   examples: [
     ['tserf deploy remove shop', 'Remove the app, and keep its data.'],
-    ['tserf deploy remove shop -delete-data', 'Also delete its data, after a confirmation.'],
+    ['tserf deploy remove shop -delete-data', 'Also delete its data.'],
   ],
   failure: 'Error removing',
   check: ({ args }) =>
@@ -67,24 +68,29 @@ export const removeCommand = defineAgentCommand({
     const [app = ''] = context.args;
     const request: RemovalRequest = { app, deletesData: flags['delete-data'] };
     const nodes = await findAppNodes(client, app, {});
-    if (nodes.configured.length === 0) throw new CommandError(absenceText(app, nodes));
-    if (request.deletesData && !flags.yes && io.onKey === undefined)
+    if (nodes.configured.length === 0)
+      throw new CommandError(absenceText(app, nodes) + (await resourceHint(client, kind, app)));
+    if (!flags.yes && io.onKey === undefined)
       throw new CommandError(
-        '-delete-data requires confirmation, but there is no terminal: add -yes',
+        'removing an app requires confirmation, but there is no terminal: add -yes',
       );
     await refuseDuringRollout(client, app);
     // Detect a missing role before changing anything.
     const sign = await findSessionSigner(context, client, removalSubject(request));
     const submitters = await openSubmitters(context, client, request);
-    const question = `Delete ${app} with all its data and secrets on ${countNodes(nodes.configured.length)}? This cannot be undone.`;
-    if (request.deletesData && !(await isConfirmed(io, question, flags.yes))) return 1;
+    const where = countNodes(nodes.configured.length);
+    const question = request.deletesData
+      ? `Delete ${app} with all its data and secrets on ${where}? This cannot be undone.`
+      : `Stop ${app} and delete its releases on ${where}? Its data and secrets are kept.`;
+    if (!(await isConfirmed(io, question, flags.yes))) return 1;
 
     // A rollout may have started while the user was being prompted.
-    if (request.deletesData) await refuseDuringRollout(client, app);
+    await refuseDuringRollout(client, app);
     for (const submitter of submitters) await submitter.forget({ mayBeUnknown: true });
     const signed = await sign({ verb: 'remove' } satisfies RemovalTerms, {});
     const outcomes = skippedNodes(app, nodes);
     const ask = memberAsker(client, removalProtocol.queries.remove);
+    printLine(io.stderr, `Removing ${app} from ${where}: waiting for it to drain and stop`);
     await Promise.all(
       nodes.configured.map(async (node) => {
         const outcome = await removeFrom(node, {
@@ -92,6 +98,7 @@ export const removeCommand = defineAgentCommand({
           ask: (name, poll) => ask(name, { ...poll, ...request }),
         });
         outcomes.set(node, outcome);
+        printLine(io.stderr, showValue(`${node}: ${outcome.isRemoved ? 'removed' : 'failed'}`));
       }),
     );
     const keepsSecrets = !request.deletesData && (await mayHaveValues(client, app));

@@ -16,10 +16,10 @@ export function removalTask(
   return {
     subject: removalSubject(request),
     termsSchema,
-    async run(_terms, io) {
+    async run(_terms, io, by) {
       if (app === undefined)
         throw new TserfError('NOT_FOUND', `this node has no app ${name} in its 'apps' option`);
-      await rollouts.uninstall(name, async (signal) => {
+      await rollouts.uninstall(name, { by, deletesData }, async (signal) => {
         const removal = await app.remove({ deletesData, signal });
         await io.write(Buffer.from(JSON.stringify(removal)));
       });

@@ -45,7 +45,7 @@ export const command = defineAgentCommand({
     ["tserf exec -- 'ps ax | wc -l'", 'Run a shell pipeline on each node.'],
     ['tserf exec -- sh < cleanup.sh', 'Run a local script.'],
   ],
-  isProgram: true,
+  programAt: 0,
   failure: 'Error running the command',
   check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be greater than 0'),
   async run(context, client) {

@@ -284,13 +284,13 @@ test('a removed app keeps its secrets until they are unset', { timeout: timeoutM
   const set = await secret(`set gone TOKEN ${accept}`, { input: 'swordfish' });
   expect(set).toMatchObject(exitsWith(0, 'has no release yet'));
   await release('gone');
-  expect(await deploy('remove', 'gone')).toMatchObject({
+  expect(await deploy('remove', 'gone', '-yes')).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('secrets were kept'),
   });
   expect(await secret('unset gone TOKEN')).toMatchObject({ code: 0 });
   expect(await secret('list gone')).toMatchObject(exitsWith(0, 'gone has no secrets'));
-  expect(JSON.stringify(await deploy('remove', 'gone'))).not.toContain('secrets were kept');
+  expect(JSON.stringify(await deploy('remove', 'gone', '-yes'))).not.toContain('secrets were kept');
 });
 
 test('an expired signer cannot add a secret to an app that the nodes know', {

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { reasonOf } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   bool,
@@ -8,12 +9,14 @@ import {
   printLine,
   type Result,
   type RpcClient,
+  showValue,
 } from '@tserf/command';
 import { planOf, restartFlags, rolloutResult, watchRollout } from '@tserf/rollout/commands';
 import type { Progress } from '@tserf/rollout/protocol';
 import { isInEffect } from '@tserf/rollout/protocol';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
 import { encryptSecret } from '../../../shared/secrets/encryption.js';
+import { inspectionProtocol } from '../../app/inspection.js';
 import { digestOf } from '../../secrets/manifest.js';
 import { listNames, secretsResourceOf, valueLabel } from '../../secrets/names.js';
 import { secretsProtocol } from '../../secrets/protocol.js';
@@ -94,7 +97,27 @@ export async function commitChange(
   };
   const rollout = await submitter.submit(update, { ...pace, rebase });
   const progress = await watchRollout(submitter, rollout);
+  if (change.set.length > 0 && isInEffect(progress?.end?.result))
+    for (const warning of await askOverridden(client, overview))
+      printLine(io.stderr, showValue(`Warning: ${warning}`));
   return progress === undefined ? 1 : resultOf(change, progress, overview.isReleased);
+}
+
+/** Never rejects, because the secrets have been set by now. */
+async function askOverridden(client: RpcClient, { app, nodes }: Overview): Promise<Set<string>> {
+  const asking = client.ask(
+    inspectionProtocol.queries.overridden,
+    { app },
+    { nodes, timeoutMs: 3_000 },
+  );
+  const warnings = new Set<string>();
+  try {
+    for await (const reply of asking)
+      if (reply.status === 'ok' && reply.output) warnings.add(reply.output);
+  } catch (error) {
+    warnings.add(`cannot tell whether a secret overrides 'env': ${reasonOf(error)}`);
+  }
+  return warnings;
 }
 
 async function isForHooks(client: RpcClient, { app, nodes }: Overview): Promise<boolean> {

@@ -5,12 +5,15 @@ import {
   CommandError,
   defineCommand,
   type RpcClient,
+  rpcTarget,
   signerFlags,
   text,
   withAgent,
 } from '@tserf/command';
+import { resourceHint } from '@tserf/rollout/commands';
 import { findAppNodes } from '../../app/find-nodes.js';
 import { processNameSchema } from '../../app/names.js';
+import { kind } from '../../protocol.js';
 import { findSessionSigner } from '../../session-signer.js';
 import { type RunTerms, runSubject, terminalTypeSchema } from '../protocol.js';
 import { attach } from './attach.js';
@@ -46,7 +49,7 @@ export const command = defineCommand({
     ['tserf run shop -job=nightly', 'Repeat a job that has failed.'],
     ['tserf run -rpc-addr=ssh://ada@web-2 shop -- bash', 'Open a shell on web-2.'],
   ],
-  isProgram: true,
+  programAt: 1,
   check({ args, flags }) {
     if (flags.job === undefined && args.length < 2) return 'missing argument: command';
     if (flags.job !== undefined && args.length > 1) return '-job cannot be combined with a command';
@@ -64,7 +67,7 @@ export const command = defineCommand({
     const withErrorsOnStderr = { ...context, io: { ...io, stdout: io.stderr } };
     let exitCode = failureCode;
     await withAgent(withErrorsOnStderr, 'Error running the command', async (client) => {
-      const node = await connectedNode(client, app);
+      const node = await connectedNode(client, app, rpcTarget(flags, io.env).address);
       const usesTerminal = !flags['no-tty'] && hasTerminal(io);
       const terms: RunTerms = {
         node,
@@ -97,17 +100,19 @@ function commandLineOf(first: string, rest: readonly string[]): RunTerms['comman
  *
  * @throws {CommandError} If that node lacks the app.
  */
-async function connectedNode(client: RpcClient, app: string): Promise<string> {
+async function connectedNode(client: RpcClient, app: string, address = ''): Promise<string> {
   const node = (await client.stats())['agent']?.['name'] ?? '';
   const own = await findAppNodes(client, app, { name: literalPattern(node) });
   if (own.configured.length > 0) return node;
   const { configured, unreachable } = await findAppNodes(client, app, {});
   if (configured.includes(node)) return node;
+  const login = /^ssh:\/\/[^/]+@/.exec(address)?.[0] ?? 'ssh://';
   if (configured.length > 0)
     throw new CommandError(
-      `${node} has no app '${app}'. Connect to a node that has it (${shortList(configured, listedNodes)}), for example with -rpc-addr=ssh://${configured[0]}`,
+      `${node} has no app '${app}'. Connect to a node that has it (${shortList(configured, listedNodes)}), for example with -rpc-addr=${login}${configured[0]}`,
     );
-  if (unreachable.length === 0) throw new CommandError(`no node has an app '${app}'`);
+  if (unreachable.length === 0)
+    throw new CommandError(`no node has an app '${app}'${await resourceHint(client, kind, app)}`);
   const names = shortList(
     unreachable.map(({ name }) => name),
     listedNodes,

@@ -5,14 +5,17 @@ import {
   integer,
   memberAsker,
   printLine,
+  type RpcClient,
   showValue,
   signerFlags,
   text,
   toFlag,
 } from '@tserf/command';
+import { resourceHint } from '@tserf/rollout/commands';
 import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
 import { findAppNodes } from '../../app/find-nodes.js';
-import { processNameSchema } from '../../app/names.js';
+import { appNameSchema, processNameSchema } from '../../app/names.js';
+import { kind } from '../../protocol.js';
 import { findSessionSigner } from '../../session-signer.js';
 import { type LogsTerms, linesLimit, logsProtocol, logsSubject } from '../protocol.js';
 import { MergedLines } from './merged-lines.js';
@@ -57,8 +60,7 @@ export const command = defineAgentCommand({
     };
     for (const { name, reason } of unreachable) reportProblem(name, reason);
     for (const name of orphaned) reportProblem(name, `${app} is no longer in its 'apps' option`);
-    if (configured.length === 0)
-      throw new CommandError(`none of the selected nodes that responded has an app '${app}'`);
+    if (configured.length === 0) throw new CommandError(await absenceText(client, app));
 
     const terms: LogsTerms = {
       lines: flags.lines,
@@ -87,3 +89,15 @@ export const command = defineAgentCommand({
     return isComplete && !output.hasDroppedLines ? 0 : 1;
   },
 });
+
+async function absenceText(client: RpcClient, name: string): Promise<string> {
+  // The status shows a process as APP.PROCESS.
+  const [, app = '', process] = /^(.+)\.([^.]+)$/.exec(name) ?? [];
+  const mayBeProcess =
+    appNameSchema.safeParse(app).success && processNameSchema.safeParse(process).success;
+  const hint =
+    mayBeProcess && (await findAppNodes(client, app, {})).configured.length > 0
+      ? `. For a process of ${app}, run "tserf logs ${app} -process=${process}"`
+      : await resourceHint(client, kind, name);
+  return `none of the selected nodes that responded has an app '${name}'${hint}`;
+}
