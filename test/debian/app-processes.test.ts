@@ -66,6 +66,8 @@ test('a job times out although the agent is down, and its result is kept', async
     echo app run shop job slow 3000 2 | tserf-control 2>/dev/null | true >/dev/null 2>&1 &`);
 
   await eventually(async () => {
-    expect(await sh('echo app wait shop job slow | tserf-control')).toContain('Result=timeout');
+    expect(await sh('echo app wait shop job slow 0 | tserf-control')).toContain('Result=timeout');
   }, soon);
+  const later = 'echo app wait shop job slow $(($(date +%s) + 1)) | tserf-control';
+  expect(await sh(later)).toBe('exit 0');
 });

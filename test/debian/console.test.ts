@@ -40,6 +40,20 @@ test('a command outlasts a reload and a deploy', async () => {
   expect(await output).toBe('hello');
 }, 300_000);
 
+test('a command starts on a full disk, so that it can make room', async () => {
+  const output = await sh(`cp -a ${shop}/control copy
+    mount -t tmpfs -o size=4m small ${shop}/control
+    trap 'umount --lazy ${shop}/control; systemctl restart tserf' EXIT
+    cp -a copy/. ${shop}/control
+    systemctl restart tserf
+    timeout 60 sh -c 'until tserf deploy status shop; do sleep 1; done' >/dev/null 2>&1
+    cat /dev/zero 2>/dev/null > ${shop}/control/filler || true
+    tserf run shop -- echo started 2>&1`);
+
+  expect(output).toMatch(/started$/);
+  await eventually(() => sh('tserf deploy status shop'), soon);
+}, 300_000);
+
 test('works over ssh://', async () => {
   await sh(`apt-get install --yes openssh-server; systemctl start ssh
     cp .ssh/id_ed25519.pub .ssh/authorized_keys; ssh-keyscan localhost > .ssh/known_hosts

@@ -38,10 +38,10 @@ function configure(apps: string): string {
   return write('/etc/tserf/apps.yaml', text);
 }
 
-function deploy(version: string, job: string, timeout = '1h'): void {
+function deploy(version: string, job: string, options = {}): void {
   const definition = {
     run: { web: 'sleep infinity', worker: 'sleep infinity' },
-    jobs: { report: { cron: '* * * * *', run: 'sh job', timeout } },
+    jobs: { report: { cron: '* * * * *', run: 'sh job', ...options } },
     shared: ['data'],
     drain: '1ms',
     healthy_for: '1ms',
@@ -50,6 +50,11 @@ function deploy(version: string, job: string, timeout = '1h'): void {
     ${write('release/job', `echo start $DEPLOY_VERSION >> data/runs\n${job}`)}
     echo ${version} > release/version
     tserf deploy shop ${version} ./release`);
+}
+
+/** Returns a schedule with a single run, at the first full minute that leaves time for a deploy. */
+function once() {
+  return { cron: `${new Date(Date.now() + 85_000).getUTCMinutes()} * * * *` };
 }
 
 function reboot(): void {
@@ -102,18 +107,47 @@ test('a job outlives deploys and a restart of the agent, and its success clears 
 });
 
 test('a job runs again after a reboot, and fails when it takes too long', async () => {
-  deploy('5', 'sleep infinity', '2s');
+  deploy('5', 'sleep infinity', { timeout: '2s' });
 
   reboot();
 
   await eventually(() => expect(status()).toMatch(/job\.shop\.report.*2 ?s/), soon);
 });
 
-test('a retired node stops its apps and jobs for good, and keeps their data', async () => {
+test('a job that ends while the agent is down is reported, and not repeated', async () => {
+  deploy('unseen', 'until [ -e data/fail ]; do sleep 0.2; done; exit 7', once());
+  await untilStarted('unseen');
+
+  sh(`systemctl stop tserf; touch ${data}/fail
+    while [ -e /run/tserf-apps/shop/job.report ]; do sleep 0.2; done
+    systemctl start tserf`);
+
+  await eventually(() => expect(status()).toContain('exit status 7'), soon);
+  expect(runs().filter((run) => run === 'start unseen')).toHaveLength(1);
+});
+
+test('a run that a shutdown interrupts is made up, even if the agent stops last', async () => {
+  sh(`mkdir /run/systemd/system/tserf.service.d -p
+    ${write('/run/systemd/system/tserf.service.d/slow.conf', '[Service]\nExecStop=sleep 3')}
+    systemctl daemon-reload`);
+  deploy('cut', '[ -e data/cut ] || { touch data/cut; sleep infinity; }', once());
+  await untilStarted('cut');
+
+  reboot();
+
+  await untilStarted('cut', 2);
+  await eventually(() => sh('tserf status'), soon);
+});
+
+test('a retired node stops its apps, jobs and builds for good, and keeps their data', async () => {
   deploy('6', 'sleep infinity');
   sh(`tserf deploy old 1 ./release\n${configure('shop: {}')}\nsystemctl reload tserf`);
   await untilStarted('6');
   expect(appProcesses()).toContain('tserf-app-old');
+  // This is what a killed agent leaves behind.
+  sh(`echo sleep infinity > /var/lib/tserf-apps/old/control/build.release
+    (echo app run old build release 0 1 | tserf-control) >/dev/null 2>&1 &`);
+  await eventually(() => sh('ls /run/tserf-apps/old/build.release'), soon);
 
   const output = sh(`tserf retire -allow-downtime ${server}`);
 

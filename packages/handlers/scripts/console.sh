@@ -1,7 +1,7 @@
 #!/bin/sh
-# Runs the command of "tserf run" as the app's user, connected to the agent through the named pipes in DIR.
+# Runs the command of "tserf run" as the app's user, connected to the agent through the named pipes BASE.NAME.
 #
-# Usage: console.sh DIR pipes|terminal LINE
+# Usage: console.sh BASE pipes|terminal LINE
 #
 #   stdin, stdout, stderr   belong to the command
 #   status                  this script writes "ready" once it has opened all pipes, and then the command's exit status
@@ -18,8 +18,8 @@ fi
 
 # Opening a pipe for both directions first keeps the second open from waiting for an agent that has died.
 # shellcheck disable=SC2094
-exec 9<>"$1/stdin" 3<"$1/stdin" 9<>"$1/stdout" 4>"$1/stdout" 9<>"$1/stderr" 5>"$1/stderr" \
-  9<>"$1/status" 6>"$1/status" 9<>"$1/control" 7<"$1/control" 9<>"$1/size" 8<"$1/size" 9>&-
+exec 9<>"$1.stdin" 3<"$1.stdin" 9<>"$1.stdout" 4>"$1.stdout" 9<>"$1.stderr" 5>"$1.stderr" \
+  9<>"$1.status" 6>"$1.status" 9<>"$1.control" 7<"$1.control" 9<>"$1.size" 8<"$1.size" 9>&-
 echo ready >&6
 read -r _ <&7 || exit 1
 

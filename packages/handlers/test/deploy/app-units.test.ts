@@ -41,7 +41,7 @@ test('a job that outlives its caller keeps its release, and the next caller wait
     throw aborter.signal.reason;
   });
   const slot = { kind: 'job', name: 'nightly' } as const;
-  const job = { name: 'job', slot, isUninterruptible: true };
+  const job = { name: 'job', slot, dueMs: 0, isUninterruptible: true };
 
   await expect(units.run('', { ...job, version: '10', signal: aborter.signal })).rejects.toThrow();
   expect([await units.usersOf('10'), await units.usersOf('1')]).toEqual([[slot], []]);

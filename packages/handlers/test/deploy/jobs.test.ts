@@ -14,6 +14,7 @@ import type { Rollouts } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parseDefinition, writtenDefinitionSchema } from '../../src/deploy/app/definition.js';
 import { type Job, optionsSchema } from '../../src/deploy/app/options.js';
+import type { JobRun } from '../../src/deploy/app/runtime.js';
 import { AppJobs } from '../../src/deploy/jobs/app-jobs.js';
 import { jobsResult } from '../../src/deploy/jobs/command.js';
 import { failoverOrder } from '../../src/deploy/jobs/placement.js';
@@ -77,7 +78,7 @@ class Server {
     this.stoppedMs = Date.now();
   }
 
-  async runJob(name: string, signal: AbortSignal): Promise<void> {
+  async runJob({ name, signal }: JobRun): Promise<void> {
     const { run = '' } = this.jobs[name] ?? {};
     this.runs.push([run, Math.floor((Date.now() - startMs) / 1_000)]);
     await abortable(signal, () => pause(20_000));

@@ -24,7 +24,7 @@ test('a retired node stops each app after its drain, which a release cannot drag
   expect(await notes).toEqual([
     'shop has stopped (its data is kept in /data)',
     'slow has stopped',
-    'site may still be running, because tserf does not run it',
+    'site is not run by tserf, so stop it yourself',
   ]);
 });
 

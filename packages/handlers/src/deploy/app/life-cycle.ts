@@ -38,7 +38,7 @@ import {
   reuseProblem,
   runtimeProblem,
 } from './release-rules.js';
-import type { InstallStep, Runtime } from './runtime.js';
+import type { InstallStep, JobRun, Runtime } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
 
 interface AppParts {
@@ -277,12 +277,12 @@ export class App implements Resource {
   }
 
   /** Runs one of `jobs` with the settings that the app was started with. See `Runtime.runJob`. */
-  async runJob(name: string, signal: AbortSignal): Promise<void> {
+  async runJob(run: JobRun): Promise<void> {
     const { active } = this.#settings;
-    const job = this.jobs[name];
+    const job = this.jobs[run.name];
     if (active === undefined || job === undefined || this.#runtime.runJob === undefined)
-      throw new StepError(`this node cannot run the job ${name}`);
-    await this.#runtime.runJob(name, job, active, signal);
+      throw new StepError(`this node cannot run the job ${run.name}`);
+    await this.#runtime.runJob(run, job, active);
   }
 
   /** Runs a command with the settings that the app was started with. Resolves to its exit status. */

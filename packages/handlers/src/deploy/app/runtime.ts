@@ -70,13 +70,12 @@ export interface Runtime {
   processHealth?(name: string): ResourceHealth;
   /**
    * Runs a scheduled job to its end, with its output in `logs`. A deploy, a reload or a restart of
-   * the agent neither stops the job nor deletes its release. If the job is still running from an
-   * earlier call, this waits for that run instead of starting another.
+   * the agent neither stops the job nor deletes its release. If an earlier call was aborted, this
+   * reports the result of that run instead of starting another.
    *
-   * @param signal Ends the wait, but not the job.
    * @throws {StepError} If the job fails or times out.
    */
-  runJob?(name: string, job: Job, settings: Settings, signal: AbortSignal): Promise<void>;
+  runJob?(run: JobRun, job: Job, settings: Settings): Promise<void>;
   /**
    * Runs a command of `tserf run`, and resolves to its exit status once its output has been written
    * and all its processes are gone. Absent if the runtime cannot confine a command to the app.
@@ -88,6 +87,14 @@ export interface Runtime {
   delete(release: Release, kept: readonly Release[]): Promise<void>;
   /** Stops the app permanently, and deletes these releases. */
   remove(releases: readonly Release[], options: RemoveOptions): Promise<Removal>;
+}
+
+export interface JobRun {
+  readonly name: string;
+  /** The scheduled time, in milliseconds since the epoch. */
+  readonly dueMs: number;
+  /** Ends the wait, but not the job. */
+  readonly signal: AbortSignal;
 }
 
 export interface InstallStep extends StepContext {

@@ -110,7 +110,7 @@ export class AppJobs {
       timezone: definition.timezone,
       nodes: () => failoverOrder(name, this.#nodes.get(app) ?? []),
       isReady: () => isCurrent() && this.#mayStart(app),
-      run: () => this.#run(app, job),
+      run: ({ scheduledAt }) => this.#run(app, job, scheduledAt),
     };
   }
 
@@ -125,17 +125,17 @@ export class AppJobs {
     return mayRunJobs({ ...own, isBehind: standing === 'behind' }, nodes);
   }
 
-  async #run(app: string, job: string): Promise<void> {
+  async #run(app: string, job: string, dueMs: number): Promise<void> {
     const { self, log, signal } = this.#context;
     const run = { app };
     this.#runs.add(run);
     log.info(`${app}: running the job ${job}`);
     try {
-      await this.#parts.apps().get(app)?.runJob(job, signal);
+      await this.#parts.apps().get(app)?.runJob({ name: job, dueMs, signal });
       log.info(`${app}: the job ${job} has succeeded`);
     } catch (cause) {
       const reason = reasonOf(cause).slice(0, reasonLimit);
-      if (!signal.aborted) log.error(`${app}: ${reason}`);
+      if (!signal.aborted) log.error(`${app}: the job ${job} has failed: ${reason}`);
       const command = `tserf logs ${app} -process=${job} -to name=${shellWord(self.name)}`;
       throw new Error(`${reason} (to see its output, run "${command}")`);
     } finally {

@@ -34,6 +34,6 @@ async function stopApp(name: string, app: RetiredApp): Promise<string[]> {
   // An app without a release may still have a build or a migration running.
   const { keptData, mayStillRun } = await withSignal([], stopLimitMs, (signal) => app.stop(signal));
   if (isEmpty || name === agentApp) return [];
-  const state = mayStillRun ? 'may still be running, because tserf does not run it' : 'has stopped';
+  const state = mayStillRun ? 'is not run by tserf, so stop it yourself' : 'has stopped';
   return [`${name} ${state}${keptData === undefined ? '' : ` (its data is kept in ${keptData})`}`];
 }

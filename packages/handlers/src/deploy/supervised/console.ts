@@ -11,7 +11,7 @@ import type { AppUnits } from './units.js';
 
 const program = readProgram('console.sh');
 
-/** Starts the names of slots, and of the directories with their pipes. */
+/** Starts the names of slots, and of their pipes. */
 const prefix = 'console-';
 
 /** `console.sh` describes them. */
@@ -36,18 +36,24 @@ export async function runConsoleUnit(
 ): Promise<number> {
   const { signal } = io;
   const slot = { kind: 'task', name: `${prefix}${randomBytes(6).toString('hex')}` } as const;
-  const dir = join(units.controlDir, slot.name);
+  const base = join(units.controlDir, slot.name);
   const script = scriptFor(
-    withArguments(program, [dir, io.terminal ? 'terminal' : 'pipes', shellLineOf(io)]),
+    withArguments(program, [base, io.terminal ? 'terminal' : 'pipes', shellLineOf(io)]),
   );
-  return withPipes(dir, signal, async (pipes) => {
-    const unit = units.run(script, { name: 'the command', slot, version, signal });
+  return withPipes(base, signal, async (pipes) => {
+    const unit = units.run(script, {
+      name: 'the command',
+      slot,
+      version,
+      signal,
+      usesReserve: true,
+    });
     const stopped = unit.then(() => {
       throw new TserfError('FAILED', 'the command was stopped on the node');
     });
     await Promise.race([nextMessage(pipes.status), stopped]);
     // Both sides have opened the pipes, so nobody else needs to find them.
-    await rm(dir, { recursive: true });
+    await deletePipes(base);
     io.terminal?.watchSize(({ rows, columns }) => {
       if (!pipes.size.writableNeedDrain) pipes.size.write(`${rows} ${columns}\n`);
     });
@@ -69,7 +75,7 @@ export async function discardConsoleUnits(units: AppUnits): Promise<void> {
   for (const slot of await units.slots(['task']))
     if (slot.name.startsWith(prefix)) await units.cancel(slot);
   for (const name of (await unlessMissing(readdir(units.controlDir))) ?? [])
-    if (name.startsWith(prefix)) await rm(join(units.controlDir, name), { recursive: true });
+    if (name.startsWith(prefix)) await rm(join(units.controlDir, name));
 }
 
 function shellLineOf({ command, terminal }: AppConsole): string {
@@ -83,7 +89,7 @@ function shellLineOf({ command, terminal }: AppConsole): string {
 }
 
 async function withPipes<T>(
-  dir: string,
+  base: string,
   signal: AbortSignal,
   use: (pipes: Pipes) => Promise<T>,
 ): Promise<T> {
@@ -93,7 +99,7 @@ async function withPipes<T>(
     // With these flags, Linux opens a pipe without waiting for its other end.
     const flags = (readable ? constants.O_RDONLY : constants.O_RDWR) | constants.O_NONBLOCK;
     const socket = new Socket({
-      fd: openSync(join(dir, name), flags),
+      fd: openSync(`${base}.${name}`, flags),
       readable,
       writable: !readable,
     });
@@ -102,10 +108,10 @@ async function withPipes<T>(
     opened.push(socket);
     return socket;
   };
-  // The directory and the pipes inherit the app's group. Unlike chmod, a umask preserves that.
-  const create = `umask 027 && mkdir {} && cd {} && mkfifo -m 660 ${pipeNames.join(' ')}`;
+  // The pipes inherit the app's group. Unlike a directory for them, they fit on a full disk.
+  const create = `mkfifo -m 660 ${pipeNames.map((name) => `{}.${name}`).join(' ')}`;
   try {
-    await runCommand(create, { name: 'creating pipes', file: dir, signal, timeoutMs: 30_000 });
+    await runCommand(create, { name: 'creating pipes', file: base, signal, timeoutMs: 30_000 });
     return await use({
       stdin: open('stdin', 'write'),
       stdout: open('stdout', 'read'),
@@ -116,8 +122,12 @@ async function withPipes<T>(
     });
   } finally {
     for (const socket of opened) socket.destroy();
-    await rm(dir, { recursive: true, force: true });
+    await deletePipes(base);
   }
+}
+
+async function deletePipes(base: string): Promise<void> {
+  for (const name of pipeNames) await rm(`${base}.${name}`, { force: true });
 }
 
 /** Each message is one short write, and the script sends the second only after our reply. */

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import {
   type Check,
   checkSchema,
+  pause,
   reasonOf,
   ShellCommandError,
   TserfError,
@@ -21,7 +22,13 @@ import { changesSince } from '../app/file-release.js';
 import { mainProcessOf, versionProblem } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
-import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
+import type {
+  InstallStep,
+  JobRun,
+  RunningSettings,
+  Runtime,
+  RuntimeContext,
+} from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { runConsoleUnit } from './console.js';
 import { foreignListener } from './foreign-listener.js';
@@ -41,6 +48,9 @@ const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
  * Any earlier, the health check could be answered by another process on the same port.
  */
 const startedMs = 2_000;
+
+/** Exceeds the time that `tserf.service` has to stop. */
+const shutdownMs = 20_000;
 
 const checkSlot: Slot = { kind: 'task', name: 'check' };
 
@@ -218,17 +228,20 @@ export class SystemdRuntime implements Runtime {
     };
   }
 
-  async runJob(name: string, job: Job, settings: Settings, signal: AbortSignal): Promise<void> {
+  async runJob({ name, dueMs, signal }: JobRun, job: Job, settings: Settings): Promise<void> {
     try {
       await this.#units.run(this.#script(job.run, settings), {
         name: `the job ${name}`,
         slot: { kind: 'job', name },
         version: settings.version,
         timeoutMs: job.timeout,
+        dueMs,
         signal,
         isUninterruptible: true,
       });
     } catch (error) {
+      // If a shutdown has stopped the job, it is about to stop the agent too, and the run stays due.
+      if (!(error instanceof ShellCommandError) || error.wasKilled) await pause(shutdownMs, signal);
       throw error instanceof ShellCommandError ? new StepError(error.reason) : error;
     }
   }
@@ -258,7 +271,9 @@ export class SystemdRuntime implements Runtime {
       return {};
     }
     await this.#processes.deselect();
-    for (const slot of await this.#units.slots(['job', 'task'])) await this.#units.cancel(slot);
+    // A build or a migration that has outlived its agent may no longer have a script.
+    for (const slot of [buildSlot, ...(await this.#units.slots(['job', 'task']))])
+      await this.#units.cancel(slot);
     for (const release of releases) await this.delete(release);
     return { keptData: this.#units.sharedDir };
   }

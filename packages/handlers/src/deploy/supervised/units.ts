@@ -33,8 +33,7 @@ export interface Slot {
   /**
    * - `build` can write to its release, and yields memory and CPU to the running app.
    * - `task` has the same access as the app's processes. It is for health checks and consoles.
-   * - `job` is like `task`, but its output goes to the journal. If the slot is in use, the result
-   *   is that of the script that is already running.
+   * - `job` is like `task`, but its output goes to the journal.
    */
   readonly kind: 'build' | 'task' | 'job';
   /** Letters, digits and dashes. */
@@ -58,6 +57,16 @@ export interface ScriptOptions {
   readonly signal: AbortSignal;
   /** Keep the script running when the signal aborts, and only stop waiting for it. */
   readonly isUninterruptible?: boolean;
+  /**
+   * Whether to start even on a full disk, as `build` slots do. Health checks and jobs must not, or
+   * the reserve would be gone by the time it is needed.
+   */
+  readonly usesReserve?: boolean;
+  /**
+   * When a job fell due. A run that an earlier agent has started takes the place of this one, unless
+   * it had ended by then.
+   */
+  readonly dueMs?: number;
 }
 
 /** The exit status of `tserf-control` while the slot is in use. */
@@ -156,10 +165,7 @@ export class AppUnits {
     const queue = queues.get(path) ?? { serialize: createMutex(), length: 0 };
     queues.set(path, queue);
     queue.length += 1;
-    // A second caller joins a job instead of waiting for its turn.
-    const joins = options.slot.kind === 'job' && queue.length > 1;
     try {
-      if (joins && (await this.#isRunning(options.slot))) return await this.#run(script, options);
       return await queue.serialize(() => this.#run(script, options));
     } finally {
       queue.length -= 1;
@@ -225,7 +231,8 @@ export class AppUnits {
     signal.throwIfAborted();
     const oomKills = await countOomKills();
     try {
-      const [result = '', ...lines] = await this.#runWhenFree(script, options);
+      const [result = '', ...lines] =
+        (await this.#earlierResult(options)) ?? (await this.#runWhenFree(script, options));
       const output = lines.join('\n');
       const failure = failureOf(result, timeoutMs, (await countOomKills()) > oomKills);
       if (failure === undefined) return output;
@@ -236,15 +243,18 @@ export class AppUnits {
     }
   }
 
+  /** A job's script exists until its result has been read. A reboot leaves no result. */
+  async #earlierResult({ slot, dueMs, signal }: ScriptOptions): Promise<string[] | undefined> {
+    if (dueMs === undefined || !(await unlessMissing(lstat(this.#pathOf(slot))))) return undefined;
+    const lines = await this.request('wait', [slot.kind, slot.name, String(dueMs / 1_000)], signal);
+    return lines.length > 0 ? lines : undefined;
+  }
+
   /** A script that was started before the agent restarted may still be running. */
   async #runWhenFree(script: string, options: ScriptOptions): Promise<string[]> {
-    const { slot, version, signal, timeoutMs = 0 } = options;
+    const { slot, version, signal, timeoutMs = 0, usesReserve = slot.kind === 'build' } = options;
     const words = [slot.kind, slot.name];
     const label = options.label === undefined ? [] : [options.label];
-    if (slot.kind === 'job' && (await this.#isRunning(slot)))
-      return this.request('wait', words, signal);
-    // Don't let health checks use the reserve, or it would be gone by the time it is needed.
-    const usesReserve = slot.kind === 'build';
     await this.writeScript(fileOf(slot), headerOf(version) + script, { usesReserve });
     let busyUntilMs = 0;
     while (!signal.aborted) {
@@ -258,7 +268,6 @@ export class AppUnits {
         if (signal.aborted && !isBusy(error)) break;
         if (!isBusy(error)) throw error;
       }
-      if (slot.kind === 'job') return this.request('wait', words, signal);
       busyUntilMs = performance.now() + busyPresumedMs;
       await pause(busyRetryMs, signal);
     }
