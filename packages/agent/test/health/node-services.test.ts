@@ -6,6 +6,8 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { NodeServices } from '../../src/health/node-services.js';
 import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
+import { mayBeDown } from '../../src/node/tags/down-tag.js';
+import { isDrained } from '../../src/node/tags/drain-tag.js';
 import { LocalTags } from '../../src/node/tags/local-tags.js';
 import { StateFiles } from '../../src/state/state-files.js';
 import { supervise } from '../system/strict-supervise.js';
@@ -361,6 +363,25 @@ describe('what a node publishes', () => {
     expect(announced.at(-1)).toMatchObject({ down: '*' });
     expect(node.list().map(({ isDown }) => isDown)).toEqual([undefined, true]);
     expect(node.known('blog')?.availability).not.toBe('serving');
+  });
+
+  test("keeps other services in their pools if one app's processes overflow the tags", async () => {
+    const { node, plugin, announced, loss } = await openNode({ big: 'x'.repeat(200) });
+    const deploy = plugin();
+    const worker = (index: number) => `blog.a-long-named-worker${index}`;
+    const workers = Array.from({ length: 15 }, (_, index) => worker(index));
+
+    deploy.report('shop');
+    for (const name of [...workers, 'shop.mail']) deploy.report(name, { problem: 'exited' });
+    await deploy.declare(workers.map((name) => ({ name, condition: 'ready', isDrained: true })));
+    await advance(10_000);
+
+    const tags = announced.at(-1) ?? {};
+    expect(tags).toMatchObject({ down: 'blog.*,shop.mail', drain: 'blog.*' });
+    for (const covers of [mayBeDown, isDrained])
+      expect(['shop', 'blog', worker(0)].filter((name) => covers(tags, name))).toEqual([worker(0)]);
+    expect(node.list().filter(({ isDown }) => isDown)).toHaveLength(16);
+    expect(loss()).toBe('load balancers avoid blog.*');
   });
 
   test("includes a failing check next to the operator's own down tag", async () => {

@@ -24,8 +24,9 @@ export function downServices(tags: Tags): readonly string[] {
 /** Stands in the `down` tag for services whose names don't fit. The inventory then has them. */
 export const unlistedDown = '*';
 
+/** Whether a member's `down` tag has `*` or a group in place of some names. */
 export function hasUnlistedDown(tags: Tags): boolean {
-  return tags[downTag]?.split(',').includes(unlistedDown) ?? false;
+  return tags[downTag]?.includes(unlistedDown) ?? false;
 }
 
 /**
@@ -33,7 +34,26 @@ export function hasUnlistedDown(tags: Tags): boolean {
  * either case.
  */
 export function mayBeDown(tags: Tags, service: string): boolean {
-  return hasUnlistedDown(tags) || downServices(tags).includes(service);
+  const entries = tags[downTag]?.split(',') ?? [];
+  return (
+    entries.includes(unlistedDown) ||
+    covers([...downServices(tags), ...namedGroups(tags, downTag)], service)
+  );
+}
+
+/** Returns `shop.*` for `shop.worker`. A name without a dot is a group by itself. */
+export function groupOf(service: string): string {
+  return service.replace(/\..*/, '.*');
+}
+
+/** Whether a list of services and groups includes a service. */
+export function covers(entries: readonly string[], service: string): boolean {
+  return entries.includes(service) || entries.includes(groupOf(service));
+}
+
+/** The valid groups, such as `shop.*`, in a tag that lists services. */
+export function namedGroups(tags: Tags, tag: string): readonly string[] {
+  return tags[tag]?.split(',', serviceLimit).filter((entry) => /^[\w-]*\.\*$/.test(entry)) ?? [];
 }
 
 /** The valid names in a tag that lists services, sorted. */

@@ -1,6 +1,6 @@
 import type { Tags } from '@tserf/core';
 import { byCodePoint, changeTags, shortList, tagsProblem } from '@tserf/core/internal';
-import { downTag, unlistedDown } from './down-tag.js';
+import { downTag, groupOf, namedGroups, unlistedDown } from './down-tag.js';
 import { drainAll, drainTag, mergedDrain } from './drain-tag.js';
 import { portsTag } from './ports-tag.js';
 
@@ -42,12 +42,28 @@ export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags 
 }
 
 /** Replacements for the plugins' lists of services, the most exact first. */
-const abbreviations: readonly Tags[] = [
-  {},
-  { [downTag]: unlistedDown },
-  { [drainTag]: drainAll },
-  { [downTag]: unlistedDown, [drainTag]: drainAll },
-];
+function abbreviationsOf(pluginTags: readonly PluginTag[]): Tags[] {
+  const lists = visibleTags({}, pluginTags);
+  const down = { [downTag]: grouped(lists[downTag]) };
+  const drain = { [drainTag]: grouped(lists[drainTag]) };
+  return [
+    {},
+    { ...down, ...drain },
+    { ...drain, [downTag]: unlistedDown },
+    { ...down, [drainTag]: drainAll },
+    { [downTag]: unlistedDown, [drainTag]: drainAll },
+  ];
+}
+
+/** A release names its own processes, which must not take the other apps out of their pools. */
+function grouped(list = ''): string {
+  const entries = new Map<string, string>();
+  for (const name of list.split(',')) {
+    const group = groupOf(name);
+    entries.set(group, entries.has(group) ? group : name);
+  }
+  return [...entries.values()].join();
+}
 
 /** The room that ports leave for tags that come and go, so that a drain never displaces a port. */
 const reservedBytes = 100;
@@ -71,7 +87,7 @@ export function fittedPorts(tags: Tags, pluginTags: readonly PluginTag[], protoc
 
 /**
  * Like `visibleTags`, but makes room for the plugins' `down` and `drain` tags. It abbreviates them
- * to cover all services, and if even that doesn't fit, withholds the longest of the other tags.
+ * to cover groups or all services, and if even that doesn't fit, withholds the longest other tags.
  */
 export function fittedTags(tags: Tags, wanted: readonly PluginTag[], protocol: number): FittedTags {
   const { pluginTags, omitted } = fittedPorts(tags, wanted, protocol);
@@ -81,6 +97,7 @@ export function fittedTags(tags: Tags, wanted: readonly PluginTag[], protocol: n
     .sort((one, other) => other.join().length - one.join().length)
     .map(([name]) => name);
   const mayWithhold = pluginTags.some(({ name }) => isRoutingTag(name)) ? longestFirst.length : 0;
+  const abbreviations = abbreviationsOf(pluginTags);
   for (let count = 0; count <= mayWithhold; count += 1)
     for (const short of abbreviations) {
       const withheld = longestFirst.slice(0, count);
@@ -100,7 +117,10 @@ function lossOf(
   ports: readonly string[],
 ): string | undefined {
   const losses: string[] = [];
-  if (Object.keys(short).length > 0) losses.push('load balancers avoid all its services');
+  const groups = new Set([downTag, drainTag].flatMap((tag) => namedGroups(short, tag)));
+  if (short[downTag] === unlistedDown || short[drainTag] === drainAll)
+    losses.push('load balancers avoid all its services');
+  else if (groups.size > 0) losses.push(`load balancers avoid ${shortList([...groups], 3)}`);
   if (withheld.length > 0) losses.push(`it is not announcing the tag ${shortList(withheld, 1)}`);
   if (ports.length > 0) losses.push(`it is not publishing the port ${shortList(ports, 3)}`);
   return losses.join(' and ') || undefined;
