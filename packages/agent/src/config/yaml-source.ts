@@ -165,7 +165,7 @@ class YamlReader {
     if (/^[\u201c\u201d\u2018\u2019]/.test(source)) {
       throw new SourceSyntaxError('replace the curly quotes with straight quotes (")', at);
     }
-    if (/\n\s*- /.test(source)) {
+    if (/\n[ \t]*- /.test(source)) {
       throw new SourceSyntaxError('the next line is indented too far for an item of this list', at);
     }
   }

@@ -13,6 +13,9 @@ import { TserfError } from '../system/tserf-error.js';
 
 const shownLimit = 20;
 
+/** Finding misspelled keys takes quadratic time, and the file may be hostile. */
+const examinedLimit = 50;
+
 /**
  * Parses a plugin's own YAML file by the rules of the agent's configuration, and validates it.
  *
@@ -29,11 +32,12 @@ export async function parseOptionsFile(
   const data = plainOf(root) ?? {};
   const { issues } = await schema['~standard'].validate(data);
   if (issues === undefined) return data;
-  const problems = optionProblems(issues, schema, data).map(({ path, message }) => ({
+  const examined = issues.slice(0, examinedLimit);
+  const problems = optionProblems(examined, schema, data).map(({ path, message }) => ({
     at: locate(path, root).keyAt,
     text: path.length === 0 ? `the file ${message}` : aboutKey(path.join('.'), message),
   }));
-  throw invalidFile(name, problems);
+  throw invalidFile(name, problems, issues.length - examined.length);
 }
 
 async function syntaxTreeOf(name: string, text: string): Promise<SourceValue> {
@@ -56,11 +60,11 @@ function plainOf(node: SourceValue): unknown {
   return value === null || typeof value === 'string' || String(value) === source ? value : source;
 }
 
-function invalidFile(name: string, problems: readonly Problem[]): TserfError {
+function invalidFile(name: string, problems: readonly Problem[], unexamined = 0): TserfError {
   const lines = problems
     .toSorted(({ at: one }, { at: other }) => one.line - other.line || one.column - other.column)
     .map(({ at, text }) => printable(`${placeText(name, at)}: ${text}`));
-  const more = lines.splice(shownLimit).length;
+  const more = lines.splice(shownLimit).length + unexamined;
   return new TserfError(
     'INVALID',
     [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import {
   combinationProblem,
   definitionDiff,
+  definitionLimitBytes,
   parseDefinition,
   resolveOptions,
 } from '../../src/deploy/app/definition.js';
@@ -11,6 +12,12 @@ import { mainServiceOf, separatedData } from '../../src/deploy/app/processes.js'
 
 const parse = (text: string) => parseDefinition(Buffer.from(text));
 const entryOf = (shop: object) => optionsSchema.parse({ apps: { shop } }).apps['shop'] ?? {};
+
+/** Fills a file with items of this size. */
+function manyOf(bytes: number, itemOf: (key: string) => string): string {
+  const length = definitionLimitBytes / bytes;
+  return Array.from({ length }, (_, index) => itemOf(index.toString(36))).join();
+}
 
 const shop = {
   run: { web: './web', worker: './worker' },
@@ -52,10 +59,29 @@ describe('a file', () => {
     'health: { http: /up, ca: /etc/tserf/key }',
     'health: { http: /up, every: 1ms }',
     'stop_timeout: 24h',
+    'drain: 11m',
+    'command_timeout: 61m',
+    'health_timeout: 61m',
+    'healthy_for: 61m',
+    'health: { http: /up, timeout: 2m }',
+    'jobs: { stay: { cron: "@daily", run: x, timeout: 25h } }',
   ])('cannot reach beyond its app with %j', async (text) => {
     await expect(parse(text)).rejects.toThrow(
       /^tserf\.yaml:1:\d+: '[\w.]+' (is not allowed|is set by|must be)/,
     );
+  });
+
+  test.for([
+    ['blank lines', `run: a${'\n'.repeat(definitionLimitBytes - 20)} b`],
+    ['exclamation marks', `a: "${'!'.repeat(definitionLimitBytes - 20)} b"\nc: !x y`],
+    ['invalid jobs', `jobs: {${manyOf(13, (key) => `j${key}: {x: 1}`)}}`],
+    ['keys', `{${manyOf(5, (key) => `k${key}`)}}`],
+  ])('that is full of %s does not stall the agent', async ([, text = '']) => {
+    const before = process.cpuUsage();
+
+    await Promise.allSettled([parse(text)]);
+
+    expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_500);
   });
 
   test.for(['//evil/', '/@evil', '/\\evil'])("the path %s stays on the app's port", (health) => {

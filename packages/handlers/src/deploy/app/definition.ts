@@ -1,6 +1,6 @@
 // The options that travel with a release, in its `tserf.yaml`. See docs/reference/app-definition.md.
 
-import { parseOptionsFile, z } from '@tserf/agent/plugin';
+import { formatGoDuration, parseOptionsFile, z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
 import { checkSchedules } from './job-schedules.js';
 import { definitionFile, mainProcessOf, webProcess } from './names.js';
@@ -14,7 +14,8 @@ import {
   type OptionProblem,
 } from './options.js';
 
-export const definitionLimitBytes = 64 * 1_024;
+/** The agent parses the file on its main thread, and the worst case takes quadratic time. */
+export const definitionLimitBytes = 16 * 1_024;
 
 /**
  * Whoever may deploy an app can run any code as the app's user, and must get nothing more. Only
@@ -40,10 +41,13 @@ export const definableOptions: readonly string[] = [
 /** A release must not keep the agent busy with its checks. */
 const minCheckIntervalMs = 1_000;
 
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+
 const onlyForNodes = "is not allowed here: set it in the app's entry in the nodes' configuration";
 
 const definitionSchema = z.strictObject(layerShape).superRefine((layer, context) => {
-  const forbidden = [...forbiddenIn(layer)];
+  const forbidden = [...forbiddenIn(layer), ...excessiveWaitsIn(layer)];
   for (const problem of forbidden.length > 0 ? forbidden : layerProblems(layer))
     context.addIssue({ code: 'custom', ...problem });
 });
@@ -172,6 +176,26 @@ function flattened(layer: object = {}): Map<string, string> {
   const textOf = (value: unknown) =>
     typeof value === 'string' && !value.includes('\n') ? value : JSON.stringify(value);
   return new Map(settings.map(([name, value]) => [name, textOf(value)]));
+}
+
+/**
+ * A release must not keep operators from replacing it. Its `drain` and its check delay the next
+ * deploy, nothing interrupts its migration, and its jobs outlast it.
+ */
+function* excessiveWaitsIn(layer: Layer): Generator<OptionProblem> {
+  const waits = [
+    { path: ['drain'], ms: layer.drain, limitMs: 10 * minuteMs },
+    { path: ['command_timeout'], ms: layer.command_timeout, limitMs: hourMs },
+    { path: ['health_timeout'], ms: layer.health_timeout, limitMs: hourMs },
+    { path: ['healthy_for'], ms: layer.healthy_for, limitMs: hourMs },
+    { path: ['health', 'timeout'], ms: layer.health?.timeout, limitMs: minuteMs },
+  ];
+  for (const [name, { timeout }] of Object.entries(layer.jobs ?? {}))
+    waits.push({ path: ['jobs', name, 'timeout'], ms: timeout, limitMs: 24 * hourMs });
+  for (const { path, ms = 0, limitMs } of waits) {
+    const message = `must be at most ${formatGoDuration(limitMs)}, unless the node's entry sets it`;
+    if (ms > limitMs) yield { path, message };
+  }
 }
 
 function* forbiddenIn(layer: Layer): Generator<OptionProblem> {
