@@ -122,6 +122,7 @@ describe('a hostile release from a key that may only deploy', () => {
 
   beforeAll(() => {
     sh('mkdir -p /run/dbus; touch /run/dbus/marker /dev/shm/host; ipcmk -M 4321');
+    sh('mkdir -m 1777 /run/open; touch /run/lock/host');
     operators = sh('install -m 4755 /usr/bin/id /opt/setuid-id; cat /etc/tserf/operators');
     const once = (report: string) => `if [ ! -e ${shop}/shared/${report} ]; then
       { id -un; OTHER_PID=${pidOf('other')} sh attack; } > ${shop}/shared/${report}.new
@@ -200,6 +201,7 @@ describe('a compromised agent', () => {
     '',
     '/control',
     '/shared',
+    '/home',
     '/releases',
     '/releases/hostile',
     '/writable/hostile',

@@ -21,11 +21,15 @@ fail() {
   exit 1
 }
 
-# Lists the current directory's types, modes and link targets, followed by each file's hash. Skips Python's bytecode
+# Lists the current directory's types, modes and link targets, and each file's hash. Skips Python's bytecode
 # cache, which can change at any time. b2sum is three times as fast as sha256sum on Debian 12.
+#
+# Unreadable files are skipped. The running app can kill any step, which would go unnoticed in a pipeline.
 list_files() {
-  find . -name __pycache__ -prune -o -printf '%y%m%l\t%P\n' -type f -fprintf /tmp/files '%P\0' || true
-  xargs -0 -r b2sum --length=256 -- </tmp/files | sed 's/  /\t/'
+  find . -name __pycache__ -prune -o -printf '%y%m%l\t%P\n' -type f -fprintf /tmp/files '%P\0' >/tmp/list || [ $? = 1 ]
+  xargs -0 -r b2sum --length=256 -- </tmp/files >/tmp/hashes || [ $? = 123 ]
+  sed 's/  /\t/' /tmp/hashes >>/tmp/list
+  sort /tmp/list
 } 2>/dev/null
 
 # Tools such as Go make their directories read-only.
@@ -84,10 +88,13 @@ verify() {
     printf '1\nits inventory is missing\n'
     return
   fi
+  list_files >/tmp/actual
+  comm -13 /tmp/actual "$inventory" >/tmp/lost
   {
-    list_files | sort | comm -13 - "$inventory" | cut -f 2-
+    cut -f 2- /tmp/lost
     for path; do [ ! -L "./$path" ] || [ -d "./$path" ] || echo "$path/"; done
-  } | sort -u >/tmp/damaged
+  } >/tmp/damaged
+  sort -u -o /tmp/damaged /tmp/damaged
   wc -l </tmp/damaged
   head -n 3 /tmp/damaged | while IFS= read -r path; do
     if [ -e "./$path" ] || [ -L "./$path" ]; then echo "${path:-.} was changed"; else echo "$path is missing"; fi
@@ -104,7 +111,7 @@ case $action in
   writable) for each; do make_writable "$each"; done ;;
   seal)
     sync -f .
-    list_files | sort
+    list_files
     ;;
   verify) verify "$@" ;;
   empty) empty ;;
