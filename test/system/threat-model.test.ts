@@ -18,6 +18,7 @@ function testsIn(path: string): (title: string) => Proof {
 
 const access = testsIn('packages/agent/test/auth/access');
 const operators = testsIn('packages/agent/test/auth/operators/operators');
+const nodeServices = testsIn('packages/agent/test/health/node-services');
 const httpService = testsIn('packages/agent/test/http/http-service');
 const maintenanceRecords = testsIn('packages/agent/test/maintenance/records');
 const maintenanceSignatures = testsIn('packages/agent/test/maintenance/signatures');
@@ -32,6 +33,8 @@ const knownHosts = testsIn('packages/handlers/test/shared/recipients/known-hosts
 const severalFiles = testsIn('packages/handlers/test/config-push/several-files');
 const trustFile = testsIn('packages/handlers/test/config-push/trust-file');
 const consoles = testsIn('packages/handlers/test/deploy/console');
+const containerArguments = testsIn('packages/handlers/test/deploy/container-arguments');
+const definition = testsIn('packages/handlers/test/deploy/definition');
 const logs = testsIn('packages/handlers/test/deploy/logs');
 const removal = testsIn('packages/handlers/test/deploy/removal');
 const appSecrets = testsIn('packages/handlers/test/deploy/secrets/node-secrets');
@@ -45,6 +48,9 @@ const expiredSigners = testsIn('packages/rollout/test/engine/expired-signers');
 const hostileMember = testsIn('packages/rollout/test/engine/hostile-member');
 const verifyCommand = testsIn('packages/signing/test/verify-command');
 const browser = testsIn('test/browser/real-agent');
+const apps = testsIn('test/debian/apps');
+const appEscapes = testsIn('test/debian/app-escapes');
+const appPorts = testsIn('test/debian/app-ports');
 const debian = testsIn('test/debian/debian');
 const containers = testsIn('test/docker/deploy');
 const signedEvents = testsIn('test/interop/signed-events');
@@ -147,6 +153,21 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     releaseFiles('do not let the links in %j escape the release'),
     releaseFiles('are not filled through a link in them'),
   ],
+  'set a hook, a port, a directory outside the release or the address of a check through `tserf.yaml`':
+    [
+      definition('cannot reach beyond its app with %j'),
+      definition("the path %s stays on the app's port"),
+    ],
+  "mount another app's Docker volume, whatever paths its image declares": [
+    containerArguments(
+      "an image's VOLUME can neither choose its mount options nor another app's volume",
+    ),
+  ],
+  'answer the health check of another app that tserf runs, by keeping a listener on its port': [
+    appPorts(
+      "another app's listener fails the health check, and stops a deploy before it installs",
+    ),
+  ],
   'crowd out the commands of other operators': [
     operators(
       'an evicted command counts as used, but no signer can crowd out the commands of others',
@@ -179,6 +200,30 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
       'a directory of secrets is private, even after a rollback, and no dry run shows it',
     ),
     severalFiles('neither shows nor confirms the content of a file that is not world-readable'),
+  ],
+
+  "reach the agent's files and sockets, or the files, processes and socket files of another app that tserf runs":
+    [apps("every attack fails in '%s'")],
+  'start a process outside its sandbox through D-Bus, a setuid program or a file in its home directory':
+    [
+      apps("every attack fails in '%s'"),
+      appEscapes(
+        'an app cannot leave its sandbox by logging in with a key from its home directory',
+      ),
+    ],
+  "write to another release, or to a release's inventory, from its build": [
+    apps('a build can change neither another release nor the evidence about it'),
+  ],
+  'make a verification pass by killing it': [
+    appEscapes('a verification whose comparison is killed does not pass'),
+    appEscapes('a release whose hashing is killed is not installed'),
+  ],
+  "take other apps out of their pools by filling the node's tags with the names of its processes": [
+    nodeServices("keeps other services in their pools if one app's processes overflow the tags"),
+  ],
+  'set unlimited waits, or block the agent for long with one `tserf.yaml`': [
+    definition('cannot reach beyond its app with %j'),
+    definition('that is full of %s does not stall the agent'),
   ],
 
   'read it, or become a recipient without your confirmation': [
