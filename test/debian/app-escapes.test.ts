@@ -35,9 +35,9 @@ test('a release whose hashing is killed is not installed', async () => {
   await expect(deploy({ run: idle })).rejects.toThrow('syncing the release');
 });
 
-/** Stands in for a running app that guesses the program's process ID. */
+/** Stands in for a running app that guesses the process ID. The shell doesn't report SIGINT. */
 async function alwaysKill(program: string): Promise<void> {
   const path = `/usr/local/bin/${program}`;
-  await sh(`printf '#!/bin/sh\\nkill -KILL $$\\n' > ${path}; chmod 755 ${path}`);
+  await sh(`printf '#!/bin/sh\\nkill -INT $$\\n' > ${path}; chmod 755 ${path}`);
   onTestFinished(async () => void (await sh(`rm ${path}`)));
 }
