@@ -75,3 +75,14 @@ test("a secret is masked where a build's output is cut, and where the journal sp
   sh(deploy('blog', '3', { run }));
   expect(sh('tserf logs blog')).toContain('***!');
 });
+
+test('an app that listens on all IPv4 addresses is not disturbed by a listener on IPv6', () => {
+  sh(deploy('shop', '3', { run: listen('$PORT', '0.0.0.0') }));
+  const options = `{ port: ${publishedPort()}, host: '::', ipv6Only: true }`;
+
+  sh(
+    deploy('blog', '4', { run: `/usr/lib/tserf/node -e "net.createServer().listen(${options})"` }),
+  );
+
+  expect(sh(deploy('shop', '4', { run: listen('$PORT', '0.0.0.0') }))).toContain('succeeded');
+});

@@ -170,11 +170,12 @@ test("a change of a node's processes shows only once it has been rolled out", as
   await untilShown(/^shop +7 +1\/1 /m, /^shop\.worker +7 +2\/2 /m);
 });
 
-test('removing the app removes its workers from the status', async () => {
+test('after a removal, a worker is listed only for the node whose entry names it', async () => {
   expect(await sh('tserf deploy remove shop -yes')).toContain('2 nodes');
 
   await eventually(
-    async () => expect(await sh('tserf status')).not.toMatch(/^shop\.worker.* serving/m),
+    async () =>
+      expect(await sh('tserf status')).toMatch(/^shop\.worker .* 0\/1 serving +not deployed/m),
     soon,
   );
 });

@@ -7,8 +7,11 @@ export async function foreignListener(app: string, port: number): Promise<string
   if (listeners.length === 0) return undefined;
   // The users of apps are local ones, because systemd-sysusers creates them.
   const users = (await readFile('/etc/passwd', 'utf8')).split('\n').map((line) => line.split(':'));
-  const other = listeners
-    .map((uid) => users.find(([, , id]) => id === String(uid))?.[0] ?? String(uid))
-    .find((name) => name !== `tserf-app-${app}`);
-  return other && `a process of the user ${other}`;
+  const nameOf = (uid: number) => users.find(([, , id]) => id === String(uid))?.[0] ?? String(uid);
+  const own = listeners.filter(({ uid }) => nameOf(uid) === `tserf-app-${app}`);
+  // Others can then have the port only in an IP version that the app doesn't use. That must not let
+  // them take the app out of its pools.
+  if (own.some(({ isWildcard }) => isWildcard)) return undefined;
+  const other = listeners.find((listener) => !own.includes(listener));
+  return other && `a process of the user ${nameOf(other.uid)}`;
 }
