@@ -139,7 +139,8 @@ test.for(['old shop', 'current'])(
 );
 
 test('a failed release lowers the uptime without marking the app as down, and a slow start does not', async () => {
-  const [dir, starting] = [join(root, 'shop'), join(root, 'starting')];
+  const dir = join(root, 'shop');
+  const starting = join(root, 'starting');
   // The first check after each start fails.
   const health = {
     command: `! rm ${starting} && grep -q good ${dir}/current/text`,
