@@ -12,9 +12,9 @@ import {
   type Version,
 } from '@tserf/rollout';
 import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import { type AppParts, AppState } from './app-state.js';
 import type { AppConsole } from './console.js';
-import { combinationProblem, definitionDiff, processProblem } from './definition.js';
-import { fetchDefinition } from './file-release.js';
+import { definitionDiff, processProblem } from './definition.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
@@ -38,15 +38,8 @@ import {
   reuseProblem,
   runtimeProblem,
 } from './release-rules.js';
-import type { InstallStep, JobRun, Runtime } from './runtime.js';
+import type { InstallStep, JobRun } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
-
-interface AppParts {
-  readonly list: ReleaseList;
-  readonly settings: AppSettings;
-  /** Returns the same object for locations with the same `runtimeKey`. */
-  runtimeAt(location: Location): Runtime;
-}
 
 /**
  * The life cycle of an app on this node. The configured options decide how the next release is
@@ -61,6 +54,7 @@ export class App implements Resource {
   readonly #entry: Layer;
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
+  readonly #state: AppState;
   /**
    * The spec that was most recently prepared and has not run since. `prepare` runs twice per spec,
    * and uses this to avoid repeating the work.
@@ -74,20 +68,21 @@ export class App implements Resource {
     this.#entry = entry;
     this.#list = parts.list;
     this.#settings = parts.settings;
+    this.#state = new AppState(entry, parts);
   }
 
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {
     this.#settings.assertReadable();
     const problem =
-      runtimeProblem(this.#context.name, this.#activeLocation, this.#location) ??
+      runtimeProblem(this.#context.name, this.#state.activeLocation, this.#location) ??
       contentProblem(this.#context.name, spec, this.#location) ??
       versionProblem(spec.version) ??
       (await this.#context.secrets.missing());
     if (problem !== undefined) return problem;
-    const release = await this.#releaseFor(spec);
+    const release = await this.#state.releaseFor(spec);
     const runtime = this.#runtimeAt(release.location);
     // Returning to a good release doesn't change the list, so other entries may be unreadable.
-    if (this.#isGood(release)) return runtime.refuses?.(release, true);
+    if (this.#state.isGood(release)) return runtime.refuses?.(release, true);
     const all = this.#list.including(await runtime.discover?.());
     // A tag may be deployed with several images.
     if (manifestOf(spec) === undefined) return undefined;
@@ -100,11 +95,11 @@ export class App implements Resource {
     this.#settings.assertReadable();
     const step = { ...context, spec };
     // A build or a migration can't be undone, so it must not run with uncommitted secrets.
-    if (await this.#isNew(spec)) await this.#context.secrets.awaitCommit(step);
-    const settings = await this.#desired(spec, step);
+    if (await this.#state.isNew(spec)) await this.#context.secrets.awaitCommit(step);
+    const settings = await this.#state.desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
     await assertPortIsFree(this.#context, settings, runtime);
-    if (!this.#isGood(settings)) await this.#list.recover(await runtime.discover?.());
+    if (!this.#state.isGood(settings)) await this.#list.recover(await runtime.discover?.());
     const known = this.#list.find(settings);
     if (this.#prepared?.id === spec.id && (await runtime.has(settings))) return;
     this.#prepared = undefined;
@@ -112,7 +107,7 @@ export class App implements Resource {
     const preparation = preparationFor(spec, {
       known,
       exists: await runtime.has(settings),
-      isCurrent: await this.#isCurrent(settings),
+      isCurrent: await this.#state.isCurrent(settings),
       hasBuild: this.#settings.optionsOf(settings).build !== undefined,
     });
     let damage: string | undefined;
@@ -129,7 +124,7 @@ export class App implements Resource {
   }
 
   async migrate(spec: AcceptedSpec, step: StepContext): Promise<void> {
-    const settings = await this.#desired(spec, step);
+    const settings = await this.#state.desired(spec, step);
     const { migrate } = this.#settings.optionsOf(settings);
     if (migrate === undefined) throw new StepError('the app no longer has a migration configured');
     await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
@@ -141,7 +136,7 @@ export class App implements Resource {
     if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
 
     const step = { ...context, spec };
-    const settings = await this.#desired(spec, step);
+    const settings = await this.#state.desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
     const current = await runtime.current();
     if (current?.is(settings)) {
@@ -159,12 +154,14 @@ export class App implements Resource {
   }
 
   async start(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
-    const settings = await (spec === undefined ? this.#runningSettings() : this.#settingsOf(spec));
+    const settings = await (spec === undefined
+      ? this.#state.runningSettings()
+      : this.#state.settingsOf(spec));
     if (settings !== undefined) await this.#runtimeAt(settings.location).start(settings, step);
   }
 
   async describeUndo(): Promise<string> {
-    const current = await this.#runtime.current();
+    const current = await this.#state.runtime.current();
     if (current !== undefined) return `the app is back on ${current.name}`;
     const mayRun = this.#location.runtime === 'hooks' && this.#settings.options.after !== undefined;
     return `the node has no release now${mayRun ? ", but whatever 'after' started was not stopped" : ''}`;
@@ -176,7 +173,7 @@ export class App implements Resource {
     const { active } = this.#settings;
     const isWanted = active !== undefined && specs.some((spec) => isSameVersion(spec, active));
     // After a failed rollback, what runs is not what was asked for.
-    if (isWanted && (await this.#isCurrent(active))) {
+    if (isWanted && (await this.#state.isCurrent(active))) {
       await this.#settings.confirm();
       await this.#list.put(active, 'good');
     }
@@ -214,13 +211,13 @@ export class App implements Resource {
 
   /** Stops the app and its jobs permanently, but keeps its releases and data. Idempotent. */
   stop(signal: AbortSignal): Promise<Removal> {
-    return this.#runtime.remove([], { deletesData: false, signal });
+    return this.#state.runtime.remove([], { deletesData: false, signal });
   }
 
   /** Stops the app permanently and deletes its releases. Idempotent. */
   async remove(options: RemoveOptions): Promise<Removal> {
     this.#settings.assertReadable();
-    const active = this.#runtime;
+    const active = this.#state.runtime;
     const all = this.#list.including(await active.discover?.());
     const removals: Removal[] = [];
     for (const runtime of new Set([active, ...all.map((each) => this.#runtimeAt(each.location))])) {
@@ -239,7 +236,7 @@ export class App implements Resource {
 
   get health(): ResourceHealth | undefined {
     const { masking, inEffect, active } = this.#settings;
-    const health = this.#runtime.health(inEffect.health, () => this.#checkedSettings());
+    const health = this.#state.runtime.health(inEffect.health, () => this.#state.checkedSettings());
     if (health === undefined) return undefined;
     return {
       ...health,
@@ -262,7 +259,7 @@ export class App implements Resource {
   }
 
   get companions(): Resource['companions'] {
-    return companionsOf(this.#context.name, this.#settings.active ?? {}, this.#runtime);
+    return companionsOf(this.#context.name, this.#settings.active ?? {}, this.#state.runtime);
   }
 
   get port(): number | undefined {
@@ -280,16 +277,16 @@ export class App implements Resource {
   async runJob(run: JobRun): Promise<void> {
     const { active } = this.#settings;
     const job = this.jobs[run.name];
-    if (active === undefined || job === undefined || this.#runtime.runJob === undefined)
+    if (active === undefined || job === undefined || this.#state.runtime.runJob === undefined)
       throw new StepError(`this node cannot run the job ${run.name}`);
-    await this.#runtime.runJob(run, job, active);
+    await this.#state.runtime.runJob(run, job, active);
   }
 
   /** Runs a command with the settings that the app was started with. Resolves to its exit status. */
   async runConsole(io: AppConsole): Promise<number> {
     const { name } = this.#context;
     this.#settings.assertReadable();
-    const runtime = this.#runtime;
+    const runtime = this.#state.runtime;
     if (runtime.runConsole === undefined)
       throw new StepError(
         `${name} has the option 'dir', so it has no sandbox to run a command in (use ssh or "tserf exec")`,
@@ -305,11 +302,11 @@ export class App implements Resource {
   get drainMs(): number | undefined {
     // A node that runs only workers has no requests to wait for.
     if (this.service !== this.#context.name) return this.#entry.drain;
-    return this.#settings.options.drain ?? this.#runtime.defaultDrainMs;
+    return this.#settings.options.drain ?? this.#state.runtime.defaultDrainMs;
   }
 
   isEmpty(): Promise<boolean> {
-    return this.#runtime.isEmpty();
+    return this.#state.runtime.isEmpty();
   }
 
   isStale(): Promise<boolean> {
@@ -319,21 +316,21 @@ export class App implements Resource {
   async difference(spec: AcceptedSpec): Promise<string | undefined> {
     this.#settings.assertReadable();
     return (
-      (await this.#runtime.difference({ ...spec, location: this.#activeLocation })) ??
-      runtimeProblem(this.#context.name, this.#activeLocation, this.#location) ??
+      (await this.#state.runtime.difference({ ...spec, location: this.#state.activeLocation })) ??
+      runtimeProblem(this.#context.name, this.#state.activeLocation, this.#location) ??
       this.#list.problem ??
       this.#settings.pendingChange()
     );
   }
 
   async verify(spec: AcceptedSpec, step: StepContext): Promise<string | undefined> {
-    return this.#runtime.verify?.(await this.#settingsOf(spec), step);
+    return this.#state.runtime.verify?.(await this.#state.settingsOf(spec), step);
   }
 
   async warning(): Promise<string | undefined> {
     const { active } = this.#settings;
     const warnings = await Promise.all([
-      this.#runtime.warning?.(),
+      this.#state.runtime.warning?.(),
       this.overridden(),
       active && ignoredDefinition(active),
       active && separatedData(active),
@@ -351,9 +348,9 @@ export class App implements Resource {
   }
 
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
-    const settings = await this.#desired(spec, step);
+    const settings = await this.#state.desired(spec, step);
     await assertPortIsFree(this.#context, settings, this.#runtimeAt(settings.location));
-    const running = (await this.isEmpty()) ? undefined : await this.#runningSettings();
+    const running = (await this.isEmpty()) ? undefined : await this.#state.runningSettings();
     const preview = await this.#runtimeAt(settings.location).preview?.(settings, running, step);
     const secretNames = Object.keys(settings.secrets);
     const diff = definitionDiff(running?.definition, settings.definition, this.#entry, secretNames);
@@ -374,7 +371,9 @@ export class App implements Resource {
       const problem = processProblem(options.process, this.#entry, definitions);
       if (problem !== undefined) throw new StepError(problem);
     }
-    yield* this.#settings.masking.lines(this.#runtime.logs(options, () => this.#runningSettings()));
+    yield* this.#settings.masking.lines(
+      this.#state.runtime.logs(options, () => this.#state.runningSettings()),
+    );
   }
 
   async #install(settings: Settings, step: InstallStep): Promise<void> {
@@ -404,16 +403,16 @@ export class App implements Resource {
     const settings =
       spec &&
       (await this.#settings.lastHealthy(
-        await this.#defined({ ...spec, location: this.#location }, step),
+        await this.#state.defined({ ...spec, location: this.#location }, step),
       ));
     const runtime = settings && this.#runtimeAt(settings.location);
     const warn = (error: unknown) => this.#warn('cannot record the rollback', error);
     if (failed !== undefined) {
       const isRestart = settings !== undefined && isSameRelease(failed, settings);
-      const isSelected = await this.#isCurrent(failed);
+      const isSelected = await this.#state.isCurrent(failed);
       if (isSelected && !isRestart) await this.#list.put(failed, 'tried').catch(warn);
-      if (isSelected && this.#runtime !== runtime)
-        await this.#runtime.deselect(step.signal, failed.replaced);
+      if (isSelected && this.#state.runtime !== runtime)
+        await this.#state.runtime.deselect(step.signal, failed.replaced);
     }
     if (settings === undefined) return this.#settings.clear().catch(warn);
     await this.#settings.restore(settings);
@@ -426,7 +425,7 @@ export class App implements Resource {
    * `If-Modified-Since` with 304, and browsers would keep the files of the undone release.
    */
   async #touch(release: Release, modifiedMs: number, { signal }: StepContext): Promise<void> {
-    if (await this.#isCurrent(release)) return;
+    if (await this.#state.isCurrent(release)) return;
     await this.#runtimeAt(release.location)
       .touch?.(release, modifiedMs, signal)
       .catch((error) => this.#warn('caches may not notice the change of release', error));
@@ -436,7 +435,7 @@ export class App implements Resource {
   async #delete(releases: readonly Release[]): Promise<void> {
     for (const release of releases) {
       try {
-        if (await this.#isCurrent(release)) continue;
+        if (await this.#state.isCurrent(release)) continue;
         const kept = this.#list.all.filter((other) => !isSameRelease(other, release));
         await this.#runtimeAt(release.location).delete(release, kept);
         await this.#list.drop(release);
@@ -444,80 +443,6 @@ export class App implements Resource {
         this.#warn(`cannot delete the release ${release.version}`, error);
       }
     }
-  }
-
-  /** Returns the settings that applying a spec leads to. */
-  async #desired(spec: AcceptedSpec, step: StepContext): Promise<Settings> {
-    const release = await this.#defined(await this.#releaseFor(spec), step);
-    const isSupervised = release.location.runtime === 'systemd';
-    const problem = isSupervised ? combinationProblem(this.#entry, release.definition) : undefined;
-    if (problem !== undefined) throw new StepError(problem);
-    return this.#settings.desired(release);
-  }
-
-  /** Adds a release's definition. One that is on record needs no files, so a rollback never waits. */
-  async #defined(release: Release, step: StepContext): Promise<Release> {
-    if (release.location.runtime !== 'systemd') return release;
-    const known = [this.#list.find(release), ...this.#settings.recorded].find(
-      (each) => each && isSameRelease(each, release) && isSameVersion(each, release),
-    );
-    return {
-      ...release,
-      definition: known ? known.definition : await fetchDefinition(release, step),
-    };
-  }
-
-  /**
-   * Returns the release that applying a spec leads to. Files can be installed anywhere, but a kept
-   * image may exist only under the name of the repository that it came from.
-   */
-  async #releaseFor({ version, content }: AcceptedSpec): Promise<Release> {
-    const release = { version, content, location: this.#location };
-    if (this.#location.runtime !== 'container') return release;
-    const kept = this.#list.good.findLast((each) => isSameVersion(each, release));
-    const isUsable = kept !== undefined && (await this.#runtimeAt(kept.location).has(kept));
-    return isUsable ? { ...release, location: kept.location } : release;
-  }
-
-  get #activeLocation(): Location {
-    return this.#settings.active?.location ?? this.#location;
-  }
-
-  /** The runtime that the app was last started in. */
-  get #runtime(): Runtime {
-    return this.#runtimeAt(this.#activeLocation);
-  }
-
-  #isGood(release: Release): boolean {
-    const known = this.#list.find(release);
-    return known?.state === 'good' && isSameVersion(known, release);
-  }
-
-  /** False for a rollback, and for the restart that is part of a change of secrets. */
-  async #isNew(spec: Version): Promise<boolean> {
-    const known = [this.#settings.active, ...this.#list.good];
-    if (known.some((release) => release?.version === spec.version)) return false;
-    return (await this.#runtime.current())?.version !== spec.version;
-  }
-
-  async #isCurrent(release: Release): Promise<boolean> {
-    return (await this.#runtimeAt(release.location).current())?.is(release) ?? false;
-  }
-
-  #settingsOf({ version, content = {} }: Version): Promise<Settings> {
-    const release = { version, content, location: this.#activeLocation };
-    return this.#settings.of({ ...release, definition: this.#list.find(release)?.definition });
-  }
-
-  async #runningSettings(): Promise<Settings | undefined> {
-    const current = await this.#runtime.current();
-    return current && this.#settingsOf(current);
-  }
-
-  /** What another tool has installed may have no version, but its check still needs `env`. */
-  async #checkedSettings(): Promise<Settings | undefined> {
-    const running = await this.#runningSettings();
-    return running ?? ((await this.isEmpty()) ? undefined : this.#settingsOf({ version: '' }));
   }
 
   #warn(what: string, error: unknown): void {
