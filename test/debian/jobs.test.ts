@@ -87,6 +87,7 @@ test("a job gets the app's secrets, and its failure leads from the status to its
   expect(status()).not.toContain('was refused');
   const [command = ''] = /tserf logs [^"]+/.exec(status()) ?? [];
   expect(sh(command)).toMatch(/report.*\*\*\* was refused/);
+  expect(sh(command)).not.toContain('Failed to start');
 });
 
 test('a job outlives deploys and a restart of the agent, and its success clears the warning', async () => {

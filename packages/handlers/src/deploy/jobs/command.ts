@@ -8,7 +8,9 @@ import {
   showDuration,
   showValue,
 } from '@tserf/command';
+import { resourceHint } from '@tserf/rollout/commands';
 import { findAppNodes } from '../app/find-nodes.js';
+import { kind } from '../protocol.js';
 import { type JobReport, jobsProtocol } from './protocol.js';
 
 export const jobsCommand = defineAgentCommand({
@@ -22,7 +24,7 @@ export const jobsCommand = defineAgentCommand({
   async run({ args: [app = ''] }, client) {
     const { configured, unreachable } = await findAppNodes(client, app, {});
     if (configured.length + unreachable.length === 0)
-      throw new CommandError(`no node has an app '${app}'`);
+      throw new CommandError(`no node has an app '${app}'${await resourceHint(client, kind, app)}`);
     const { outputs, unknown } = outputsOf(
       await askMembers(
         configured,

@@ -13,6 +13,9 @@ const entrySchema = z.object({
   MESSAGE: z.union([z.string(), z.array(z.number())]),
 });
 
+/** To systemd, a job's whole run is its start. It also misses the files of jobs that have ended. */
+const misleading = /^Failed to start tserf-app-job-|: Failed to open \/run\/systemd\/transient\//;
+
 export interface JournalEntry extends LogLine {
   /** The entry was logged by systemd about the unit, not by the app. */
   readonly isFromSystemd: boolean;
@@ -38,7 +41,7 @@ export async function* readJournal(
       const units = isFromSystemd ? [entry.UNIT] : [entry._SYSTEMD_UNIT, entry.SYSLOG_IDENTIFIER];
       const [process] = units.flatMap((unit = '') => unitPattern.exec(unit)?.[1] ?? []);
       // The user ID may have belonged to an app that has been removed.
-      if (process === undefined) continue;
+      if (process === undefined || (isFromSystemd && misleading.test(String(message)))) continue;
       yield {
         process,
         atMs: Number(entry.__REALTIME_TIMESTAMP) / 1_000,
