@@ -243,9 +243,10 @@ export class NodeServices {
   }
 
   /** See `Services.routing`. */
-  async routing(name: string): Promise<Routing> {
+  async routing(name: string, nextPort?: number): Promise<Routing> {
     const balancers = this.#conditionOf(name) && this.#host.balancers;
-    return balancers?.ask(name) ?? routingOf(name, this.#announced, []);
+    if (balancers === undefined) return routingOf(name, this.#announced, []);
+    return nextPort === undefined ? balancers.ask(name) : balancers.foresee(name, nextPort);
   }
 
   /** Reports availability based on a fresh check and the load balancers. Takes at most 1.5 s. */

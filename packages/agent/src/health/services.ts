@@ -141,8 +141,13 @@ export interface Services {
    * ```
    */
   watchPool(name: string, read: PoolReader): void;
-  /** Asks the pools what they do with one of this node's services. Takes at most 1.5 s. */
-  routing(name: string): Promise<Routing>;
+  /**
+   * Asks the pools what they do with one of this node's services. Takes at most 1.5 s.
+   *
+   * @param nextPort A port that the service is about to publish. The result is `unreachable` if the
+   *   pools could not connect to it.
+   */
+  routing(name: string, nextPort?: number): Promise<Routing>;
 }
 
 /**
@@ -249,7 +254,7 @@ export class ServiceTracker implements Services {
     this.#node.pools.watch(this, name, async (signal) => checkedReading(await read(signal)));
   };
 
-  readonly routing: Services['routing'] = (name) => this.#node.routing(name);
+  readonly routing: Services['routing'] = (name, nextPort) => this.#node.routing(name, nextPort);
 
   warnings(): Warning[] {
     return this.#warnings.list();

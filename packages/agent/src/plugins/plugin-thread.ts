@@ -322,7 +322,7 @@ const context: HandlerContext = {
       pools.set(name, read);
       send(() => agent.watchPool(name));
     },
-    routing: (name) => limited(() => agent.routing(name)),
+    routing: (name, nextPort) => limited(() => agent.routing(name, nextPort)),
   },
   status: () => limited(() => agent.status()),
   inventory: (options) => limited(() => agent.inventory(options)),

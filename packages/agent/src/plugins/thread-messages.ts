@@ -104,7 +104,7 @@ export interface AgentFunctions
   /** Runs the checks of all plugins. */
   runChecks(name: string): Promise<CheckResult | undefined>;
   watchPool(name: string): void;
-  routing(name: string): Promise<Routing>;
+  routing(name: string, nextPort?: number): Promise<Routing>;
   /** Checks the signed command of a call in progress. */
   authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;

@@ -1,6 +1,7 @@
 import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
 import { after, byCodePoint, errorText, type Timer } from '@tserf/core/internal';
+import { portsTag } from '../../node/tags/ports-tag.js';
 import { isLoopbackOnly } from './loopback.js';
 import {
   mayRoute,
@@ -136,10 +137,7 @@ export class Balancers {
       this.#memories.delete(service);
       return routingOf(service, this.#tags, []);
     }
-    const answers = await this.#answersOf(service, balancers);
-    const views = await Promise.all(
-      balancers.flatMap((each) => viewsOf(service, each, answers.get(each.name))).map(probed),
-    );
+    const views = await Promise.all((await this.#viewsOf(service, balancers)).map(probed));
     const memory = this.#memoryOf(service);
     const own = views.filter((view) => view.service === service);
     const isOut = isWithdrawn(this.#tags, service);
@@ -157,6 +155,18 @@ export class Balancers {
     if (!this.#isStopped && needsFollowUp(memory, isOut))
       memory.followUp = after(followMs, () => void this.ask(service));
     return routing;
+  }
+
+  /** Like `ask`, as if the pools had already followed the service to another port. */
+  async foresee(service: string, port: number): Promise<Routing> {
+    const balancers = balancersOf(service, this.#host.balancers());
+    const views = (await this.#viewsOf(service, balancers)).map((view) => {
+      const { server } = view;
+      if (!server?.followsPort || server.address === undefined) return view;
+      return { ...view, server: { ...server, address: { ...server.address, port } } };
+    });
+    const tags = { ...this.#tags, [portsTag]: `${service}:${port}` };
+    return routingOf(service, tags, await Promise.all(views.map(probed)));
   }
 
   stop(): void {
@@ -188,7 +198,7 @@ export class Balancers {
     return memory;
   }
 
-  async #answersOf(service: string, balancers: readonly Balancer[]) {
+  async #viewsOf(service: string, balancers: readonly AskedBalancer[]): Promise<PoolView[]> {
     const nodes = balancers.flatMap(({ name, isAlive }) => (isAlive ? name : []));
     const options = { nodes: nodes.slice(0, askedLimit), timeoutMs: replyLimitMs };
     const answers = new Map<string, readonly PoolAnswer[]>();
@@ -200,7 +210,7 @@ export class Balancers {
     } catch (error) {
       this.#host.log('DEBUG', `agent: Cannot ask the balancers of ${service}: ${errorText(error)}`);
     }
-    return answers;
+    return balancers.flatMap((each) => viewsOf(service, each, answers.get(each.name)));
   }
 }
 

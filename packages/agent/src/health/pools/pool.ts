@@ -21,8 +21,13 @@ export interface PoolServer {
   readonly state: (typeof serverStates)[number];
   /** Why the server isn't used. Truncated to 200 characters. */
   readonly reason?: string | undefined;
-  /** The IP address and TCP port that the balancer connects to. */
+  /**
+   * The IP address and TCP port that the balancer connects to. After the member has published
+   * another port, this remains the old one for as long as that may get new requests.
+   */
   readonly address?: { readonly host: string; readonly port: number } | undefined;
+  /** Whether the pool uses the port that the member publishes, so that its releases can overlap. */
+  readonly followsPort?: boolean | undefined;
   /** The number of requests in progress. Omit it unless the balancer can tell. */
   readonly requests?: number | undefined;
   /** Whether the plugin puts this `removed` server back if the agent shuts down. */

@@ -19,6 +19,7 @@ const serverSchema = z.object({
   address: z
     .object({ host: z.string().max(64).refine(isIP), port: z.int().min(1).max(65_535) })
     .optional(),
+  followsPort: z.boolean().optional(),
   requests: z.int().nonnegative().optional(),
   isRestoredOnStop: z.boolean().optional(),
 });

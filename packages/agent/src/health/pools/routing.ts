@@ -3,6 +3,7 @@
 import type { Tags } from '@tserf/core';
 import { downServices } from '../../node/tags/down-tag.js';
 import { drainedServices, isDrained } from '../../node/tags/drain-tag.js';
+import { publishedPorts } from '../../node/tags/ports-tag.js';
 import { type PoolAnswer, type PoolServer, titleOf } from './pool.js';
 
 /** What the load balancers do with one of this node's services. */
@@ -11,7 +12,21 @@ export type Routing = {
   readonly isIdle: boolean;
   /** Whether every pool confirms that it sends the node no new requests. */
   readonly isUnused: boolean;
+  /** Undefined if no pool of the service selects this node. */
+  readonly port?: PortRouting | undefined;
 } & RoutingVerdict;
+
+/**
+ * Do the pools use the port that the service publishes?
+ *
+ * - `followed`: yes, and they would follow it to another one.
+ * - `moving`: a pool follows it, but still sends requests to an earlier one.
+ * - `unknown`: a pool is silent.
+ * - `fixed`: a pool has been configured with a port, or none is running.
+ */
+type PortRouting =
+  | { readonly state: 'followed' }
+  | { readonly state: 'moving' | 'unknown' | 'fixed'; readonly reason: string };
 
 /** What the load balancers last said about a service. */
 export type ObservedRouting = Routing & {
@@ -74,6 +89,7 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
     ...worst,
     isIdle: own.length > 0 && views.every((view) => isOut(view) && view.server?.requests === 0),
     isUnused: own.length > 0 && views.every(sendsNothing),
+    ...(own.length > 0 && { port: portRoutingOf(publishedPorts(tags).get(service), own, views) }),
   };
 }
 
@@ -92,6 +108,27 @@ export function overrulingHint(
 ): string {
   if (others.every((other) => other.balancer === balancer)) return '';
   return `; if ${balancer} is at fault, run "tserf maintenance ${balancer}"`;
+}
+
+/** @param all Also has the pools that have no say, since they may still send requests. */
+function portRoutingOf(
+  port: number | undefined,
+  own: readonly PoolView[],
+  all: readonly PoolView[],
+): PortRouting {
+  const portOf = ({ server }: PoolView) => server?.address?.port;
+  const follows = ({ server }: PoolView) => server?.followsPort === true;
+  const late = all.find((view) => follows(view) && (portOf(view) ?? port) !== port);
+  if (late !== undefined)
+    return { state: 'moving', reason: `${titleOf(late)} still uses port ${portOf(late)}` };
+  const silent = own.find(({ state }) => state === 'unknown');
+  if (silent !== undefined) return { state: 'unknown', reason: `${titleOf(silent)} is silent` };
+  const fixed = all
+    .filter((view) => view.server !== undefined && !follows(view))
+    .find((view) => own.includes(view) || (port !== undefined && portOf(view) === port));
+  if (fixed !== undefined) return { state: 'fixed', reason: `${titleOf(fixed)} has a fixed port` };
+  if (own.some(follows)) return { state: 'followed' };
+  return { state: 'fixed', reason: 'none of its load balancers is running' };
 }
 
 const worstFirst: readonly Routing['state'][] = [

@@ -65,6 +65,7 @@ export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts)
       node,
       address: { host: backEnd.host, port: backEnd.port },
       ...use,
+      ...(facts.options.port === undefined && { followsPort: true }),
       ...(isRestorable && temporary.has(key) && { isRestoredOnStop: true }),
     };
   });
