@@ -27,6 +27,7 @@ export {
   type AcceptedSpec,
   ContentUnavailableError,
   InterruptedStepError,
+  type Overlap,
   type Preview,
   type Resource,
   type ResourceHealth,

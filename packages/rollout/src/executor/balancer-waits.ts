@@ -34,7 +34,7 @@ export async function awaitDrain(
 export async function awaitRouting(
   host: RolloutHost,
   { service, health }: ManagedResource,
-  { enter, signal }: EngineStep,
+  { enter, signal, toPort }: EngineStep,
   checkHealth: () => Promise<void>,
 ): Promise<void> {
   if (service === undefined) return;
@@ -44,6 +44,8 @@ export async function awaitRouting(
     if (routing.state === 'unreachable') throw new StepError(routing.reason);
     if (routing.state !== 'rejected' && routing.state !== 'pending') return;
     if (routing.state === 'rejected') await checkHealth();
+    // The pools had nothing against the old port, and the old version is still running there.
+    if (routing.state === 'rejected' && toPort !== undefined) throw new StepError(routing.reason);
     if (host.nowMs() >= untilMs) {
       if (routing.state === 'pending') return;
       throw new StepError(routing.reason);

@@ -47,6 +47,7 @@ export function overallHealth(resource: ManagedResource): ResourceHealth | undef
       failing = companion.health;
       throw new CompanionError(companion.name, companion.reason);
     },
+    keepsExiting: async (signal) => (await failing.keepsExiting?.(signal)) ?? false,
     output: (signal) => failing.output(signal),
   };
 }

@@ -45,7 +45,7 @@ export class Condition {
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
   readonly #journal: ChangeJournal;
-  readonly #changer: Pick<ResourceChanger, 'isUnhealthy' | 'downtime'>;
+  readonly #changer: Pick<ResourceChanger, 'isUnhealthy' | 'downtime' | 'spare'>;
   readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
   /** The result of the last local check. */
@@ -176,7 +176,8 @@ export class Condition {
   async drift(): Promise<string | undefined> {
     const { actual } = this.#journal;
     const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
-    return this.startProblem ?? difference ?? this.#integrity.findingFor(actual)?.damage;
+    const damage = this.#integrity.findingFor(actual)?.damage;
+    return this.startProblem ?? difference ?? damage ?? this.#changer.spare.problem;
   }
 
   /** Describes a rollback that could not start the installed version. No check can disprove it. */

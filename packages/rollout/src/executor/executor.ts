@@ -68,6 +68,7 @@ export class Executor {
   readonly #changer: ResourceChanger;
   #admission: Admission | undefined;
   #task: Task | undefined;
+  #isTidying = false;
   /** Resolves when the most recent task has finished, including its cleanup. */
   #last: Promise<void> = Promise.resolve();
 
@@ -118,7 +119,17 @@ export class Executor {
       if (spec !== undefined && attempt?.step !== 'undo')
         await this.#parts.verifier.record(spec, 'succeeded');
     });
-    this.condition.activity = 'switching';
+    if (pending.ports === undefined) this.condition.activity = 'switching';
+  }
+
+  /** Stops a spare instance that a change has left running, unless the executor is busy. */
+  tidyUp(): void {
+    if (this.isRunning || this.#isTidying) return;
+    this.#isTidying = true;
+    this.#last = this.#last.then(async () => {
+      await this.#stopSpare();
+      this.#isTidying = false;
+    });
   }
 
   /**
@@ -404,7 +415,10 @@ export class Executor {
     if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
     // Make the next task wait for the cleanup too, because operations on a resource must not
     // overlap.
-    this.#last = finished.then((isDone) => (isDone ? this.#prune() : undefined));
+    this.#last = finished.then(async (isDone) => {
+      if (isDone) await this.#prune();
+      await this.#stopSpare();
+    });
     return finished;
   }
 
@@ -506,6 +520,12 @@ export class Executor {
 
   #abortPreparation(): void {
     if (this.#task?.isPreparing) this.#task.aborter.abort();
+  }
+
+  async #stopSpare(): Promise<void> {
+    const { pending, problem } = this.#journal;
+    if (this.#host.signal.aborted || (pending ?? problem) !== undefined) return;
+    await this.#changer.spare.stopIfUnused(this.#host.resource(this.name));
   }
 
   async #prune(): Promise<void> {

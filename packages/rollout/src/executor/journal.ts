@@ -17,7 +17,9 @@ export type Attempt = Readonly<z.output<typeof attemptSchema>>;
 
 /** A change in progress, persisted so that it can resume after a crash. */
 const pendingChangeSchema = z.object({
-  phase: z.enum(['activate', 'start', 'check']),
+  phase: z.enum(['spare', 'activate', 'start', 'check']),
+  /** Set if the old and the new version overlap. Only such a change has the phase `spare`. */
+  ports: z.object({ from: z.int(), to: z.int() }).optional(),
   /** The number of times that this phase has started. */
   times: z.int(),
   isRollingBack: z.boolean(),

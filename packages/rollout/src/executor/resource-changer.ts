@@ -1,4 +1,3 @@
-import { abortable } from '@tserf/agent/plugin';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { interruptedTwice } from '../protocol/messages.js';
@@ -9,13 +8,9 @@ import { awaitDrain, awaitRouting } from './balancer-waits.js';
 import { HaltedError, RestoredError } from './change-errors.js';
 import { CompanionError, overallHealth } from './companions.js';
 import { ChangeDowntime } from './downtime.js';
+import { HealthWatch } from './health-watch.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
-
-/**
- * Interval between health checks. A healthy service is considered failed after two consecutive
- * failed checks.
- */
-const checkMs = 1_000;
+import { planOverlap, Spare } from './overlap.js';
 
 /** How often a phase may start: an interrupted one runs again once. */
 const attemptsLimit = 2;
@@ -62,11 +57,13 @@ export class ResourceChanger {
   /** Whether a change has put the service back into rotation, and only watches its health. */
   isWatching = false;
   readonly downtime = new ChangeDowntime();
+  readonly spare: Spare;
 
   constructor(name: string, host: RolloutHost, journal: ChangeJournal) {
     this.#name = name;
     this.#host = host;
     this.#journal = journal;
+    this.spare = new Spare(host);
   }
 
   async uninstall(change: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
@@ -94,19 +91,19 @@ export class ResourceChanger {
     // Fail early if the disk is full. Failing later would restart the service needlessly.
     await this.#requireSpace(firstTry(spec));
     await this.#journal.assertWritable();
-    await this.#change(firstTry(spec), change);
+    await this.#change(await this.#planned(firstTry(spec), change), change);
   }
 
   /** Rolls back to the previous version. */
   async undo(change: ChangeContext): Promise<void> {
-    await this.#change(firstTry(this.#journal.before, true), change);
+    await this.#change(await this.#planned(firstTry(this.#journal.before, true), change), change);
   }
 
   /** Returns to the previous version if that was committed, and to no version otherwise. */
   async discard(change: ChangeContext): Promise<void> {
     const { before } = this.#journal;
     const committed = before?.envelope.commit === undefined ? undefined : before;
-    await this.#change(firstTry(committed, true), change);
+    await this.#change(await this.#planned(firstTry(committed, true), change), change);
   }
 
   /**
@@ -119,7 +116,11 @@ export class ResourceChanger {
     { keepsVersion }: { readonly keepsVersion: boolean },
   ): Promise<never> {
     const back = firstTry(keepsVersion ? this.#journal.actual : this.#journal.before);
-    throw await this.#rollBack({ ...back, keepsVersion }, failure, change);
+    throw await this.#rollBack(
+      await this.#planned({ ...back, keepsVersion }, change),
+      failure,
+      change,
+    );
   }
 
   /** Resumes a change that a stop or a crash has interrupted. */
@@ -135,14 +136,21 @@ export class ResourceChanger {
     throw await this.#rollBack(pending, new StepError(failure.message, failure.output), change);
   }
 
+  /** Lets the versions overlap if they can. */
+  async #planned(pending: PendingChange, change: ChangeContext): Promise<PendingChange> {
+    const { ports } = await planOverlap(this.#host, change.resource, pending.spec);
+    return ports === undefined ? pending : { ...pending, phase: 'spare', ports };
+  }
+
   async #change(pending: PendingChange, change: ChangeContext): Promise<void> {
     try {
       await this.#switchTo(pending, change);
     } catch (error) {
-      const back = this.#backFrom(pending);
+      const reached = this.#journal.pending;
+      const back = { ...this.#backFrom(pending), ...backToOldPort(reached ?? pending) };
       if (!change.signal.aborted) throw await this.#rollBack(back, error, change);
       const halted = new HaltedError('untouched');
-      if (this.#journal.pending === undefined) throw halted;
+      if (reached === undefined) throw halted;
       throw await this.#rollBack({ ...back, isHalted: true }, halted, change);
     }
     await this.#journal.confirm(pending.spec);
@@ -152,49 +160,73 @@ export class ResourceChanger {
     return { ...firstTry(this.#journal.actual), keepsVersion: isSame(spec, this.#journal.actual) };
   }
 
+  /** Runs the phases of a change, from the one that `pending` has reached. */
   async #switchTo(pending: PendingChange, change: ChangeContext): Promise<void> {
-    const { spec, phase, times, isRollingBack } = pending;
+    const { spec, phase, times, isRollingBack, ports } = pending;
     const { resource } = change;
     const version = spec?.content === undefined ? undefined : spec;
     const markers = this.#host.restartMarkers(this.#name);
-    const step = { ...change, isRollingBack };
+    const step = { ...change, isRollingBack, toPort: ports?.to };
+    const begin = (next: PendingChange['phase']) =>
+      this.#countAttempt({ ...pending, phase: next, times: next === phase ? times : 0 }, change);
     const agentRestarts = phase === 'start' ? await markers.count() : 0;
     if (times - agentRestarts >= attemptsLimit) throw new StepError(interruptedTwice);
     change.signal.throwIfAborted();
-    await change.setSwitching(true);
-    if (phase !== 'check') await awaitDrain(this.#host, resource, change);
-    if (phase === 'activate') {
+    if (ports === undefined) {
+      await change.setSwitching(true);
+      if (phase !== 'check') await awaitDrain(this.#host, resource, change);
+    } else if (phase === 'spare' && version !== undefined) {
+      await begin('spare');
+      await this.#write(pending, change, () => this.spare.start(resource, version, ports.to, step));
+    }
+    if (phase === 'spare' || phase === 'activate') {
       // A rollback that cannot be recorded starts over after each restart. Only its markers keep it
       // from restarting the agent forever.
       if (!(isRollingBack && this.#journal.isOutdated)) await markers.clear();
-      await this.#countAttempt(pending, change);
+      await begin('activate');
+      this.spare.markUsed();
       await this.#write(pending, change, () => resource.activate(version, step));
     }
     if (phase !== 'check') {
-      await this.#countAttempt(
-        { ...pending, phase: 'start', times: phase === 'start' ? times : 0 },
-        change,
-      );
+      if (ports !== undefined) await this.#moveTraffic(pending, step);
+      await begin('start');
       const restartMarkerOf = (command: string) =>
         markers.pathOf(`${isRollingBack ? 'back' : 'forward'} ${command}`);
       await this.#start(version, { ...step, restartMarkerOf });
     }
     await this.#requireSpace(pending);
     await this.#record({ ...pending, phase: 'check', times: 0 }, change);
+    await this.#check(pending, step);
+  }
+
+  async #moveTraffic({ failure }: PendingChange, change: ChangeContext): Promise<void> {
+    // This publishes the new port.
+    await change.setSwitching(false);
+    const problem = await this.spare.awaitMove(change.resource, change);
+    // After a failure, there is nowhere else to go. Both instances run until the pool has moved.
+    if (problem !== undefined && failure === undefined)
+      throw new StepError(`the traffic did not move to port ${change.toPort}: ${problem}`);
+  }
+
+  async #check(pending: PendingChange, change: ChangeContext): Promise<void> {
+    const { resource } = change;
     // Undoing the first version may leave nothing to check.
-    const isChecked = version !== undefined || !(await resource.isEmpty?.());
-    const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    if (isChecked) await this.#awaitHealth(step, { timeoutMs, isStarting: true });
+    const isChecked = pending.spec?.content !== undefined || !(await resource.isEmpty?.());
+    const watch = isChecked ? this.#healthWatch(change) : undefined;
+    const overlaps = pending.ports !== undefined;
+    const isBackOnOldPort = overlaps && pending.failure !== undefined;
+    // After a reboot, both instances are starting.
+    await watch?.untilHealthy({ isServing: overlaps && !isBackOnOldPort && !change.isResuming });
     this.isUnhealthy = false;
     await change.setSwitching(false);
     // The previous version has already proven itself, and someone is waiting for the rollout to end.
-    if (!isChecked || change.awaitsRelease || pending.isHalted) return;
+    if (!isChecked || change.awaitsRelease || pending.isHalted || isBackOnOldPort) return;
     this.isWatching = true;
     try {
       const routed = () =>
-        awaitRouting(this.#host, resource, change, () => this.#awaitHealth(step, {}));
+        awaitRouting(this.#host, resource, change, async () => watch?.staysHealthy(0));
       await routed();
-      await this.#awaitHealth(step, { forMs: healthyForMs });
+      await watch?.staysHealthy(resource.health?.healthyForMs ?? 0);
       await routed();
     } finally {
       this.isWatching = false;
@@ -208,7 +240,8 @@ export class ResourceChanger {
       await this.#runToEnd(change, () => resource.start(version, change));
     } catch (error) {
       // A service that needs no drain usually survives a failed reload, so only its check can tell.
-      if (resource.drainMs !== undefined) this.downtime.observe(resource.service, beganMs);
+      if (resource.drainMs !== undefined && change.toPort === undefined)
+        this.downtime.observe(resource.service, beganMs);
       // Ignore the failure if the service has no release yet. There may be nothing to reload, and
       // failing would block the first release, which waits for this change.
       if (!change.awaitsRelease || change.signal.aborted) throw error;
@@ -261,45 +294,16 @@ export class ResourceChanger {
     return this.#journal.enter({ ...pending, attempt });
   }
 
-  /**
-   * Resolves once the service has been healthy for `forMs`. Rejects once it has been unhealthy for
-   * `timeoutMs`.
-   */
-  async #awaitHealth(
-    { resource, isRollingBack, awaitsRelease, enter, signal }: ChangeContext,
-    { forMs = 0, timeoutMs = checkMs, isStarting = false },
-  ): Promise<void> {
+  /** Undefined if there is nothing to check. */
+  #healthWatch(change: ChangeContext): HealthWatch | undefined {
+    const { resource, isRollingBack, awaitsRelease } = change;
     // There is nothing further to go back to, so a companion must not keep the service drained.
     const health = isRollingBack ? resource.health : overallHealth(resource);
-    let wasHealthy = false;
-    const beganMs = this.#host.nowMs();
-    let sinceMs = beganMs;
-    while (health !== undefined && !awaitsRelease) {
-      const checkedMs = this.#host.nowMs();
-      const problem = await abortable(signal, () => health.check(signal)).then(
-        () => undefined,
-        stepError,
-      );
-      signal.throwIfAborted();
-      const isHealthy = problem === undefined;
+    if (health === undefined || awaitsRelease) return undefined;
+    return new HealthWatch(this.#host, health, change, (problem, atMs) => {
       const failing = problem instanceof CompanionError ? problem.service : resource.service;
-      this.downtime.observe(isHealthy ? undefined : failing, checkedMs);
-      if (isHealthy !== wasHealthy) sinceMs = this.#host.nowMs();
-      wasHealthy = isHealthy;
-      const passedMs = this.#host.nowMs() - sinceMs;
-      if (isHealthy && passedMs >= forMs) return;
-      if (!isHealthy && passedMs >= timeoutMs) {
-        // The check's output says that the service fails, and its log may say why.
-        const output = [problem.output, await health.output(signal)].filter(Boolean).join('\n');
-        const summary = isStarting
-          ? `not healthy after ${timeoutMs / 1_000} s`
-          : `became unhealthy after ${Math.round((sinceMs - beganMs) / 1_000)} s`;
-        throw new StepError(`${summary}: ${problem.message}`, output);
-      }
-      const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
-      enter(isHealthy ? `healthy for ${seconds}` : `not healthy yet: ${problem.message}`);
-      await pauseStep(this.#host, checkMs, signal);
-    }
+      this.downtime.observe(problem && failing, atMs);
+    });
   }
 
   /**
@@ -346,10 +350,21 @@ export class ResourceChanger {
   }
 }
 
+/** If the versions overlap, the old one is still running, and may never have lost its visitors. */
+function backToOldPort({ phase, ports }: PendingChange): Partial<PendingChange> {
+  if (ports === undefined) return {};
+  return {
+    phase: phase === 'spare' ? 'check' : 'activate',
+    ports: { from: ports.to, to: ports.from },
+  };
+}
+
 async function describeRollback(
-  { spec, keepsVersion }: PendingChange,
+  { spec, keepsVersion, phase, ports }: PendingChange,
   resource: ManagedResource,
 ): Promise<string> {
+  if (spec !== undefined && ports !== undefined && phase === 'check')
+    return `${spec.version} is still serving`;
   if (spec !== undefined)
     return keepsVersion ? `${spec.version} is running as before` : `rolled back to ${spec.version}`;
   const state = await resource.describeUndo?.().catch(() => undefined);

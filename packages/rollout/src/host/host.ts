@@ -105,7 +105,7 @@ export interface RolloutHost {
    */
   declare(services: readonly ManagedService[]): Promise<void>;
   /** Asks the load balancers what they do with one of this node's services. */
-  routing(service: string): Promise<Routing>;
+  routing(service: string, nextPort?: number): Promise<Routing>;
   /**
    * Returns some live members that have a version's files, or just this node if it has them.
    * Undefined if the version has no manifest.

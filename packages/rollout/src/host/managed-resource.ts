@@ -1,6 +1,6 @@
 import type { SettingDigests } from '@tserf/agent/plugin';
 import type { Spec } from '../protocol/spec.js';
-import type { Preview, ResourceHealth, StepContext } from '../resource/resource.js';
+import type { Overlap, Preview, ResourceHealth, StepContext } from '../resource/resource.js';
 
 /** The context that the engine passes to a step. */
 export type EngineStep = Omit<StepContext, 'fetchFiles'>;
@@ -25,6 +25,7 @@ export interface ManagedResource {
   readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
   readonly drainMs: number | undefined;
   readonly port?: number | undefined;
+  readonly overlap?: Overlap<Spec, EngineStep> | undefined;
   readonly settings?: SettingDigests | undefined;
   prune(specs: readonly Spec[]): Promise<void>;
   find(version: string): Promise<Spec['content']>;

@@ -3,7 +3,7 @@ import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
-import type { AcceptedSpec, Resource, StepContext } from '../resource/resource.js';
+import type { AcceptedSpec, Overlap, Resource, StepContext } from '../resource/resource.js';
 import { problemWith } from './validate.js';
 
 /**
@@ -41,6 +41,18 @@ export function manageResource(
     await resource.migrate?.(accepted(spec), stepFor(spec, step));
   }
 
+  function manageOverlap(overlap: Overlap): ManagedResource['overlap'] {
+    return {
+      plan: (spec) => overlap.plan(accepted(spec)),
+      startSpare: (spec, port, step) =>
+        overlap.startSpare(accepted(spec), port, stepFor(spec, step)),
+      get spare() {
+        return overlap.spare;
+      },
+      stopSpare: (signal) => overlap.stopSpare(signal),
+    };
+  }
+
   return {
     async refuses(spec) {
       if (spec.content === undefined) return 'the spec has no content';
@@ -73,6 +85,9 @@ export function manageResource(
     },
     get port() {
       return resource.port;
+    },
+    get overlap() {
+      return resource.overlap && manageOverlap(resource.overlap);
     },
     get settings() {
       return resource.settings;

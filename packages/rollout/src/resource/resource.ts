@@ -87,6 +87,8 @@ export interface Resource<C extends Content = Content> {
    * new one is published at the latest when the change has passed its first health check.
    */
   readonly port?: number | undefined;
+  /** Lets a new version start beside the running one, if the load balancers follow `port`. */
+  readonly overlap?: Overlap<AcceptedSpec<C>> | undefined;
   /** Digests of the settings that should be the same on all nodes of the `service`. */
   readonly settings?: SettingDigests | undefined;
   /**
@@ -134,6 +136,26 @@ export interface Resource<C extends Content = Content> {
 
 type MaybePromise<T> = T | Promise<T>;
 
+/**
+ * Runs a second instance of a service, the **spare**, so that a change needs no drain. The engine
+ * starts the new version as the spare, and checks it. It then calls `activate` and `start` with
+ * {@link StepContext.toPort}, which makes the old instance the spare. If the change fails after that,
+ * it calls both again with the old port. Both instances must survive a reboot.
+ */
+export interface Overlap<S = AcceptedSpec, Step = StepContext> {
+  /**
+   * Returns the port that a version would start on, or why it cannot run beside the current one. It
+   * has no side effects. Until the version is prepared, the answer may be a guess.
+   */
+  plan(spec: S): Promise<{ readonly port: number } | { readonly obstacle: string }>;
+  /** Starts a prepared version as the spare, in place of any earlier one. Nothing in use changes. */
+  startSpare(spec: S, port: number, step: Step): Promise<void>;
+  /** Undefined once the spare has been stopped. */
+  readonly spare: { readonly version: string; readonly health: ResourceHealth } | undefined;
+  /** Stops the spare, with its usual time to finish. */
+  stopSpare(signal: AbortSignal): Promise<void>;
+}
+
 /** What a rollout would do on this node. */
 export interface Preview {
   /**
@@ -175,6 +197,11 @@ export interface StepContext {
    * Set if the agent restarted during this change, so the step may already be partly or fully done.
    */
   readonly isResuming?: boolean;
+  /**
+   * Set in `activate` and `start` if the version already runs on this port, and must keep running.
+   * After `activate`, it must be the resource's `port`. See {@link Overlap}.
+   */
+  readonly toPort?: number | undefined;
   /** Set in `start`, for {@link runStepCommand}. */
   readonly restartMarkerOf?: (command: string) => string;
   /** Reports the current phase to the operator, such as `installing`. */
@@ -232,6 +259,8 @@ export interface ResourceHealth {
    * response time and a warning.
    */
   check(signal: AbortSignal): RunningCheck;
+  /** Whether the service has exited so often since `start` that it is pointless to wait for it. */
+  keepsExiting?(signal: AbortSignal): Promise<boolean>;
   /** Returns the service's recent output, which is shown if it does not become healthy. */
   output(signal: AbortSignal): Promise<string>;
 }

@@ -1,0 +1,134 @@
+// See docs/internals/protocol/rollouts.md, "Overlapping versions".
+
+import { abortable, type Routing, reasonOf } from '@tserf/agent/plugin';
+import { pauseStep, type RolloutHost } from '../host/host.js';
+import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
+import type { Spec } from '../protocol/spec.js';
+import { StepError } from '../resource/resource.js';
+import { HealthWatch } from './health-watch.js';
+import type { PendingChange } from './journal.js';
+
+type OverlapPlan =
+  | { readonly ports: NonNullable<PendingChange['ports']> }
+  /** There is no obstacle to name if the resource can never overlap, or has no visitors. */
+  | { readonly ports?: undefined; readonly obstacle?: string };
+
+const pollMs = 100;
+
+/** How long the load balancers have to move to another port. */
+const moveLimitMs = 15_000;
+
+/** For this long after its start, an agent may not have heard of its load balancers. */
+const discoveryMs = 30_000;
+
+/** Decides whether a version would start beside the running one. Takes at most 1.5 s. */
+export async function planOverlap(
+  host: RolloutHost,
+  resource: ManagedResource,
+  spec: Spec | undefined,
+): Promise<OverlapPlan> {
+  const { overlap, service, port: from } = resource;
+  if (overlap === undefined || service === undefined || spec?.content === undefined) return {};
+  if (await resource.isEmpty?.()) return {};
+  const [routing, plan] = await Promise.all([host.routing(service), overlap.plan(spec)]);
+  if (routing.isUnused) return {};
+  const obstacle = routingObstacle(routing);
+  if (obstacle !== undefined) return { obstacle };
+  if ('obstacle' in plan) return plan;
+  return from === undefined ? {} : { ports: { from, to: plan.port } };
+}
+
+/** Starts a resource's spare instance, and stops it once no load balancer can be using it. */
+export class Spare {
+  /** Why the spare is still running after a change. */
+  problem: string | undefined;
+  readonly #host: RolloutHost;
+  readonly #createdMs: number;
+  /** When the spare last got a new request. Undefined if it may still get some. */
+  #lastUsedMs: number | 'never' | undefined;
+
+  constructor(host: RolloutHost) {
+    this.#host = host;
+    this.#createdMs = host.nowMs();
+  }
+
+  /** Resolves once the version is fit for visitors. */
+  async start(
+    resource: ManagedResource,
+    spec: Spec,
+    port: number,
+    step: EngineStep,
+  ): Promise<void> {
+    const { overlap, service } = resource;
+    this.#lastUsedMs = 'never';
+    this.problem = undefined;
+    await overlap?.startSpare(spec, port, step);
+    const health = overlap?.spare?.health;
+    if (health === undefined || service === undefined)
+      throw new StepError('its settings have changed, so that it can no longer run twice');
+    await new HealthWatch(this.#host, health, step).untilHealthy();
+    const routing = await abortable(step.signal, () => this.#host.routing(service, port));
+    if (routing.state === 'unreachable') throw new StepError(routing.reason);
+  }
+
+  /** Call this before the instance that has the visitors becomes the spare. */
+  markUsed(): void {
+    this.#lastUsedMs = undefined;
+  }
+
+  /** Waits for the pools to move to the published port. Resolves to why a live one has not. */
+  async awaitMove(
+    { service = '' }: ManagedResource,
+    step: EngineStep,
+  ): Promise<string | undefined> {
+    const host = this.#host;
+    const untilMs = host.nowMs() + moveLimitMs;
+    step.enter('moving the traffic');
+    for (;;) {
+      const { port } = await abortable(step.signal, () => host.routing(service));
+      if (port?.state === 'followed') {
+        this.#lastUsedMs = host.nowMs();
+        return undefined;
+      }
+      if (host.nowMs() >= untilMs) return port?.state === 'moving' ? port.reason : undefined;
+      await pauseStep(host, pollMs, step.signal);
+    }
+  }
+
+  /** Stops the spare after its drain, or else sets `problem`. Never rejects. */
+  async stopIfUnused(resource: ManagedResource | undefined): Promise<void> {
+    try {
+      this.problem = resource && (await this.#stop(resource));
+    } catch (error) {
+      this.problem = `cannot stop its spare instance: ${reasonOf(error)}`;
+    }
+  }
+
+  async #stop({
+    overlap,
+    service = '',
+    drainMs = 0,
+  }: ManagedResource): Promise<string | undefined> {
+    const host = this.#host;
+    if (overlap?.spare === undefined) return undefined;
+    const { version } = overlap.spare;
+    if (this.#lastUsedMs === undefined) {
+      const { port } = await host.routing(service);
+      if (port === undefined && host.nowMs() - this.#createdMs < discoveryMs) return undefined;
+      if (port?.state === 'moving' || port?.state === 'unknown')
+        return `visitors may still get ${version}, because ${port.reason}`;
+      this.#lastUsedMs = host.nowMs();
+    }
+    const leftMs = this.#lastUsedMs === 'never' ? 0 : this.#lastUsedMs + drainMs - host.nowMs();
+    if (leftMs > 0) await pauseStep(host, leftMs, host.signal);
+    await overlap.stopSpare(host.signal);
+    return undefined;
+  }
+}
+
+function routingObstacle({ state, reason, port }: Routing): string | undefined {
+  if (port === undefined) return 'no load balancer follows its port';
+  if (port.state !== 'followed') return port.reason;
+  // A rejection after the switch could not be blamed on the new version.
+  return state === 'rejected' || state === 'unreachable' ? reason : undefined;
+}
