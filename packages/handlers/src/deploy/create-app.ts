@@ -37,6 +37,9 @@ export function createApp(context: AppContext, entry: Layer, files: AppFiles): A
       return settings.options;
     },
     optionsOf: (release) => settings.optionsOf(release),
+    get spare() {
+      return settings.spare;
+    },
   };
   const runtimes = new Map<string, Runtime>();
 

@@ -39,19 +39,31 @@ export class AppState {
 
   /** Returns the settings that applying a spec leads to. */
   async desired(spec: AcceptedSpec, step: StepContext): Promise<Settings> {
-    const release = await this.defined(await this.releaseFor(spec), step);
+    const release = await this.#defined(await this.releaseFor(spec), step);
     const isSupervised = release.location.runtime === 'systemd';
     const problem = isSupervised ? combinationProblem(this.#entry, release.definition) : undefined;
     if (problem !== undefined) throw new StepError(problem);
     return this.#settings.desired(release);
   }
 
-  /** Adds a release's definition. One that is on record needs no files, so a rollback never waits. */
-  async defined(release: Release, step: StepContext): Promise<Release> {
-    if (release.location.runtime !== 'systemd') return release;
-    const known = [this.#list.find(release), ...this.#settings.recorded].find(
+  /** Returns the settings that a rollback to a spec leads to. */
+  async lastHealthy(spec: AcceptedSpec, step: StepContext): Promise<Settings> {
+    return this.#settings.lastHealthy(
+      await this.#defined({ ...spec, location: this.#location }, step),
+    );
+  }
+
+  /** Returns the record of a release, which has its definition. */
+  recorded(release: Release): Release | undefined {
+    return [this.#list.find(release), ...this.#settings.recorded].find(
       (each) => each && isSameRelease(each, release) && isSameVersion(each, release),
     );
+  }
+
+  /** Adds a release's definition. One that is on record needs no files, so a rollback never waits. */
+  async #defined(release: Release, step: StepContext): Promise<Release> {
+    if (release.location.runtime !== 'systemd') return release;
+    const known = this.recorded(release);
     return {
       ...release,
       definition: known ? known.definition : await fetchDefinition(release, step),

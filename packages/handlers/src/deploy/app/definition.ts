@@ -13,6 +13,7 @@ import {
   layerShape,
   type OptionProblem,
 } from './options.js';
+import { assignedSparePort } from './ports.js';
 
 /** The agent parses the file on its main thread, and the worst case takes quadratic time. */
 export const definitionLimitBytes = 16 * 1_024;
@@ -34,6 +35,7 @@ export const definableOptions: readonly string[] = [
   'health_timeout',
   'healthy_for',
   'drain',
+  'overlap',
   'stop_timeout',
   'command_timeout',
 ] satisfies (keyof AppOptions)[];
@@ -89,6 +91,7 @@ export function resolveOptions(
     ...options,
     run,
     port,
+    spare_port: port && (entry.port === undefined ? assignedSparePort(port) : entry.spare_port),
     health: withPort(isAboutOtherNodes ? entry.health : options.health, port),
   };
 }

@@ -30,7 +30,17 @@ export function healthPathOf(check: Check | undefined): string | undefined {
 export function withPort(check: Check | undefined, port: number | undefined): Check | undefined {
   const path = healthPathOf(check);
   if (check === undefined || path === undefined) return check;
-  return port === undefined ? undefined : { ...check, http: `http://127.0.0.1:${port}${path}` };
+  return port === undefined ? undefined : { ...check, http: originOf(port) + path };
+}
+
+/** Returns the path that a check requests, provided that it does so on this port of this node. */
+export function pathOn(check: Check | undefined, port: number | undefined): string | undefined {
+  if (port === undefined || !check?.http?.startsWith(`${originOf(port)}/`)) return undefined;
+  return check.http.slice(originOf(port).length);
+}
+
+export function originOf(port: number): string {
+  return `http://127.0.0.1:${port}`;
 }
 
 function expandPaths(check: unknown): unknown {

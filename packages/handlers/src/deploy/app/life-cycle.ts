@@ -17,6 +17,7 @@ import type { AppConsole } from './console.js';
 import { definitionDiff, processProblem } from './definition.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
+import { AppOverlap } from './overlap.js';
 import { assertPortIsFree } from './port-conflicts.js';
 import { companionsOf, mainServiceOf, separatedData } from './processes.js';
 import {
@@ -55,6 +56,7 @@ export class App implements Resource {
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
   readonly #state: AppState;
+  readonly #overlap: AppOverlap;
   /**
    * The spec that was most recently prepared and has not run since. `prepare` runs twice per spec,
    * and uses this to avoid repeating the work.
@@ -69,6 +71,15 @@ export class App implements Resource {
     this.#list = parts.list;
     this.#settings = parts.settings;
     this.#state = new AppState(entry, parts);
+    this.#overlap = new AppOverlap(context, {
+      state: this.#state,
+      settings: parts.settings,
+      needsRepair: ({ id, version }) =>
+        this.#prepared?.id === id &&
+        this.#prepared.damage !== undefined &&
+        version === parts.settings.active?.version,
+      beforeStart: (settings, step) => this.#beforeStart(settings, step),
+    });
   }
 
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {
@@ -133,6 +144,7 @@ export class App implements Resource {
   async activate(spec: AcceptedSpec | undefined, context: StepContext): Promise<void> {
     const prepared = this.#prepared;
     this.#prepared = undefined;
+    if (context.toPort !== undefined) return this.#switchTo(context.toPort, context);
     if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
 
     const step = { ...context, spec };
@@ -145,11 +157,7 @@ export class App implements Resource {
       if (damage !== undefined) await runtime.repair?.(settings, step, damage);
     }
     await this.#settings.activate(settings, current);
-    const state = this.#list.find(settings)?.state;
-    if (state === 'prepared') await runtime.beforeFirstStart?.(settings, step);
-    if (state !== 'good') await this.#list.put(settings, 'tried');
-    if (state !== 'prepared')
-      await this.#touch(settings, step.isReconciling ? Date.now() : spec.atMs, step);
+    await this.#beforeStart(settings, step);
     await runtime.select(settings, step);
   }
 
@@ -265,6 +273,11 @@ export class App implements Resource {
   get port(): number | undefined {
     if (this.service !== this.#context.name) return undefined;
     return (this.#settings.active ?? this.#entry).port;
+  }
+
+  get overlap(): Resource['overlap'] {
+    const hasVisitors = this.service === this.#context.name;
+    return hasVisitors && this.#state.runtime.startSpare ? this.#overlap : undefined;
   }
 
   /** The jobs of the release that this node runs. */
@@ -394,17 +407,33 @@ export class App implements Resource {
     return runtime.verify(settings, step);
   }
 
+  async #beforeStart(settings: Settings, step: InstallStep): Promise<void> {
+    this.#prepared = undefined;
+    if (step.isRollingBack) return this.#touch(settings, Date.now(), step);
+    const state = this.#list.find(settings)?.state;
+    if (state === 'prepared')
+      await this.#runtimeAt(settings.location).beforeFirstStart?.(settings, step);
+    if (state !== 'good') await this.#list.put(settings, 'tried');
+    if (state !== 'prepared')
+      await this.#touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
+  }
+
+  async #switchTo(port: number, step: StepContext): Promise<void> {
+    const { active, spare } = this.#settings;
+    if (step.isRollingBack && active && spare?.port === port && !isSameRelease(active, spare))
+      await this.#list
+        .put(active, 'tried')
+        .catch((error) => this.#warn('cannot record the rollback', error));
+    await this.#overlap.switchTo(port, step);
+  }
+
   /**
    * Returns to a release, with the settings that it was last healthy with. It continues if it
    * cannot update the records, because the failed release may have filled the disk.
    */
   async #rollBack(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
     const failed = this.#settings.active;
-    const settings =
-      spec &&
-      (await this.#settings.lastHealthy(
-        await this.#state.defined({ ...spec, location: this.#location }, step),
-      ));
+    const settings = spec && (await this.#state.lastHealthy(spec, step));
     const runtime = settings && this.#runtimeAt(settings.location);
     const warn = (error: unknown) => this.#warn('cannot record the rollback', error);
     if (failed !== undefined) {
@@ -435,6 +464,8 @@ export class App implements Resource {
   async #delete(releases: readonly Release[]): Promise<void> {
     for (const release of releases) {
       try {
+        const { spare } = this.#settings;
+        if (spare !== undefined && isSameRelease(spare, release)) continue;
         if (await this.#state.isCurrent(release)) continue;
         const kept = this.#list.all.filter((other) => !isSameRelease(other, release));
         await this.#runtimeAt(release.location).delete(release, kept);

@@ -74,6 +74,8 @@ const jobSchema = z.strictObject({
 
 export type Job = Readonly<z.output<typeof jobSchema>>;
 
+const portSchema = z.int().min(1).max(65_535).optional();
+
 const dirsSchema = z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).max(100);
 
 const appFieldsSchema = z.strictObject({
@@ -89,13 +91,17 @@ const appFieldsSchema = z.strictObject({
     .describe(
       'The processes of `run` that this node runs, such as `[worker]`. By default, it runs all.',
     ),
-  port: z
-    .int()
-    .min(1)
-    .max(65_535)
-    .optional()
+  port: portSchema.describe(
+    'The port on which the app serves. The node publishes it for load balancers and DNS, and passes it on as `PORT`, except to a container. If tserf runs the app, it assigns one by default.',
+  ),
+  spare_port: portSchema.describe(
+    'A second port, on which a new release starts beside the running one. The two ports then swap roles. If you set `port` without it, the app stays on that port, and each change restarts it.',
+  ),
+  overlap: z
+    .boolean()
+    .default(true)
     .describe(
-      'The port on which the app serves. The node publishes it for load balancers and DNS, and passes it on as `PORT`, except to a container. If tserf runs the app, it assigns one by default.',
+      "Whether a new release may start beside the running one, so that a change loses no request. It takes a load balancer that follows the app's port. Turn it off for an app that cannot run twice.",
     ),
   stop_timeout: duration()
     .refine((timeoutMs) => timeoutMs <= stopLimitMs, 'must be at most 10m')
@@ -228,6 +234,8 @@ export function kindOf({ dir, image }: Layer): Kind {
 /** Options that apply only to some kinds of app. */
 const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
   processes: ['run'],
+  spare_port: ['run'],
+  overlap: ['run'],
   stop_timeout: ['run'],
   jobs: ['run'],
   writable: ['run'],
@@ -273,6 +281,8 @@ export function* layerProblems(app: Layer): Generator<OptionProblem> {
       path: ['health'],
       message: "is a path, which needs 'port' (to run a program, write { command: … })",
     };
+  if (app.spare_port !== undefined && (app.port ?? app.spare_port) === app.spare_port)
+    yield { path: ['spare_port'], message: "needs 'port', with another number" };
   for (const name of Object.keys(app.jobs ?? {}))
     if (Object.hasOwn(app.run ?? {}, name))
       yield { path: ['jobs', name], message: 'is also the name of a process' };
@@ -345,12 +355,17 @@ export const optionsSchema = z
     { path: ['apps'], error: 'each app needs its own directory' },
   )
   .superRefine(({ apps }, context) => {
-    for (const [name, { port }] of Object.entries(apps)) {
-      const first = Object.keys(apps).find((other) => apps[other]?.port === port);
-      if (port === undefined || first === name) continue;
-      const message = `is already the port of ${first}`;
-      context.addIssue({ code: 'custom', path: ['apps', name, 'port'], message });
-    }
+    const owners = new Map<number, string>();
+    for (const [name, entry] of Object.entries(apps))
+      for (const key of ['port', 'spare_port'] as const) {
+        const port = entry[key];
+        if (port === undefined) continue;
+        const owner = owners.get(port) ?? name;
+        owners.set(port, owner);
+        if (owner === name) continue;
+        const message = `is already the port of ${owner}`;
+        context.addIssue({ code: 'custom', path: ['apps', name, key], message });
+      }
   })
   .superRefine(({ apps }, context) => {
     const message =

@@ -2,9 +2,13 @@
 
 import { createHash } from 'node:crypto';
 import { byCodePoint } from '@tserf/agent/plugin';
-import { kindOf, type Layer } from './options.js';
+import { originOf, pathOn } from './health-path.js';
+import { type AppOptions, kindOf, type Layer } from './options.js';
 
-/** Below the ports that systems use for outgoing connections, and those of Kubernetes. */
+/**
+ * Below the ports that systems use for outgoing connections, and those of Kubernetes. As many spare
+ * ports follow.
+ */
 const portRange = { first: 23_000, count: 500 };
 
 export interface PortUser {
@@ -23,13 +27,20 @@ export async function assignPorts(
   apps: readonly PortUser[],
   isFree: (port: number) => Promise<boolean>,
 ): Promise<ReadonlyMap<string, number>> {
-  const taken = new Set(apps.flatMap(({ entry, activePort }) => [entry.port, activePort]));
+  const taken = new Set(
+    apps.flatMap(({ entry, activePort }) => [entry.port, entry.spare_port, activePort]),
+  );
   const assigned = new Map<string, number>();
+  const isAvailable = async (port: number) => !taken.has(port) && (await isFree(port));
 
   async function choose({ name, activePort }: PortUser): Promise<number | undefined> {
     const candidates = candidatesFor(name);
-    if (activePort !== undefined && candidates.includes(activePort)) return activePort;
-    for (const port of candidates) if (!taken.has(port) && (await isFree(port))) return port;
+    const kept = candidates.find(
+      (port) => port === activePort || assignedSparePort(port) === activePort,
+    );
+    if (kept !== undefined) return kept;
+    for (const port of candidates)
+      if ((await isAvailable(port)) && (await isAvailable(assignedSparePort(port)))) return port;
     return undefined;
   }
 
@@ -40,6 +51,23 @@ export async function assignPorts(
     if (port !== undefined) assigned.set(app.name, port);
   }
   return assigned;
+}
+
+/** Returns the spare port that goes with an assigned port. */
+export function assignedSparePort(port: number): number {
+  return port + portRange.count;
+}
+
+/** Swaps an app's ports if `wanted` is the spare one, and points its health check there. */
+export function onPort<T extends Pick<AppOptions, 'port' | 'spare_port' | 'health'>>(
+  settings: T,
+  wanted: number | undefined,
+): T {
+  const { port, spare_port, health } = settings;
+  if (wanted === undefined || wanted !== spare_port) return settings;
+  const path = pathOn(health, port);
+  const moved = path && { health: { ...health, http: originOf(wanted) + path } };
+  return { ...settings, port: wanted, spare_port: port, ...moved };
 }
 
 function candidatesFor(app: string): number[] {

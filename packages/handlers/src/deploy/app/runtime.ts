@@ -58,12 +58,15 @@ export interface Runtime {
    *   was installed by other means selects that again.
    */
   deselect(signal: AbortSignal, replaced: string | undefined): Promise<void>;
-  /** Starts or restarts what is selected. */
+  /** Starts or restarts what is selected, except for an instance that runs on `step.toPort`. */
   start(settings: Settings, step: StepContext): Promise<void>;
+  /** Starts the part of a release that gets requests, beside what is selected. See `Overlap`. */
+  startSpare?(settings: Settings, step: StepContext): Promise<void>;
+  stopSpare?(settings: Settings, signal: AbortSignal): Promise<void>;
   /**
    * The check of the main process. See `mainProcessOf`.
    *
-   * @param running Returns the settings for commands.
+   * @param running Returns the settings of the instance to check.
    */
   health(check: AppOptions['health'], running: RunningSettings): ResourceHealth | undefined;
   /** The check of one of the other processes, which passes while it keeps running. */
@@ -111,6 +114,8 @@ export interface RuntimeContext {
   /** The options for the active release. */
   readonly options: RuntimeOptions;
   optionsOf(release: Release): RuntimeOptions;
+  /** The settings of the spare instance, if there is one. */
+  readonly spare: Settings | undefined;
 }
 
 /** The configured options, without those that a runtime must take from a release's settings. */

@@ -11,10 +11,12 @@ import {
   validEntries,
   z,
 } from '@tserf/agent/plugin';
+import type { StepContext } from '@tserf/rollout';
 import type { AppContext } from './app.js';
 import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
 import { type AppOptions, defaultOptions, type Layer } from './options.js';
+import { onPort } from './ports.js';
 import {
   type Current,
   isSameRelease,
@@ -49,6 +51,9 @@ const settingsSchema = releaseSchema.extend({
   /** The commands of this node's processes, by name. */
   run: z.record(z.string(), z.string()).optional(),
   port: z.int().optional(),
+  spare_port: z.int().optional(),
+  /** Whether the app serves from the second of its two instances. */
+  isSecond: z.boolean().optional(),
   /** In milliseconds. */
   stop_timeout: z.number(),
   command: z.string().optional(),
@@ -78,11 +83,15 @@ type ActiveSettings = Readonly<z.output<typeof activeSchema>>;
 const recordSchema = z.object({
   /** The settings that the app was last started with. */
   active: activeSchema.optional(),
+  /** The settings of the instance that runs beside the active one, around a change. */
+  spare: activeSchema.optional(),
   /** The last healthy settings of the two most recent versions, oldest first. */
   healthy: z.array(settingsSchema),
 });
 
 type SettingsRecord = Readonly<z.output<typeof recordSchema>>;
+
+type Direction = Pick<StepContext, 'isRollingBack'>;
 
 export const settingsFormat: StateFormat<SettingsRecord> = {
   version: 1,
@@ -91,6 +100,7 @@ export const settingsFormat: StateFormat<SettingsRecord> = {
   empty: { healthy: [] },
   salvage: (data) => ({
     active: activeSchema.safeParse(Object(data).active).data,
+    spare: activeSchema.safeParse(Object(data).spare).data,
     healthy: validEntries(settingsSchema, Object(data).healthy),
   }),
   remedy: 'correct or delete it, then restart the agent and the app',
@@ -106,7 +116,7 @@ export class AppSettings {
   readonly #context: AppContext;
   readonly #entry: Layer;
   /** By definition, or by the entry for releases that have none. */
-  readonly #resolved = new WeakMap<Definition | Layer, AppOptions>();
+  readonly #resolved = new WeakMap<Definition | Layer, Record<'given' | 'swapped', AppOptions>>();
   readonly #file: StateFile<SettingsRecord>;
 
   constructor(context: AppContext, entry: Layer, file: StateFile<SettingsRecord>) {
@@ -120,10 +130,14 @@ export class AppSettings {
     return this.#file.salvaged.active;
   }
 
-  /** The active settings, and those that a rollback may restore. */
+  get spare(): ActiveSettings | undefined {
+    return this.#file.salvaged.spare;
+  }
+
+  /** The settings that are in use, and those that a rollback may restore. */
   get recorded(): readonly Settings[] {
-    const { active, healthy } = this.#file.salvaged;
-    return active === undefined ? healthy : [active, ...healthy];
+    const { active, spare, healthy } = this.#file.salvaged;
+    return [active, spare, ...healthy].filter((each) => each !== undefined);
   }
 
   /** The configured options for the active release. */
@@ -131,14 +145,20 @@ export class AppSettings {
     return this.optionsOf(this.active);
   }
 
-  /** The options that the node's entry and a release's definition add up to. */
-  optionsOf({ definition }: Pick<Release, 'definition'> = {}): AppOptions {
+  /**
+   * The options that the node's entry and a release's definition add up to. Of the app's two ports,
+   * `port` is the one that the release runs on, or else the active one.
+   */
+  optionsOf(release: Pick<Settings, 'definition' | 'port'> = {}): AppOptions {
+    const { definition, port = this.active?.port } = release;
     const key = definition ?? this.#entry;
-    const options =
-      this.#resolved.get(key) ??
-      resolveOptions(this.#entry, definition, this.#context.assignedPort);
-    this.#resolved.set(key, options);
-    return options;
+    let options = this.#resolved.get(key);
+    if (options === undefined) {
+      const given = resolveOptions(this.#entry, definition, this.#context.assignedPort);
+      options = { given, swapped: onPort(given, given.spare_port) };
+      this.#resolved.set(key, options);
+    }
+    return port === options.swapped.port ? options.swapped : options.given;
   }
 
   /**
@@ -189,10 +209,10 @@ export class AppSettings {
     const secrets = await this.#context.secrets.values();
     // The version of an adopted app is the name of its directory, which may be anything.
     const { version } = release;
-    return {
+    return this.#inPlace({
       ...unversionedSchema.parse({ ...release, ...this.optionsOf(release), secrets }),
       version,
-    };
+    });
   }
 
   /** Returns the settings that a release runs with, or would run with if it is not active. */
@@ -205,32 +225,47 @@ export class AppSettings {
 
   /** Returns the settings with which a version was last healthy, or else the desired ones. */
   async lastHealthy(release: Release): Promise<Settings> {
-    return (
-      this.#file.salvaged.healthy.find((each) => isSameVersion(each, release)) ??
-      this.desired(release)
-    );
+    const healthy = this.#file.salvaged.healthy.find((each) => isSameVersion(each, release));
+    return healthy === undefined ? this.desired(release) : this.#inPlace(healthy);
   }
 
   /** Records that the app is about to start with these desired settings, in place of `current`. */
   async activate(settings: Settings, current: Current | undefined): Promise<void> {
-    await this.#file.update(({ active, healthy }) => {
+    await this.#file.update(({ active, ...rest }) => {
       // After a crash, a step runs twice.
       const isRepeated = active && isSameRelease(active, settings) && current?.is(settings);
       const replaced = isRepeated ? active.replaced : current?.name;
-      return { active: { ...settings, replaced }, healthy };
+      return { ...rest, active: { ...settings, replaced } };
     });
   }
 
   /** Records that a rollback is about to start the app with these settings. Never rejects. */
   async restore(settings: Settings): Promise<void> {
-    const isRestored =
-      changedOptions(dependentOptions, settings, this.optionsOf(settings)).length > 0;
-    await this.#file.save({ ...this.#file.salvaged, active: { ...settings, isRestored } });
+    await this.#file.save({ ...this.#file.salvaged, active: this.#restored(settings) });
+  }
+
+  /** Records what the spare instance is about to start with. */
+  setSpare(settings: Settings, { isRollingBack }: Direction): Promise<void> {
+    const spare = isRollingBack ? this.#restored(settings) : settings;
+    return this.#change((record) => ({ ...record, spare }), isRollingBack);
+  }
+
+  /** Records that the spare instance has stopped. Never rejects. */
+  clearSpare(): Promise<void> {
+    return this.#change((record) => ({ ...record, spare: undefined }), true);
+  }
+
+  /** Records that the two instances have swapped roles. */
+  swap({ isRollingBack }: Direction): Promise<void> {
+    return this.#change(
+      ({ active, spare, healthy }) => ({ active: spare, spare: active, healthy }),
+      isRollingBack,
+    );
   }
 
   /** Records that the app is healthy with the active settings. */
   async confirm(): Promise<void> {
-    const { active, healthy } = this.#file.value;
+    const { active, spare, healthy } = this.#file.value;
     if (active === undefined) return;
     const confirmed = settingsSchema.parse(active);
     const last = healthy.at(-1);
@@ -240,7 +275,7 @@ export class AppSettings {
     // secrets that have been unset are also removed from that version's saved settings.
     const isRestart = last !== undefined && isSameVersion(last, active);
     const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
-    await this.#file.write({ active, healthy: [...kept, confirmed] });
+    await this.#file.write({ active, spare, healthy: [...kept, confirmed] });
   }
 
   /**
@@ -258,9 +293,9 @@ export class AppSettings {
     await this.#file.update((record) => {
       if (record.active !== checked) return record;
       const healthy = record.healthy.map((each) =>
-        isSameRelease(each, checked) ? { ...each, health } : each,
+        isSameRelease(each, checked) ? { ...onPort(each, checked.port), health } : each,
       );
-      return { active: { ...checked, health }, healthy };
+      return { ...record, active: { ...checked, health }, healthy };
     });
   }
 
@@ -294,6 +329,25 @@ export class AppSettings {
 
   clear(): Promise<void> {
     return this.#file.delete();
+  }
+
+  /** Keeps settings on the port and the instance that the app has now, where balancers expect it. */
+  #inPlace(settings: Settings): Settings {
+    const { port, isSecond = false } = this.active ?? {};
+    return { ...onPort(settings, port), isSecond };
+  }
+
+  #restored(settings: Settings): ActiveSettings {
+    const changed = changedOptions(dependentOptions, settings, this.optionsOf(settings));
+    return { ...settings, isRestored: changed.length > 0 };
+  }
+
+  /** @param mustGoOn Whether the change holds even if it cannot be written, as on a full disk. */
+  async #change(
+    change: (record: SettingsRecord) => SettingsRecord,
+    mustGoOn = false,
+  ): Promise<void> {
+    await (mustGoOn ? this.#file.save(change(this.#file.salvaged)) : this.#file.update(change));
   }
 
   #pendingOptions(active: Settings): string[] {

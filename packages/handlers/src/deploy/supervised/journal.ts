@@ -1,5 +1,6 @@
 import { controlLines, readJson, z } from '@tserf/agent/plugin';
 import type { LogLine, LogOptions } from '../app/app.js';
+import { instancesOf } from './processes.js';
 
 /**
  * The JSON output of `journalctl`. A message that contains control characters is an array of bytes.
@@ -25,10 +26,11 @@ export interface JournalEntry extends LogLine {
 export async function* readJournal(
   app: string,
   { lines, follows, process: only, signal }: LogOptions,
+  instances = only === undefined ? [] : instancesOf(only),
 ): AsyncGenerator<JournalEntry> {
-  const request = ['app', follows ? 'follow' : 'log', app, String(lines), ...(only ? [only] : [])];
+  const request = ['app', follows ? 'follow' : 'log', app, String(lines), ...instances];
   const unitPattern = new RegExp(
-    `^tserf-app-(?:run|job)-([a-z][a-z0-9-]{0,19})@${app}(?:\\.service)?$`,
+    `^tserf-app-(?:run|job)-([a-z][a-z0-9-]{0,19})(?:_2)?@${app}(?:\\.service)?$`,
   );
   try {
     for await (const line of controlLines(request, { signal })) {

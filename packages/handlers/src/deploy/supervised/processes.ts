@@ -2,16 +2,34 @@ import { lstat, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { shellWord, syncDir, withReservedSpace } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
+import { webProcess } from '../app/names.js';
+import type { Settings } from '../app/settings.js';
 import { readProgram } from '../app/shell-program.js';
 import type { AppUnits } from './units.js';
 
 const stopProgram = readProgram('stop-process.sh');
 
-/** The long-running processes of one app. Each has a script `run.NAME`, and a unit of its own. */
+/** The name of the second instance of `web`. No process has an underscore in its name. */
+const secondWeb = `${webProcess}_2`;
+
+/** Returns the instance in which a process runs with these settings. */
+export function instanceOf(process: string, { isSecond }: Pick<Settings, 'isSecond'> = {}): string {
+  return process === webProcess && isSecond ? secondWeb : process;
+}
+
+export function instancesOf(process: string): string[] {
+  return process === webProcess ? [webProcess, secondWeb] : [process];
+}
+
+/**
+ * The long-running processes of one app, by the name of their instance. Each has a script `run.NAME`,
+ * and a unit of its own.
+ */
 export class AppProcesses {
   readonly #units: AppUnits;
   /** For web servers that serve the release's static files. */
   readonly #currentLink: string;
+  readonly #startedAtMs = new Map<string, number>();
 
   constructor(units: AppUnits) {
     this.#units = units;
@@ -30,12 +48,11 @@ export class AppProcesses {
   }
 
   /** Sets the scripts that start the processes, by name. */
-  async select(
+  async define(
     version: string,
     scripts: ReadonlyMap<string, string>,
     stopTimeoutMs: number,
   ): Promise<void> {
-    const { controlDir } = this.#units;
     const preamble = [
       `echo ${Math.ceil(stopTimeoutMs)} >"$RUNTIME_DIRECTORY/.stop-timeout"`,
       `ln -sfn ${shellWord(version)} "$RUNTIME_DIRECTORY/.started"`,
@@ -43,6 +60,10 @@ export class AppProcesses {
     await this.#units.writeScript('stop', stopProgram);
     for (const [name, script] of scripts)
       await this.#units.writeScript(`run.${name}`, [...preamble, script].join('\n'));
+  }
+
+  async select(version: string): Promise<void> {
+    const { controlDir } = this.#units;
     const next = `${this.#currentLink}.new`;
     await withReservedSpace(controlDir, async () => {
       await rm(next, { force: true });
@@ -53,12 +74,23 @@ export class AppProcesses {
   }
 
   /**
-   * Starts or restarts these processes, enables them at boot, and removes all others. Succeeds even
-   * if a process exits immediately.
+   * Starts or restarts these processes, and enables them at boot. Succeeds even if a process exits
+   * immediately.
    */
   async start(names: readonly string[]): Promise<void> {
-    await this.#remove((await this.names()).filter((name) => !names.includes(name)));
-    await this.#units.request('start', names);
+    if (names.length > 0) await this.#units.request('start', names);
+    for (const name of names) this.#startedAtMs.set(name, Date.now());
+  }
+
+  /** When this agent last started a process, in milliseconds since the epoch. */
+  startedAtMs(name: string): number | undefined {
+    return this.#startedAtMs.get(name);
+  }
+
+  /** Stops these processes, and deletes their scripts. */
+  async remove(names: readonly string[], signal?: AbortSignal): Promise<void> {
+    await this.#stop(names, signal);
+    for (const name of names) await this.#units.deleteScript(`run.${name}`);
   }
 
   /** Stops all processes, and disables them at boot. */
@@ -68,7 +100,7 @@ export class AppProcesses {
 
   /** Stops all processes, and forgets their release. */
   async deselect(): Promise<void> {
-    await this.#remove(await this.names());
+    await this.remove(await this.names());
     await rm(this.#currentLink, { force: true });
     await syncDir(this.#units.controlDir);
   }
@@ -85,13 +117,8 @@ export class AppProcesses {
     return unlessMissing(readlink(this.#startedLink(name)));
   }
 
-  async #stop(names: readonly string[]): Promise<void> {
-    if (names.length > 0) await this.#units.request('stop', names);
-  }
-
-  async #remove(names: readonly string[]): Promise<void> {
-    await this.#stop(names);
-    for (const name of names) await this.#units.deleteScript(`run.${name}`);
+  async #stop(names: readonly string[], signal?: AbortSignal): Promise<void> {
+    if (names.length > 0) await this.#units.request('stop', names, signal);
   }
 
   #startedLink(name: string): string {

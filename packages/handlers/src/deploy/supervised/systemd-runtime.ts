@@ -1,15 +1,6 @@
 import { join } from 'node:path';
+import { type Check, pause, reasonOf, ShellCommandError, TserfError } from '@tserf/agent/plugin';
 import {
-  type Check,
-  checkSchema,
-  pause,
-  reasonOf,
-  ShellCommandError,
-  TserfError,
-} from '@tserf/agent/plugin';
-import {
-  healthOf,
-  lastLines,
   manifestOf,
   type Preview,
   type ResourceHealth,
@@ -19,7 +10,7 @@ import {
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
 import { changesSince } from '../app/file-release.js';
-import { mainProcessOf, versionProblem } from '../app/names.js';
+import { versionProblem, webProcess } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type {
@@ -32,30 +23,16 @@ import type {
 import { environmentOf, type Settings } from '../app/settings.js';
 import { runConsoleUnit } from './console.js';
 import { foreignListener } from './foreign-listener.js';
-import { failureOutput, type JournalEntry, readJournal } from './journal.js';
-import { AppProcesses } from './processes.js';
+import { readJournal } from './journal.js';
+import { ProcessHealth } from './process-health.js';
+import { AppProcesses, instanceOf } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
 import { AppUnits, buildSlot, commandScript, type ScriptOptions, type Slot } from './units.js';
-
-/**
- * Without `health`, an app is healthy while its process is running. This placeholder check only
- * provides the polling interval.
- */
-const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
-
-/**
- * The minimum uptime for a process to count as healthy. A process in a crash loop never reaches it.
- * Any earlier, the health check could be answered by another process on the same port.
- */
-const startedMs = 2_000;
 
 /** Exceeds the time that `tserf.service` has to stop. */
 const shutdownMs = 20_000;
 
 const checkSlot: Slot = { kind: 'task', name: 'check' };
-
-/** Maximum length of a displayed line, in characters. */
-const shownLineLimit = 2_000;
 
 /** Runs an app and all its commands under systemd, as the app's own user. */
 export class SystemdRuntime implements Runtime {
@@ -63,13 +40,13 @@ export class SystemdRuntime implements Runtime {
   readonly #context: RuntimeContext;
   readonly #units: AppUnits;
   readonly #processes: AppProcesses;
-  /** When this agent last started the app, on the monotonic clock. */
-  #startedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #health: ProcessHealth;
 
   constructor(context: RuntimeContext) {
     this.#context = context;
     this.#units = new AppUnits(context.name);
     this.#processes = new AppProcesses(this.#units);
+    this.#health = new ProcessHealth(context, this.#processes);
   }
 
   async current(): Promise<Current | undefined> {
@@ -99,7 +76,7 @@ export class SystemdRuntime implements Runtime {
     for (const name of await this.#processes.names()) {
       // The app can replace the link, so its target is never shown.
       const started = await this.#processes.startedVersion(name);
-      if (started !== undefined && started !== current)
+      if (started !== undefined && started !== current && !this.#isSpare(name))
         return `its process ${name} runs another release`;
     }
     return (await this.has(release)) ? undefined : this.#missing(release);
@@ -169,63 +146,57 @@ export class SystemdRuntime implements Runtime {
     return this.#jobs(release).touch(modifiedMs, signal);
   }
 
-  async select(settings: Settings, { signal }: StepContext): Promise<void> {
-    const { version } = settings;
-    const commands = Object.entries(settings.run ?? {});
-    if (commands.length === 0)
-      throw new TserfError('MISCONFIGURED', `the settings of ${version} have no command`);
-    if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
-    // The node's entry may have gained directories since the release was installed.
-    const jobs = this.#jobs(settings);
-    if (await jobs.link(settings, signal)) await jobs.seal(signal);
-    const scripts = new Map(commands.map(([name, run]) => [name, this.#script(run, settings)]));
-    await this.#processes.select(version, scripts, settings.stop_timeout);
+  async select(settings: Settings, { signal, toPort }: StepContext): Promise<void> {
+    if (toPort === undefined) await this.#link(settings, signal);
+    await this.#define(
+      toPort === undefined ? commandsOf(settings) : otherCommandsOf(settings),
+      settings,
+    );
+    await this.#processes.select(settings.version);
   }
 
   deselect(): Promise<void> {
     return this.#processes.deselect();
   }
 
-  async start({ run = {} }: Settings, { enter }: StepContext): Promise<void> {
+  async start(settings: Settings, { enter, toPort }: StepContext): Promise<void> {
     enter('starting');
-    await this.#processes.start(Object.keys(run));
-    this.#startedAtMs = performance.now();
+    const all = commandsOf(settings);
+    const isWanted = (name: string) => all.has(name) || this.#isSpare(name);
+    await this.#processes.remove((await this.#processes.names()).filter((name) => !isWanted(name)));
+    await this.#processes.start([
+      ...(toPort === undefined ? all : otherCommandsOf(settings)).keys(),
+    ]);
   }
 
-  /** The process must be running, and must pass the configured check, if any. */
+  async startSpare(settings: Settings, { enter, signal }: StepContext): Promise<void> {
+    enter(`starting on port ${settings.port}`);
+    const name = instanceOf(webProcess, settings);
+    await this.#link(settings, signal);
+    await this.#define(
+      [...commandsOf(settings)].filter(([each]) => each === name),
+      settings,
+    );
+    await this.#processes.start([name]);
+  }
+
+  stopSpare(settings: Settings, signal: AbortSignal): Promise<void> {
+    return this.#processes.remove([instanceOf(webProcess, settings)], signal);
+  }
+
   health(health: Check | undefined, running: RunningSettings): ResourceHealth | undefined {
-    const service = healthOf({ ...this.#context.options, health: health ?? processCheck });
-    if (service === undefined) return undefined;
-    const mainProcess = async () => mainProcessOf(Object.keys((await running())?.run ?? {}));
-    return {
-      ...service,
-      check: async (signal) => {
-        await this.#checkPort((await running())?.port);
-        await this.#checkProcess(await mainProcess(), 'the app');
-        if (health === undefined) return {};
-        if (health.command === undefined) return service.check(signal);
-        const settings = await running();
-        if (settings === undefined) throw new StepError('the app has no release');
-        const job = { name: 'the health command', timeoutMs: health.timeout, signal };
-        await this.#run(health.command, settings, { ...job, slot: checkSlot });
-        return {};
-      },
-      output: async (signal) => this.#failureOutput(await mainProcess(), signal).catch(reasonOf),
+    const job = {
+      name: 'the health command',
+      slot: checkSlot,
+      ...(health && { timeoutMs: health.timeout }),
     };
+    return this.#health.ofMain(health, running, (command, settings, signal) =>
+      this.#run(command, settings, { ...job, signal }),
+    );
   }
 
   processHealth(name: string): ResourceHealth {
-    const { options } = this.#context;
-    return {
-      timeoutMs: options.health_timeout,
-      healthyForMs: options.healthy_for,
-      watch: processCheck,
-      check: async () => {
-        await this.#checkProcess(name, `the process ${name}`);
-        return {};
-      },
-      output: (signal) => this.#failureOutput(name, signal).catch(reasonOf),
-    };
+    return this.#health.ofOther(name);
   }
 
   async runJob({ name, dueMs, signal }: JobRun, job: Job, settings: Settings): Promise<void> {
@@ -300,6 +271,25 @@ export class SystemdRuntime implements Runtime {
     await jobs.seal(signal);
   }
 
+  /** The node's entry may have gained directories since the release was installed. */
+  async #link(settings: Settings, signal: AbortSignal): Promise<void> {
+    if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
+    const jobs = this.#jobs(settings);
+    if (await jobs.link(settings, signal)) await jobs.seal(signal);
+  }
+
+  #define(commands: Iterable<[string, string]>, settings: Settings): Promise<void> {
+    const scripts = new Map(
+      [...commands].map(([name, run]) => [name, this.#script(run, settings)]),
+    );
+    return this.#processes.define(settings.version, scripts, settings.stop_timeout);
+  }
+
+  #isSpare(instance: string): boolean {
+    const { spare } = this.#context;
+    return spare !== undefined && instance === instanceOf(webProcess, spare);
+  }
+
   /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
   async #freeDisk(release: Release): Promise<void> {
     if (await this.#units.isDiskNearlyFull()) await this.delete(release);
@@ -334,32 +324,6 @@ export class SystemdRuntime implements Runtime {
     return commandScript(command, this.#dirOf(settings.version), environment);
   }
 
-  /** Whatever else listens on the port would answer the health check, and get the app's visitors. */
-  async #checkPort(port: number | undefined): Promise<void> {
-    const holder = port === undefined ? undefined : await this.portHolder(port);
-    if (holder !== undefined) throw new StepError(`port ${port} is taken by ${holder}`);
-  }
-
-  async #checkProcess(name: string, subject: string): Promise<void> {
-    const uptimeMs = await this.#processes.uptimeMs(name);
-    if (uptimeMs !== undefined && uptimeMs >= startedMs) return;
-    const isFirstStart = performance.now() - this.#startedAtMs - (uptimeMs ?? 0) < startedMs;
-    throw new StepError(`${subject} ${isFirstStart ? 'is starting' : 'has exited'}`);
-  }
-
-  async #failureOutput(process: string, signal: AbortSignal): Promise<string> {
-    const entries: JournalEntry[] = [];
-    const journal = readJournal(this.#context.name, {
-      process,
-      lines: 500,
-      follows: false,
-      signal,
-    });
-    for await (const entry of this.#context.masking.lines(journal))
-      entries.push({ ...entry, text: entry.text.slice(0, shownLineLimit) });
-    return lastLines(failureOutput(entries).join('\n'));
-  }
-
   #dirOf(version: string): string {
     return join(this.#units.releasesDir, version);
   }
@@ -367,4 +331,19 @@ export class SystemdRuntime implements Runtime {
   #missing({ version }: Release): string {
     return `${this.#dirOf(version)} is missing`;
   }
+}
+
+/** Returns the commands of a release's processes, by instance. */
+function commandsOf(settings: Settings): Map<string, string> {
+  const commands = Object.entries(settings.run ?? {});
+  if (commands.length === 0)
+    throw new TserfError('MISCONFIGURED', `the settings of ${settings.version} have no command`);
+  return new Map(commands.map(([name, run]) => [instanceOf(name, settings), run]));
+}
+
+/** Returns the commands of all processes but `web`. */
+function otherCommandsOf(settings: Settings): Map<string, string> {
+  const commands = commandsOf(settings);
+  commands.delete(instanceOf(webProcess, settings));
+  return commands;
 }

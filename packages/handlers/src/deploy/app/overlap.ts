@@ -1,0 +1,111 @@
+// See docs/plugins/deploy.md, "Changes without downtime".
+
+import { type AcceptedSpec, type Overlap, type StepContext, StepError } from '@tserf/rollout';
+import type { AppContext } from './app.js';
+import type { AppState } from './app-state.js';
+import { pathOn } from './health-path.js';
+import { listenersOn } from './listeners.js';
+import type { AppOptions } from './options.js';
+import { assertPortIsFree } from './port-conflicts.js';
+import { onPort } from './ports.js';
+import type { InstallStep } from './runtime.js';
+import type { AppSettings, Settings } from './settings.js';
+
+interface OverlapParts {
+  readonly state: AppState;
+  readonly settings: AppSettings;
+  /** Whether applying a spec would rebuild the release that is running. */
+  needsRepair(spec: AcceptedSpec): boolean;
+  /** Does what a release needs before each start, wherever it starts. */
+  beforeStart(settings: Settings, step: InstallStep): Promise<void>;
+}
+
+/** Runs a second instance of an app during a change. */
+export class AppOverlap implements Overlap {
+  readonly #context: AppContext;
+  readonly #parts: OverlapParts;
+
+  constructor(context: AppContext, parts: OverlapParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  async plan(spec: AcceptedSpec): ReturnType<Overlap['plan']> {
+    const { state, settings, needsRepair } = this.#parts;
+    const { active } = settings;
+    if (active === undefined) return { obstacle: 'the settings that it runs with are unknown' };
+    if (needsRepair(spec)) return { obstacle: 'its release is damaged, and has to be rebuilt' };
+    // Until a release is prepared, assume that it is defined like the running one.
+    const { definition } = state.recorded(await state.releaseFor(spec)) ?? active;
+    const next = settings.optionsOf({ definition });
+    if (!next.overlap || !settings.options.overlap) return { obstacle: "'overlap' is turned off" };
+    return sparePortOf(next, active);
+  }
+
+  async startSpare(spec: AcceptedSpec, port: number, context: StepContext): Promise<void> {
+    const { state, settings, beforeStart } = this.#parts;
+    const step = { ...context, spec };
+    const wanted = await (step.isRollingBack
+      ? state.lastHealthy(spec, step)
+      : state.desired(spec, step));
+    const spare = { ...onPort(wanted, port), isSecond: !settings.active?.isSecond };
+    if (spare.port !== port) throw new StepError("the app's ports have just changed: try again");
+    await assertPortIsFree(this.#context, spare, state.runtime);
+    await settings.setSpare(spare, step);
+    await beforeStart(spare, step);
+    await state.runtime.startSpare?.(spare, step);
+  }
+
+  get spare(): Overlap['spare'] {
+    const { state, settings } = this.#parts;
+    const { spare, masking } = settings;
+    const health = spare && state.runtime.health(spare.health, async () => spare);
+    if (spare === undefined || health === undefined) return undefined;
+    return {
+      version: spare.version,
+      health: {
+        ...health,
+        timeoutMs: settings.optionsOf(spare).health_timeout,
+        async check(signal) {
+          const result = await masking.masked(health.check(signal));
+          if (spare.health?.http === undefined) await assertListens(spare);
+          return result;
+        },
+        output: async (signal) => (await masking.masker())(await health.output(signal)),
+      },
+    };
+  }
+
+  /** Makes the instance on a port the active one, and the other one the spare. */
+  async switchTo(port: number, step: StepContext): Promise<void> {
+    const { state, settings } = this.#parts;
+    if (settings.spare?.port === port) await settings.swap(step);
+    const { active } = settings;
+    if (active?.port !== port) throw new StepError(`the app no longer runs on port ${port}`);
+    await state.runtime.select(active, step);
+  }
+
+  async stopSpare(signal: AbortSignal): Promise<void> {
+    const { state, settings } = this.#parts;
+    settings.assertReadable();
+    if (settings.spare === undefined) return;
+    await state.runtime.stopSpare?.(settings.spare, signal);
+    await settings.clearSpare();
+  }
+}
+
+function sparePortOf(next: AppOptions, active: Settings): Awaited<ReturnType<Overlap['plan']>> {
+  const { port, spare_port, health } = next;
+  if (port !== active.port) return { obstacle: 'its port changes' };
+  if (spare_port === undefined) return { obstacle: "its entry has 'port', but no 'spare_port'" };
+  // The old release would answer for the new one.
+  if (health !== undefined && (health.command ?? pathOn(health, port)) === undefined)
+    return { obstacle: "its 'health' is an address, and not a path such as /up" };
+  return { port: spare_port };
+}
+
+/** That a process is running doesn't mean that it is ready for requests. */
+async function assertListens({ port }: Settings): Promise<void> {
+  if (port !== undefined && (await listenersOn(port)).length === 0)
+    throw new StepError(`nothing listens on port ${port} (the app must use $PORT)`);
+}
