@@ -7,17 +7,13 @@ export const shop = '/var/lib/tserf-apps/shop';
 export const soon = { withinMs: 60_000, everyMs: 200 };
 
 const quick = { drain: '1ms', healthy_for: '1ms' };
-const configuration = {
-  handlers: [
-    {
-      use: '@tserf/handlers/deploy',
-      with: { apps: { shop: { port: 8000, ...quick }, blog: quick } },
-    },
-  ],
+const deployEntry = {
+  use: '@tserf/handlers/deploy',
+  with: { apps: { shop: { port: 8000, ...quick }, blog: quick } },
 };
 
-/** Provides the tests of a file with one server that accepts `shop`, on port 8000, and `blog`. */
-export function useAppServer() {
+/** Provides the tests of a file with one server. By default, it accepts `shop`, on port 8000, and `blog`. */
+export function useAppServer(handlers: readonly object[] = [deployEntry]) {
   let site: Site;
   let version = 0;
   const sh = (commands: string) => site.run('web-1', commands);
@@ -29,7 +25,7 @@ export function useAppServer() {
     await sh(`${install}
       ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
       tserf init -trust-domain test -bind 127.0.0.1
-      ${write('/etc/tserf/apps.yaml', JSON.stringify(configuration))}
+      ${write('/etc/tserf/apps.yaml', JSON.stringify({ handlers }))}
       systemctl restart tserf`);
     await eventually(() => sh('tserf members'), soon);
   }, 900_000);
@@ -37,6 +33,7 @@ export function useAppServer() {
 
   return {
     sh,
+    address: () => site.address('web-1'),
     container: () => site.container('web-1'),
     pidOf: (name: string) => sh(`systemctl show -P MainPID tserf-app-run-${name}@shop`),
     /** Deploys a new release, and resolves to its version. */
