@@ -168,6 +168,36 @@ test('a container is replaced by the next version, and restored if that fails', 
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
 });
 
+test('a container that uses $PORT starts beside the old one, and they swap names', async () => {
+  const toPort = await freePort();
+  const resource = open({
+    docker_options: '--init -p 127.0.0.1:$PORT:80 -e GREETING=new',
+    port,
+    spare_port: toPort,
+    health: '/',
+  });
+  const served = () => inside(app, 'cat /www/index.html');
+  const one = await resolved('1.0');
+  const two = await resolved('1.2');
+  await change(resource, one);
+  await resource.prepare(two, context);
+
+  expect(await resource.overlap?.plan(two)).toEqual({ port: toPort });
+  await resource.overlap?.startSpare(two, toPort, context);
+  await eventually(() => resource.overlap?.spare?.health.check(signal), patience);
+  expect([resource.port, served()]).toEqual([port, '1.0']);
+
+  // After a crash, the step runs twice.
+  for (const _ of [1, 2]) await resource.activate(two, { ...context, toPort });
+  expect([resource.port, served()]).toEqual([toPort, 'new']);
+  expect(await page()).toBe('1.0\n');
+
+  await resource.activate(one, { ...context, toPort: port, isRollingBack: true });
+  await resource.overlap?.stopSpare(signal);
+  expect([resource.port, served()]).toEqual([port, '1.0']);
+  expect(docker('ps', '-a', '--format={{.Names}}', `--filter=name=${app}`)).toBe(app);
+});
+
 test("after 'image' changes, each release still comes from its own repository", async () => {
   const moved = `${image}-moved`;
   publish('4', 'exit 1', undefined, moved);

@@ -37,6 +37,9 @@ export function createApp(context: AppContext, entry: Layer, files: AppFiles): A
       return settings.options;
     },
     optionsOf: (release) => settings.optionsOf(release),
+    get activePort() {
+      return settings.active?.port;
+    },
     get spare() {
       return settings.spare;
     },

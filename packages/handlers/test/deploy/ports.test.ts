@@ -40,6 +40,13 @@ test('an app keeps an assigned port, but not one that its entry no longer has', 
   expect(Object.fromEntries(ports)).toEqual({ blog: 23_007, shop: usual });
 });
 
+test('an app keeps its ports while it runs on the spare one, and needs both to be free', async () => {
+  const apps = [app('blog', { activePort: 23_507 }), app('shop')];
+  const ports = await assignPorts(apps, async (port) => port !== usual + 500);
+
+  expect(Object.fromEntries(ports)).toEqual({ blog: 23_007, shop: usual + 1 });
+});
+
 test('each port of the range is assigned once, and no other', async () => {
   const apps = Array.from({ length: 501 }, (_, index) => app(`app-${index}`));
   const ports = [...(await assignPorts(apps, allFree)).values()];

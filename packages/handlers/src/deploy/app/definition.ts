@@ -13,7 +13,7 @@ import {
   layerShape,
   type OptionProblem,
 } from './options.js';
-import { assignedSparePort } from './ports.js';
+import { portsOf } from './ports.js';
 
 /** The agent parses the file on its main thread, and the worst case takes quadratic time. */
 export const definitionLimitBytes = 16 * 1_024;
@@ -79,19 +79,20 @@ export function resolveOptions(
   definition: Definition | undefined,
   assignedPort: number | undefined,
 ): AppOptions {
+  const ports = portsOf(entry, assignedPort);
   if (kindOf(entry) !== 'run')
-    return { ...defaultOptions, ...entry, health: withPort(entry.health, entry.port) };
+    return { ...defaultOptions, ...entry, ...ports, health: withPort(entry.health, ports.port) };
   const options = { ...defaultOptions, ...merged(entry, definition) };
   const all = Object.entries(options.run);
   const chosen = options.processes?.flatMap((wanted) => all.filter(([name]) => name === wanted));
   const run = Object.fromEntries(chosen ?? all);
-  const port = Object.hasOwn(run, webProcess) ? (entry.port ?? assignedPort) : undefined;
+  const { port, spare_port } = Object.hasOwn(run, webProcess) ? ports : {};
   const isAboutOtherNodes = !Object.hasOwn(run, mainProcessOf(Object.keys(options.run)));
   return {
     ...options,
     run,
     port,
-    spare_port: port && (entry.port === undefined ? assignedSparePort(port) : entry.spare_port),
+    spare_port,
     health: withPort(isAboutOtherNodes ? entry.health : options.health, port),
   };
 }

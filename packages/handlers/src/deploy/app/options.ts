@@ -92,7 +92,7 @@ const appFieldsSchema = z.strictObject({
       'The processes of `run` that this node runs, such as `[worker]`. By default, it runs all.',
     ),
   port: portSchema.describe(
-    'The port on which the app serves. The node publishes it for load balancers and DNS, and passes it on as `PORT`, except to a container. If tserf runs the app, it assigns one by default.',
+    'The port on which the app serves. The node publishes it for load balancers and DNS, and passes it on as `PORT`: to the app, or with `image`, to `docker_options`. tserf assigns one by default if it runs the app, or if `docker_options` uses `$PORT`.',
   ),
   spare_port: portSchema.describe(
     'A second port, on which a new release starts beside the running one. The two ports then swap roles. If you set `port` without it, the app stays on that port, and each change restarts it.',
@@ -179,7 +179,7 @@ const appFieldsSchema = z.strictObject({
       'Files and directories outside a release that its symbolic links may point to, such as `[/etc/shop.conf]`. A relative path is resolved against `dir`. Only for apps with `dir`.',
     ),
   docker_options: commandSchema.describe(
-    'Options for `docker run`, such as `-p 80:8080`, split and expanded as in a shell. The container is named after the app, and runs with `--restart unless-stopped` unless you set another policy. Only for apps with `image`.',
+    'Options for `docker run`, such as `-p $PORT:8080`, split and expanded as in a shell. The container is named after the app, and runs with `--restart unless-stopped` unless you set another policy. Only for apps with `image`.',
   ),
   command: commandSchema.describe(
     'The arguments that follow the image in `docker run`. Only for apps with `image`.',
@@ -231,11 +231,16 @@ export function kindOf({ dir, image }: Layer): Kind {
   return image === undefined ? 'run' : 'image';
 }
 
+/** Whether an app serves on whichever port tserf gives it. */
+export function takesPort(entry: Layer): boolean {
+  return kindOf(entry) === 'run' || /\$\{?PORT\b/.test(entry.docker_options ?? '');
+}
+
 /** Options that apply only to some kinds of app. */
 const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
   processes: ['run'],
-  spare_port: ['run'],
-  overlap: ['run'],
+  spare_port: ['run', 'image'],
+  overlap: ['run', 'image'],
   stop_timeout: ['run'],
   jobs: ['run'],
   writable: ['run'],
@@ -276,13 +281,15 @@ export function* layerProblems(app: Layer): Generator<OptionProblem> {
       path: ['env', 'PORT'],
       message: "is set by tserf: to choose it, set 'port' in the node's entry",
     };
-  if (kind !== 'run' && app.port === undefined && healthPathOf(app.health) !== undefined)
+  if (!takesPort(app) && app.port === undefined && healthPathOf(app.health) !== undefined)
     yield {
       path: ['health'],
       message: "is a path, which needs 'port' (to run a program, write { command: … })",
     };
   if (app.spare_port !== undefined && (app.port ?? app.spare_port) === app.spare_port)
     yield { path: ['spare_port'], message: "needs 'port', with another number" };
+  if (app.spare_port !== undefined && kind === 'image' && !takesPort(app))
+    yield { path: ['spare_port'], message: "needs $PORT in 'docker_options', as in -p $PORT:8080" };
   for (const name of Object.keys(app.jobs ?? {}))
     if (Object.hasOwn(app.run ?? {}, name))
       yield { path: ['jobs', name], message: 'is also the name of a process' };

@@ -4,8 +4,7 @@ import { type AcceptedSpec, type Overlap, type StepContext, StepError } from '@t
 import type { AppContext } from './app.js';
 import type { AppState } from './app-state.js';
 import { pathOn } from './health-path.js';
-import { listenersOn } from './listeners.js';
-import type { AppOptions } from './options.js';
+import { type AppOptions, takesPort } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
 import { onPort } from './ports.js';
 import type { InstallStep } from './runtime.js';
@@ -59,18 +58,14 @@ export class AppOverlap implements Overlap {
   get spare(): Overlap['spare'] {
     const { state, settings } = this.#parts;
     const { spare, masking } = settings;
-    const health = spare && state.runtime.health(spare.health, async () => spare);
+    const health = spare && state.runtime.spareHealth?.(spare);
     if (spare === undefined || health === undefined) return undefined;
     return {
       version: spare.version,
       health: {
         ...health,
         timeoutMs: settings.optionsOf(spare).health_timeout,
-        async check(signal) {
-          const result = await masking.masked(health.check(signal));
-          if (spare.health?.http === undefined) await assertListens(spare);
-          return result;
-        },
+        check: (signal) => masking.masked(health.check(signal)),
         output: async (signal) => (await masking.masker())(await health.output(signal)),
       },
     };
@@ -96,16 +91,14 @@ export class AppOverlap implements Overlap {
 
 function sparePortOf(next: AppOptions, active: Settings): Awaited<ReturnType<Overlap['plan']>> {
   const { port, spare_port, health } = next;
+  if (!takesPort(next)) return { obstacle: "its 'docker_options' don't use $PORT" };
   if (port !== active.port) return { obstacle: 'its port changes' };
   if (spare_port === undefined) return { obstacle: "its entry has 'port', but no 'spare_port'" };
+  // Docker listens on a container's port before the app does.
+  if (health === undefined && next.image !== undefined)
+    return { obstacle: "it has no 'health' check" };
   // The old release would answer for the new one.
   if (health !== undefined && (health.command ?? pathOn(health, port)) === undefined)
     return { obstacle: "its 'health' is an address, and not a path such as /up" };
   return { port: spare_port };
-}
-
-/** That a process is running doesn't mean that it is ready for requests. */
-async function assertListens({ port }: Settings): Promise<void> {
-  if (port !== undefined && (await listenersOn(port)).length === 0)
-    throw new StepError(`nothing listens on port ${port} (the app must use $PORT)`);
 }

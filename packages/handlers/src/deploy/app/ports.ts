@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { byCodePoint } from '@tserf/agent/plugin';
 import { originOf, pathOn } from './health-path.js';
-import { type AppOptions, kindOf, type Layer } from './options.js';
+import { type AppOptions, type Layer, takesPort } from './options.js';
 
 /**
  * Below the ports that systems use for outgoing connections, and those of Kubernetes. As many spare
@@ -19,7 +19,7 @@ export interface PortUser {
 }
 
 /**
- * Assigns ports to the apps that tserf runs, unless their entry has one. An app keeps the port that
+ * Assigns ports to the apps that take one, unless their entry has one. An app keeps the port that
  * it was started with. Otherwise, its name decides where the search begins, so that nodes agree
  * without talking to each other. An app is missing from the result if no port is left.
  */
@@ -45,7 +45,7 @@ export async function assignPorts(
   }
 
   for (const app of apps.toSorted((one, other) => byCodePoint(one.name, other.name))) {
-    if (kindOf(app.entry) !== 'run' || app.entry.port !== undefined) continue;
+    if (!takesPort(app.entry) || app.entry.port !== undefined) continue;
     const port = await choose(app);
     taken.add(port);
     if (port !== undefined) assigned.set(app.name, port);
@@ -53,9 +53,15 @@ export async function assignPorts(
   return assigned;
 }
 
-/** Returns the spare port that goes with an assigned port. */
-export function assignedSparePort(port: number): number {
-  return port + portRange.count;
+/** Returns the ports of an entry, or else an assigned port and its spare one. */
+export function portsOf(
+  entry: Layer,
+  assigned: number | undefined,
+): Pick<AppOptions, 'port' | 'spare_port'> {
+  const { port, spare_port } = entry;
+  if (port !== undefined || assigned === undefined || !takesPort(entry))
+    return { port, spare_port };
+  return { port: assigned, spare_port: assignedSparePort(assigned) };
 }
 
 /** Swaps an app's ports if `wanted` is the spare one, and points its health check there. */
@@ -68,6 +74,10 @@ export function onPort<T extends Pick<AppOptions, 'port' | 'spare_port' | 'healt
   const path = pathOn(health, port);
   const moved = path && { health: { ...health, http: originOf(wanted) + path } };
   return { ...settings, port: wanted, spare_port: port, ...moved };
+}
+
+function assignedSparePort(port: number): number {
+  return port + portRange.count;
 }
 
 function candidatesFor(app: string): number[] {

@@ -62,11 +62,13 @@ export interface Runtime {
   start(settings: Settings, step: StepContext): Promise<void>;
   /** Starts the part of a release that gets requests, beside what is selected. See `Overlap`. */
   startSpare?(settings: Settings, step: StepContext): Promise<void>;
+  /** A check that passes only once the spare instance is ready for requests. */
+  spareHealth?(settings: Settings): ResourceHealth | undefined;
   stopSpare?(settings: Settings, signal: AbortSignal): Promise<void>;
   /**
    * The check of the main process. See `mainProcessOf`.
    *
-   * @param running Returns the settings of the instance to check.
+   * @param running Returns the settings for commands.
    */
   health(check: AppOptions['health'], running: RunningSettings): ResourceHealth | undefined;
   /** The check of one of the other processes, which passes while it keeps running. */
@@ -114,6 +116,8 @@ export interface RuntimeContext {
   /** The options for the active release. */
   readonly options: RuntimeOptions;
   optionsOf(release: Release): RuntimeOptions;
+  /** The port that the app was last started with. */
+  readonly activePort: number | undefined;
   /** The settings of the spare instance, if there is one. */
   readonly spare: Settings | undefined;
 }

@@ -89,3 +89,12 @@ export function volumeOption(app: string, path: string): string {
   const target = `"target=${path.replaceAll('"', '""')}"`;
   return `--mount=type=volume,source=${name},${target},volume-label=${appLabel}=${app}`;
 }
+
+/** The app's port on the node, for `docker_options` and the commands that run there. */
+export function portVariable({
+  port,
+}: {
+  readonly port?: number | undefined;
+}): Record<string, string> {
+  return port === undefined ? {} : { PORT: String(port) };
+}

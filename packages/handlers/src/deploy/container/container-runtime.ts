@@ -1,11 +1,5 @@
-import { type Check, checkSchema, withSignal } from '@tserf/agent/plugin';
-import {
-  healthOf,
-  type ResourceHealth,
-  runStepCommand,
-  type StepContext,
-  StepError,
-} from '@tserf/rollout';
+import { type Check, withSignal } from '@tserf/agent/plugin';
+import { type ResourceHealth, runStepCommand, type StepContext, StepError } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
 import { listenersOn } from '../app/listeners.js';
@@ -13,22 +7,14 @@ import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
-import { appLabel } from './arguments.js';
+import { appLabel, portVariable } from './arguments.js';
 import { discardConsoleContainers, runConsoleContainer } from './console.js';
+import { containerHealth } from './container-health.js';
 import { containerLogs } from './container-logs.js';
 import { createContainer, expandWords } from './create.js';
 import { Docker, noSignal } from './docker.js';
 import { type ImageRecords, Images, referenceOf } from './images.js';
 import { migrationName, runMigration } from './migrate.js';
-
-/** An app with no `health` option is healthy whenever its container is. */
-const noCheck = checkSchema.parse('true');
-
-/**
- * The minimum uptime for a container to count as healthy. Docker restarts containers that exit, so
- * a container in a crash loop never reaches it.
- */
-const startedMs = 3_000;
 
 /** How often to check that the container still exists while no change is in progress. */
 const lookupEveryMs = 30_000;
@@ -93,7 +79,9 @@ export class ContainerRuntime implements Runtime {
 
   async portHolder(port: number): Promise<string | undefined> {
     if ((await listenersOn(port)).length === 0) return undefined;
-    return (await this.#docker.mayListenOn(this.#name, port)) ? undefined : 'another process';
+    for (const name of [this.#name, this.#spareName({ port })])
+      if (await this.#docker.mayListenOn(name, port)) return undefined;
+    return 'another process';
   }
 
   lookUp(tag: Omit<Release, 'content'>, signal: AbortSignal): Promise<string> {
@@ -135,61 +123,46 @@ export class ContainerRuntime implements Runtime {
    * current container is still running.
    */
   async select(settings: Settings, step: StepContext): Promise<void> {
-    const { signal } = step;
-    const docker = this.#docker;
-    await this.#images.ensure(settings, step);
-    const release = { app: this.#name, image: referenceOf(settings), settings };
-    const given = await expandWords(docker, 'docker_options', release, signal);
-    const plan = {
-      ...release,
-      name: this.#next,
-      options: ['--restart=unless-stopped', ...given],
-      command: await expandWords(docker, 'command', release, signal),
-    };
-    await this.#context.masking.masked(createContainer(docker, plan, signal));
+    if (step.toPort === undefined) await this.#create(this.#next, settings, step);
+    else await this.#swapNames(settings, step.signal);
   }
 
   async deselect(signal: AbortSignal): Promise<void> {
+    const { spare } = this.#context;
     try {
-      await this.#deleteContainer(signal);
+      await this.#deleteContainer(this.#name, signal);
     } finally {
       this.#emptiness = undefined;
     }
+    if (spare !== undefined) await this.stopSpare(spare, signal);
     await this.#docker.discard(this.#next, signal);
   }
 
   async start(settings: Settings, step: StepContext): Promise<void> {
-    const { enter, signal } = step;
-    enter('replacing the container');
-    try {
-      if ((await this.#docker.imageIn(this.#next, signal)) !== undefined) {
-        await this.#deleteContainer(signal);
-        await this.#docker.run(['rename', this.#next, this.#name], signal);
-      }
-    } finally {
-      this.#emptiness = undefined;
-    }
-    await this.#docker.run(['start', this.#name], signal);
+    if (step.toPort === undefined) await this.#replace(step);
     await this.#runHook('after', settings, step);
   }
 
-  /**
-   * To be healthy, the container must be running and must pass both the image's own health check
-   * (if any) and the one in the `health` option.
-   */
-  health(health: Check = noCheck): ResourceHealth | undefined {
-    const { log = `docker logs --tail 20 ${this.#name} 2>&1` } = this.#context.options;
-    const service = healthOf({ ...this.#context.options, health, log }, async () => ({
-      mask: await this.#context.masking.masker(),
-    }));
-    if (service === undefined) return undefined;
-    return {
-      ...service,
-      check: async (signal) => {
-        await this.#checkContainer(signal);
-        return service.check(signal);
-      },
-    };
+  async startSpare(settings: Settings, step: StepContext): Promise<void> {
+    step.enter(`starting on port ${settings.port}`);
+    await this.stopSpare(settings, step.signal);
+    await this.#create(this.#spareName(settings), settings, step);
+    await this.#docker.run(['start', this.#spareName(settings)], step.signal);
+  }
+
+  spareHealth(settings: Settings): ResourceHealth | undefined {
+    const checked = { ...settings, container: this.#spareName(settings) };
+    return containerHealth(this.#docker, this.#context, checked);
+  }
+
+  stopSpare(settings: Settings, signal: AbortSignal): Promise<void> {
+    return this.#deleteContainer(this.#spareName(settings), signal);
+  }
+
+  health(health: Check | undefined): ResourceHealth | undefined {
+    const { options, activePort: port } = this.#context;
+    const checked = { container: this.#name, health, port, log: options.log };
+    return containerHealth(this.#docker, this.#context, checked);
   }
 
   runConsole(io: AppConsole, settings: Settings): Promise<number> {
@@ -226,10 +199,53 @@ export class ContainerRuntime implements Runtime {
    * Stops the app gracefully and deletes its container. Containers that were not created by a
    * deploy are left alone.
    */
-  async #deleteContainer(signal: AbortSignal): Promise<void> {
-    if (!(await this.#runningImage(signal))) return;
-    await this.#docker.run(['stop', this.#name], signal);
-    await this.#docker.discard(this.#name, signal);
+  async #deleteContainer(name: string, signal: AbortSignal): Promise<void> {
+    if (!(await this.#docker.imageIn(name, signal))) return;
+    await this.#docker.run(['stop', name], signal);
+    await this.#docker.discard(name, signal);
+  }
+
+  async #create(name: string, settings: Settings, step: StepContext): Promise<void> {
+    const { signal } = step;
+    const docker = this.#docker;
+    await this.#images.ensure(settings, step);
+    const release = { app: this.#name, image: referenceOf(settings), settings };
+    const given = await expandWords(docker, 'docker_options', release, signal);
+    const plan = {
+      ...release,
+      name,
+      options: ['--restart=unless-stopped', ...given],
+      command: await expandWords(docker, 'command', release, signal),
+    };
+    await this.#context.masking.masked(createContainer(docker, plan, signal));
+  }
+
+  async #replace({ enter, signal }: StepContext): Promise<void> {
+    enter('replacing the container');
+    try {
+      if ((await this.#docker.imageIn(this.#next, signal)) !== undefined) {
+        await this.#deleteContainer(this.#name, signal);
+        await this.#docker.run(['rename', this.#next, this.#name], signal);
+      }
+    } finally {
+      this.#emptiness = undefined;
+    }
+    await this.#docker.run(['start', this.#name], signal);
+  }
+
+  /** Gives the app's name to the container that has become the active one, unless it has it. */
+  async #swapNames(active: Settings, signal: AbortSignal): Promise<void> {
+    const { spare } = this.#context;
+    if ((await this.#docker.imageIn(this.#spareName(active), signal)) === undefined) return;
+    // Between the two steps, no container has the name, which must not drain the app.
+    this.#emptiness = { atMs: performance.now(), isEmpty: Promise.resolve(false) };
+    if (spare !== undefined && (await this.#runningImage(signal)))
+      await this.#docker.run(['rename', this.#name, this.#spareName(spare)], signal);
+    await this.#docker.run(['rename', this.#spareName(active), this.#name], signal);
+  }
+
+  #spareName({ port }: Pick<Settings, 'port'>): string {
+    return `${this.#name}.tserf-${port}`;
   }
 
   #runningImage(signal: AbortSignal): Promise<string | undefined> {
@@ -247,20 +263,6 @@ export class ContainerRuntime implements Runtime {
     }
   }
 
-  async #checkContainer(signal: AbortSignal): Promise<void> {
-    const template =
-      '{{.Name}} {{.State.StartedAt}} {{.State.Status}}{{with .State.Health}} {{.Status}}{{end}}';
-    const inspect = ['container', 'inspect', this.#name];
-    const [state = ''] = await this.#docker.format(inspect, template, signal);
-    const [name, since = '', ...words] = state.split(' ');
-    // Docker takes an unknown name such as `db` for the start of another container's ID.
-    if (name !== `/${this.#name}`) throw new StepError('the container is missing');
-    if (!/^running( healthy)?$/.test(words.join(' ')))
-      throw new StepError(`the container is ${words.join(' and ')}`);
-    if (Date.now() - Date.parse(since) < startedMs)
-      throw new StepError('the container has only just started');
-  }
-
   /**
    * Hooks run on the node itself, so they get neither `env` nor the secrets, which are meant for
    * the container.
@@ -273,6 +275,7 @@ export class ContainerRuntime implements Runtime {
       DEPLOY_APP: this.#name,
       DEPLOY_VERSION: settings.version,
       DEPLOY_IMAGE: referenceOf(settings),
+      ...portVariable(settings),
     };
     const timeoutMs = this.#context.options.command_timeout;
     const name = `the hook '${hook}'`;

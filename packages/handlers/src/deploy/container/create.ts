@@ -1,6 +1,6 @@
 import { runCommand, shellWord, z } from '@tserf/agent/plugin';
 import { environmentOf, type Settings } from '../app/settings.js';
-import { splitEnvironment, volumeOption } from './arguments.js';
+import { portVariable, splitEnvironment, volumeOption } from './arguments.js';
 import { type Docker, imageLabel } from './docker.js';
 
 /** Describes a container to create for an app. */
@@ -51,7 +51,12 @@ export async function expandWords(
   if (line === undefined) return [];
   const output = await runCommand(`printf '%s\\0' start ${line}`, {
     name: `expanding '${option}'`,
-    environment: { DEPLOY_APP: app, DEPLOY_VERSION: settings.version, DEPLOY_IMAGE: image },
+    environment: {
+      DEPLOY_APP: app,
+      DEPLOY_VERSION: settings.version,
+      DEPLOY_IMAGE: image,
+      ...portVariable(settings),
+    },
     timeoutMs: docker.timeoutMs,
     signal,
   });

@@ -1,6 +1,7 @@
 import { type Check, checkSchema, reasonOf } from '@tserf/agent/plugin';
 import { healthOf, lastLines, type ResourceHealth, StepError } from '@tserf/rollout';
 import { pathOn } from '../app/health-path.js';
+import { listenersOn } from '../app/listeners.js';
 import { mainProcessOf } from '../app/names.js';
 import type { RunningSettings, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
@@ -118,6 +119,19 @@ export class ProcessHealth {
       entries.push({ ...entry, text: entry.text.slice(0, shownLineLimit) });
     return entries;
   }
+}
+
+/** Extends a check, since a process that is running may not be ready for requests. */
+export function withListener(health: ResourceHealth, { port }: Settings): ResourceHealth {
+  return {
+    ...health,
+    async check(signal) {
+      const result = await health.check(signal);
+      if (port !== undefined && (await listenersOn(port)).length === 0)
+        throw new StepError(`nothing listens on port ${port} (the app must use $PORT)`);
+      return result;
+    },
+  };
 }
 
 function mainInstanceOf(settings: Settings | undefined): string {

@@ -24,7 +24,7 @@ import { environmentOf, type Settings } from '../app/settings.js';
 import { runConsoleUnit } from './console.js';
 import { foreignListener } from './foreign-listener.js';
 import { readJournal } from './journal.js';
-import { ProcessHealth } from './process-health.js';
+import { ProcessHealth, withListener } from './process-health.js';
 import { AppProcesses, instanceOf } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
 import { AppUnits, buildSlot, commandScript, type ScriptOptions, type Slot } from './units.js';
@@ -178,6 +178,11 @@ export class SystemdRuntime implements Runtime {
       settings,
     );
     await this.#processes.start([name]);
+  }
+
+  spareHealth(settings: Settings): ResourceHealth | undefined {
+    const health = this.health(settings.health, async () => settings);
+    return health && withListener(health, settings);
   }
 
   stopSpare(settings: Settings, signal: AbortSignal): Promise<void> {
