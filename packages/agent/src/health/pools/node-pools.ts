@@ -207,7 +207,8 @@ class WatchedPool {
     if (reading.state !== 'up') return reading;
     const servers = reading.servers.map((server) => {
       const before = server.state === 'checking' && this.#rejected.get(server.node);
-      return before ? { ...server, state: before.state, reason: before.reason } : server;
+      if (!before || before.address?.port !== server.address?.port) return server;
+      return { ...server, state: before.state, reason: before.reason };
     });
     const rejected = servers.filter(({ state }) => state === 'rejected');
     this.#rejected = new Map(rejected.map((server) => [server.node, server]));

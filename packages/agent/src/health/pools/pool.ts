@@ -19,14 +19,14 @@ export interface PoolServer {
   /** The name of the member. */
   readonly node: string;
   readonly state: (typeof serverStates)[number];
-  /** Why the server isn't used. Truncated to 200 characters. */
+  /** Why the server isn't used, or why a `used` one stays on its port. Truncated to 200 characters. */
   readonly reason?: string | undefined;
   /**
    * The IP address and TCP port that the balancer connects to. After the member has published
    * another port, this remains the old one for as long as that may get new requests.
    */
   readonly address?: { readonly host: string; readonly port: number } | undefined;
-  /** Whether the pool uses the port that the member publishes, so that its releases can overlap. */
+  /** Whether the pool follows the port that the member publishes for the pool's `service`. */
   readonly followsPort?: boolean | undefined;
   /** The number of requests in progress. Omit it unless the balancer can tell. */
   readonly requests?: number | undefined;

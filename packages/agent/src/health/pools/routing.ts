@@ -20,9 +20,9 @@ export type Routing = {
  * Do the pools use the port that the service publishes?
  *
  * - `followed`: yes, and they would follow it to another one.
- * - `moving`: a pool follows it, but still sends requests to an earlier one.
+ * - `moving`: a pool still sends requests to an earlier one, or answers that it cannot tell.
  * - `unknown`: a pool is silent.
- * - `fixed`: a pool has been configured with a port, or none is running.
+ * - `fixed`: a pool would not follow it, or none is running.
  */
 type PortRouting =
   | { readonly state: 'followed' }
@@ -118,15 +118,29 @@ function portRoutingOf(
 ): PortRouting {
   const portOf = ({ server }: PoolView) => server?.address?.port;
   const follows = ({ server }: PoolView) => server?.followsPort === true;
+  const why = ({ server }: PoolView) =>
+    server?.state === 'used' && server.reason !== undefined ? `: ${server.reason}` : '';
   const late = all.find((view) => follows(view) && (portOf(view) ?? port) !== port);
   if (late !== undefined)
-    return { state: 'moving', reason: `${titleOf(late)} still uses port ${portOf(late)}` };
+    return {
+      state: 'moving',
+      reason: `${titleOf(late)} still uses port ${portOf(late)}${why(late)}`,
+    };
+  // Only a pool whose agent has answered has a reason, such as an update that has failed.
+  const stuck = own.find(({ state, reason }) => state === 'unknown' && reason !== undefined);
+  if (stuck !== undefined)
+    return {
+      state: 'moving',
+      reason: `${titleOf(stuck)} cannot confirm the port: ${stuck.reason}`,
+    };
   const silent = own.find(({ state }) => state === 'unknown');
   if (silent !== undefined) return { state: 'unknown', reason: `${titleOf(silent)} is silent` };
   const fixed = all
     .filter((view) => view.server !== undefined && !follows(view))
     .find((view) => own.includes(view) || (port !== undefined && portOf(view) === port));
-  if (fixed !== undefined) return { state: 'fixed', reason: `${titleOf(fixed)} has a fixed port` };
+  if (fixed !== undefined)
+    return { state: 'fixed', reason: `${titleOf(fixed)} has a fixed port${why(fixed)}` };
+  if (port === undefined) return { state: 'fixed', reason: 'it publishes no port' };
   if (own.some(follows)) return { state: 'followed' };
   return { state: 'fixed', reason: 'none of its load balancers is running' };
 }

@@ -207,3 +207,60 @@ test.runIf(process.platform === 'linux')('detects a listener on 127.0.0.1 only',
   await once(server.close(), 'close');
   expect(await isLoopbackOnly('127.0.0.2', port)).toBe(false);
 });
+
+describe('a published port', () => {
+  const fixedOn = (port: number) => ({ ...used, address: { host: '127.0.0.2', port } });
+  const on = (port: number) => ({ ...fixedOn(port), followsPort: true });
+  const tags = { ports: 'shop:2' };
+  beforeEach(() => {
+    vi.useRealTimers();
+    balancers.tagsAnnounced(tags, ['shop']);
+  });
+
+  test.each<[Said[], string | undefined]>([
+    [[], undefined],
+    [['dns'], undefined],
+    [['other'], undefined],
+    [[on(2), 'dns', 'other', 'dead'], 'followed'],
+    [[on(2), { ...excluded, followsPort: true }], 'followed'],
+    [[on(2), on(1), 'silent'], 'moving'],
+    [[on(2), 'silent'], 'unknown'],
+    [[on(2), 'stopped'], 'unknown'],
+    [[on(2), used], 'fixed'],
+    [['dead'], 'fixed'],
+  ])('with the answers %j is %s', async (answers, expected) => {
+    said = answers;
+    expect((await balancers.ask('shop')).port?.state).toBe(expected);
+  });
+
+  test.each<[Said, string]>([
+    [on(1), 'moving'],
+    [fixedOn(2), 'fixed'],
+    [fixedOn(3), 'followed'],
+    ['silent', 'followed'],
+  ])('with the answer %j from a pool without a say is %s', async (answer, expected) => {
+    [said, inMaintenance] = [[on(2), answer], 'lb-1'];
+    expect((await balancers.ask('shop')).port?.state).toBe(expected);
+  });
+
+  test('has not moved in a pool whose update has failed', () => {
+    const view = { name: 'nginx', service: 'shop', balancer: 'lb', reason: 'no reload' };
+    expect(routingOf('shop', tags, [{ ...view, state: 'unknown' }]).port).toEqual({
+      state: 'moving',
+      reason: 'nginx on lb cannot confirm the port: no reload',
+    });
+  });
+
+  test.runIf(process.platform === 'linux')('is known beforehand to be unreachable', async () => {
+    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    said = [on(2)];
+    await balancers.ask('shop');
+
+    const routing = await balancers.foresee('shop', (server.address() as AddressInfo).port);
+    server.close();
+
+    expect(routing.state).toBe('unreachable');
+    expect(balancers.recent('shop')?.state).toBe('used');
+  });
+});
