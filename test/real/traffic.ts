@@ -32,8 +32,8 @@ export class Traffic {
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
 
-  constructor(port: number, { path = '/', everyMs = 10 } = {}) {
-    this.#finished = this.#run(() => get(port, path), everyMs);
+  constructor(port: number, { path = '/', everyMs = 10, request = {} as RequestOptions } = {}) {
+    this.#finished = this.#run(() => get(port, path, request), everyMs);
   }
 
   /** Kills a server. In-flight requests may be aborted, which HAProxy reports as status 502. */

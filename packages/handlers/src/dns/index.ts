@@ -1,6 +1,7 @@
 import { defineHandler, type HandlerDefinition, portsTag } from '@tserf/agent/plugin';
 import { startNameServer } from './name-server.js';
 import { options } from './options.js';
+import { portOf } from './records.js';
 import { startUpdates } from './update/updates.js';
 
 /**
@@ -19,14 +20,18 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'dns',
   options,
   setup(context) {
-    const { update } = context.options;
+    const { update, port_tag } = context.options;
     // Clients cache records, so any member in them may get requests until its drain time is up.
     context.services.watchPool('dns', () => ({
       state: 'up',
       servers: context
         .members()
         .filter(({ tags }) => tags['role'] || tags[portsTag])
-        .map(({ name }) => ({ node: name, state: 'used' })),
+        .map(({ name, address: host, tags }) => {
+          // The records of a role have the port from this tag, so a service must stay on that port.
+          const port = tags['role'] ? portOf(tags[port_tag]) : undefined;
+          return { node: name, state: 'used', ...(port && { address: { host, port } }) };
+        }),
     }));
     return update === undefined ? startNameServer(context) : startUpdates(context, update);
   },

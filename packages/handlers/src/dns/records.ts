@@ -217,7 +217,7 @@ export function labelOf(name: string): string {
   return label.replace(/^-+/, '').slice(0, maxLabelLength).replace(/-+$/, '');
 }
 
-function portOf(tag: string | undefined): number | undefined {
+export function portOf(tag: string | undefined): number | undefined {
   const port = /^\d{1,5}$/.test(tag ?? '') ? Number(tag) : 0;
   return port >= 1 && port <= 65_535 ? port : undefined;
 }

@@ -14,8 +14,9 @@ import {
 } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
+import { probeNewPorts } from '../shared/pool/probe-new-ports.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
-import { expectNginxReload } from './nginx-reload.js';
+import { expectNginxReload, whyReloadIsUnseen } from './nginx-reload.js';
 import { observeNginx, usualPidFile } from './observe-nginx.js';
 import { throttleWeights } from './throttle-weights.js';
 
@@ -96,7 +97,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'load-balancer',
   options,
   setup(context) {
-    const { haproxy, nginx } = context.options;
+    const { haproxy, nginx, port } = context.options;
     const targets: PoolTarget[] = [];
     if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
     if (nginx !== undefined) {
@@ -109,9 +110,10 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
       const file = poolFile('nginx', { ...nginx, expectReload }, (backEnds) =>
         upstreamFile(nginx.upstream, backEnds),
       );
-      targets.push(observeNginx(throttleWeights(file, nginx.weight_interval), nginx.pid));
+      const throttled = throttleWeights(file, nginx.weight_interval);
+      targets.push(observeNginx(throttled, nginx.pid, () => whyReloadIsUnseen(pidFile)));
     }
-    return keepPool(context, targets);
+    return keepPool(context, port === undefined ? targets.map(probeNewPorts) : targets);
   },
 });
 export default handler;

@@ -8,7 +8,11 @@ import { isRunning } from './is-running.js';
 export const usualPidFile = '/run/nginx.pid';
 
 /** Adds the little that is known about nginx: whether it runs, and which servers it was given. */
-export function observeNginx(target: PoolTarget, pidFile: string | undefined): PoolTarget {
+export function observeNginx(
+  target: PoolTarget,
+  pidFile: string | undefined,
+  whyFixed: () => Promise<string | undefined>,
+): PoolTarget {
   const path = pidFile ?? usualPidFile;
   // The lack of the usual file proves nothing, because nginx may keep its own elsewhere.
   let isPathKnown = pidFile !== undefined;
@@ -38,7 +42,7 @@ export function observeNginx(target: PoolTarget, pidFile: string | undefined): P
       if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
       if (loaded === undefined) throw new TserfError('FAILED', 'the last update failed');
       const servers = new Map(loaded.map((each) => [addressOf(each), { state: 'used' } as const]));
-      return { state: 'up', servers };
+      return { state: 'up', servers, whyFixed: await whyFixed() };
     },
   };
 }

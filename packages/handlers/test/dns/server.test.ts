@@ -7,13 +7,13 @@ import { expect, test } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
 import dns from '../../src/dns/index.js';
 
-function query(name: string): Buffer {
-  return encode({ id: 1, questions: [{ name, type: 'A' }] });
+function query(name: string, type: 'A' | 'SRV' = 'A'): Buffer {
+  return encode({ id: 1, questions: [{ name, type }] });
 }
 
-async function askByUdp(port: number, name: string): Promise<unknown[]> {
+async function askByUdp(port: number, name: string, type?: 'SRV'): Promise<unknown[]> {
   const socket = createSocket('udp4');
-  socket.send(query(name), port, '127.0.0.1');
+  socket.send(query(name, type), port, '127.0.0.1');
   const [response] = (await once(socket, 'message')) as [Buffer];
   socket.close();
   return addressesIn(decode(response));
@@ -63,7 +63,9 @@ test('a connection can carry many queries, in pieces of any size', async () => {
   const handler = await TestHandler.start(dns, { options: { zone: 'cluster.test', port } });
   const socket = connect(port, '127.0.0.1');
 
-  const queries = ['self.node.cluster.test', 'missing.cluster.test', 'example.com'].map(query);
+  const queries = ['self.node.cluster.test', 'missing.cluster.test', 'example.com'].map((name) =>
+    query(name),
+  );
   for (const byte of Buffer.concat(queries.map(framed))) socket.write(Buffer.of(byte));
 
   const responses = await readResponses(socket, 3);
@@ -94,4 +96,19 @@ test('a port in use is an error, and the port is released on stop', async () => 
 
   await handler.stop();
   await (await TestHandler.start(dns, { options })).stop();
+});
+
+test('SRV records follow a published port, but a port tag is reported as fixed', async () => {
+  const port = await freePort();
+  const handler = await TestHandler.start(dns, { options: { zone: 'test', port } });
+  await handler.join(testMember({ name: 'a', tags: { ports: 'shop:81' } }));
+  expect(await askByUdp(port, '_shop._tcp.test', 'SRV')).toMatchObject([{ port: 81 }]);
+
+  await handler.update('a', { ports: 'shop:82' });
+  expect(await askByUdp(port, '_shop._tcp.test', 'SRV')).toMatchObject([{ port: 82 }]);
+  expect(await handler.pools()).not.toHaveProperty('dns.servers.0.address');
+
+  await handler.update('a', { ports: 'shop:82', role: 'web', port: '82' });
+  expect(await handler.pools()).toHaveProperty('dns.servers.0.address.port', 82);
+  await handler.stop();
 });

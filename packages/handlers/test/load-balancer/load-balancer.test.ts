@@ -112,3 +112,17 @@ test('reports the servers that nginx has, and that nginx has died', async () => 
   expect(await handler.pools()).toMatchObject({ nginx: { state: 'down' } });
   await handler.stop();
 });
+
+test('an nginx whose reloads cannot be confirmed does not promise to follow a port', async () => {
+  const pid = join(dir, 'nginx.pid');
+  writeFileSync(pid, `${process.pid}\n`);
+  const nginx = { file: join(dir, 'web.conf'), check: 'true', reload: 'true', pid };
+  const handler = await TestHandler.start(loadBalancer, { options: { service: 'shop', nginx } });
+
+  await handler.join({ ...web(1), tags: { ports: 'shop:81' } });
+
+  const servers = [{ state: 'used', reason: expect.stringContaining('cannot be confirmed') }];
+  await eventually(async () => expect(await handler.pools()).toMatchObject({ nginx: { servers } }));
+  expect(await handler.pools()).not.toHaveProperty('nginx.servers.0.followsPort');
+  await handler.stop();
+});

@@ -3,6 +3,8 @@ import {
   type HeldStates,
   nextCommands,
   noteHeldStates,
+  notePlacements,
+  type Placements,
   unservedBackEnds,
 } from '../../src/load-balancer/haproxy/next-commands.js';
 import type { HaproxyServer } from '../../src/load-balancer/haproxy/servers.js';
@@ -13,6 +15,7 @@ class HaproxyModel {
   readonly #size: number;
   /** What the plugin remembers. */
   readonly #held: HeldStates = new Map();
+  readonly #placed: Placements = new Map();
   /** All commands, with one list per step. */
   readonly steps: string[][] = [];
 
@@ -32,16 +35,20 @@ class HaproxyModel {
       isDraining: false,
       isUp: false,
       hasChecks: true,
+      unchangedForMs: 60_000,
     }));
   }
 
   /** Applies the plugin's commands until there are none. */
-  syncTo(...hosts: readonly (readonly [host: string, weight: number])[]): void {
-    const backEnds = hosts.map(([host, weight]) => ({ name: host, host, port: 80, weight }));
+  syncTo(...hosts: readonly (readonly [host: string, weight: number, port?: number])[]): void {
+    const backEnds = hosts.map(([host, weight, port = 80]) => ({ name: host, host, port, weight }));
     for (let step = 0; step < 10; step += 1) {
       noteHeldStates(this.#held, this.servers);
-      const commands = nextCommands(this.servers, backEnds, this.#held);
-      if (commands.length === 0) return;
+      const commands = nextCommands(this.servers, backEnds, this.#held, this.#placed);
+      if (commands.length === 0) {
+        notePlacements(this.#placed, backEnds, this.#held);
+        return;
+      }
       this.steps.push(commands);
       for (const command of commands.flatMap((line) => line.split(';'))) this.run(command);
     }
@@ -59,11 +66,19 @@ class HaproxyModel {
         isDisabled: value === 'maint',
         isDraining: value === 'drain',
         isUp: value !== 'maint',
+        unchangedForMs: 0,
       },
     };
     const change = changes[what ?? ''];
     if (change === undefined) throw new Error(`unknown command: ${command}`);
     this.servers = this.servers.map((each) => (each.name === name ? { ...each, ...change } : each));
+  }
+
+  /** The servers that get requests now, as `slot port`. */
+  get serving(): string[] {
+    return this.servers
+      .filter(({ isUp, isDisabled, isDraining }) => isUp && !isDisabled && !isDraining)
+      .map(({ name, port }) => `${name} ${port}`);
   }
 
   /** The servers that get requests once their checks succeed, as `host weight`. */
@@ -159,4 +174,39 @@ test('a full backend uses as many members as fit, and adds the rest once a slot 
   haproxy.syncTo(['10.0.0.3', 1], ['10.0.0.4', 1]);
 
   expect(haproxy.inUse).toEqual(['10.0.0.3 1', '10.0.0.4 1']);
+});
+
+test('a new port serves at once, in the slot that has been free the longest', () => {
+  const haproxy = new HaproxyModel(4);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
+
+  haproxy.syncTo(['10.0.0.1', 1, 81], ['10.0.0.2', 1]);
+  haproxy.syncTo(['10.0.0.1', 1, 81], ['10.0.0.2', 1, 82]);
+
+  expect(haproxy.serving).toEqual(['web/s3 81', 'web/s4 82']);
+});
+
+test('without a free slot, a port changes in place', () => {
+  const haproxy = new HaproxyModel(2);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
+  haproxy.run('set server web/s1 health down');
+
+  haproxy.syncTo(['10.0.0.1', 1, 81], ['10.0.0.2', 1]);
+
+  expect(haproxy.serving).toEqual(['web/s1 81', 'web/s2 80']);
+});
+
+test.each([false, true])("an operator's state moves with the port (reload: %s)", (reloads) => {
+  const haproxy = new HaproxyModel(3);
+  haproxy.syncTo(['10.0.0.1', 1]);
+  haproxy.run('set server web/s1 state maint');
+  haproxy.syncTo(['10.0.0.1', 1]);
+  if (reloads) haproxy.reload();
+
+  haproxy.syncTo(['10.0.0.1', 1, 81]);
+  expect(haproxy.serving).toEqual([]);
+
+  haproxy.run('set server web/s1 state ready');
+  haproxy.syncTo(['10.0.0.1', 1]);
+  expect(haproxy.serving).toEqual(['web/s2 80']);
 });

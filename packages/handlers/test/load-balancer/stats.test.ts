@@ -12,6 +12,7 @@ const enabled: HaproxyServer = {
   isDraining: false,
   isUp: true,
   hasChecks: true,
+  unchangedForMs: 0,
 };
 const free = { ...enabled, isDisabled: true, weight: 0 };
 

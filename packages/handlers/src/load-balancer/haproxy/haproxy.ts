@@ -8,6 +8,8 @@ import {
   type HeldStates,
   nextCommands,
   noteHeldStates,
+  notePlacements,
+  type Placements,
   restoreCommands,
   unservedBackEnds,
 } from './next-commands.js';
@@ -32,6 +34,7 @@ const stateFileMode = 0o640;
 /** An HAProxy backend, updated through the runtime API without a reload. */
 export function haproxyBackend({ socket, backend, state }: HaproxyOptions): PoolTarget {
   const held: HeldStates = new Map();
+  const placed: Placements = new Map();
   let savedServers = '';
   /** The processes that have answered, and may still be running. */
   let pids: readonly number[] = [];
@@ -45,9 +48,10 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
       const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
       const servers = parseServers(text, backend);
       noteHeldStates(held, servers);
-      const commands = nextCommands(servers, backEnds, held);
+      const commands = nextCommands(servers, backEnds, held, placed);
       if (commands.length === 0) {
         refusal = undefined;
+        notePlacements(placed, backEnds, held);
         await save(servers, text);
         checkSize(servers, backEnds);
         return step > 0;
@@ -106,7 +110,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
    * survive a restart or reload.
    */
   async function save(servers: readonly HaproxyServer[], text: string): Promise<void> {
-    const key = JSON.stringify(servers);
+    const key = JSON.stringify(servers.map((server) => ({ ...server, unchangedForMs: 0 })));
     if (state === undefined || key === savedServers) return;
     await replace(state, `${text.trim()}\n`, stateFileMode);
     savedServers = key;

@@ -18,6 +18,23 @@ export function noteHeldStates(held: HeldStates, servers: readonly HaproxyServer
   }
 }
 
+/** Where each member was after the last complete update, keyed by name. */
+export type Placements = Map<string, BackEnd>;
+
+/** Call this once HAProxy has these back ends. A held state goes with its member to a new port. */
+export function notePlacements(
+  placed: Placements,
+  backEnds: readonly BackEnd[],
+  held: HeldStates,
+): void {
+  for (const backEnd of backEnds) {
+    const oldAddress = lastAddressOf(backEnd, placed);
+    if (oldAddress !== addressOf(backEnd)) held.delete(oldAddress);
+  }
+  for (const [name, backEnd] of placed) if (!held.has(addressOf(backEnd))) placed.delete(name);
+  for (const backEnd of backEnds) placed.set(backEnd.name, backEnd);
+}
+
 /**
  * Returns the next commands that bring HAProxy's servers in line with the back ends. This function
  * is pure. A change takes up to three steps, so call it repeatedly with HAProxy's latest state
@@ -31,24 +48,32 @@ export function nextCommands(
   servers: readonly HaproxyServer[],
   backEnds: readonly BackEnd[],
   held: HeldStates,
+  placed: Placements,
 ): string[] {
   const { used, without } = match(servers, backEnds);
   const isUsable = [...used.keys()].some(isInUse);
-  const free = servers.filter((server) => isFree(server) && !used.has(server));
-  const additions = [
-    ...[...used].flatMap(([server, backEnd]) => {
-      const state = isFree(server) ? held.get(addressOf(server)) : undefined;
-      return state === undefined ? update(server, backEnd, isUsable) : hold(server, state);
-    }),
-    ...without.flatMap((backEnd, index) => assign(free[index], backEnd)),
-  ];
+  const unused = servers.filter((server) => !used.has(server));
+  // A slot that was freed a moment ago may still have connections to its last address.
+  const free = unused.filter(isFree).sort((a, b) => b.unchangedForMs - a.unchangedForMs);
+  const slots = new Map([...used].map(([server, backEnd]) => [backEnd, server]));
+  const additions = backEnds.flatMap((backEnd) => {
+    const slot = slots.get(backEnd);
+    if (slot !== undefined && !isFree(slot)) return update(slot, backEnd, isUsable);
+    const oldAddress = lastAddressOf(backEnd, placed);
+    const oldSlot = unused.find((server) => !isFree(server) && addressOf(server) === oldAddress);
+    if (oldSlot !== undefined && (isHeld(oldSlot) || (slot ?? free[0]) === undefined))
+      return changePort(oldSlot, backEnd);
+    if (slot === undefined) return assign(free.shift(), backEnd);
+    const state = held.get(addressOf(slot)) ?? held.get(oldAddress);
+    if (state !== undefined) return hold(slot, state);
+    // A member that only changes its port must not be out of the pool until its checks have risen.
+    return update(slot, backEnd, isUsable && oldSlot === undefined);
+  });
   if (additions.length > 0) return additions;
 
   // Keep the old servers until a new one is ready.
   if (!isUsable && without.length === 0) return [];
-  return servers
-    .filter((server) => !used.has(server) && !isFree(server) && !isHeld(server))
-    .map(remove);
+  return unused.filter((server) => !isFree(server) && !isHeld(server)).map(remove);
 }
 
 /** Returns the back ends for which HAProxy has no slot left. */
@@ -86,6 +111,20 @@ function match(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]) 
   return { used, without };
 }
 
+/** Returns a back end's address, with the port that it last had on the same host. */
+function lastAddressOf(backEnd: BackEnd, placed: Placements): string {
+  const last = placed.get(backEnd.name);
+  return addressOf(last?.host === backEnd.host ? last : backEnd);
+}
+
+/**
+ * Changes a port in place, which keeps an operator's state and needs no free slot. Otherwise a new
+ * port gets another slot, because HAProxy goes on reusing a slot's connections to the old one.
+ */
+function changePort({ name }: HaproxyServer, { host, port }: BackEnd): string {
+  return `set server ${name} addr ${host} port ${port};set server ${name} health up`;
+}
+
 /** Step one assigns the address to a free slot. */
 function assign(server: HaproxyServer | undefined, { host, port }: BackEnd): string[] {
   if (server === undefined) return [];
@@ -94,13 +133,13 @@ function assign(server: HaproxyServer | undefined, { host, port }: BackEnd): str
 }
 
 /** Step two enables the server. After that, only its weight changes. */
-function update(server: HaproxyServer, { weight }: BackEnd, isUsable: boolean): string[] {
+function update(server: HaproxyServer, { weight }: BackEnd, canWait: boolean): string[] {
   const { name } = server;
   const setWeight = `set server ${name} weight ${weight}`;
   if (!isFree(server)) return isHeld(server) || server.weight === weight ? [] : [setWeight];
   // The service may start later than the agent, so send the server no traffic until it passes its
-  // first check, unless no other server is usable.
-  const health = server.hasChecks && isUsable ? [`set server ${name} health down`] : [];
+  // first check, unless the pool can't do without it.
+  const health = server.hasChecks && canWait ? [`set server ${name} health down`] : [];
   return [[`set server ${name} state ready`, ...health, setWeight].join(';')];
 }
 

@@ -13,6 +13,8 @@ export interface HaproxyServer {
   readonly isDraining: boolean;
   readonly isUp: boolean;
   readonly hasChecks: boolean;
+  /** How long the server has been up, down or in maintenance. */
+  readonly unchangedForMs: number;
 }
 
 /**
@@ -58,6 +60,7 @@ export function parseServers(response: string, backend: string): HaproxyServer[]
         isDraining: (state & forcedDrain) !== 0,
         isUp: field('srv_op_state') !== '0',
         hasChecks: (Number(field('srv_check_state')) & checksEnabled) !== 0,
+        unchangedForMs: Number(field('srv_time_since_last_change')) * 1_000,
       };
     });
   if (servers.length > 0) return servers;

@@ -35,7 +35,7 @@ export function contentsOf(
     });
   }
   const whyFull = slots.some(isFree) ? undefined : 'its server-template has no free slot';
-  return { state: 'up', servers, whyFull };
+  return { state: 'up', servers, whyFull, whyFixed: whyFull };
 }
 
 function useOf(slot: HaproxyServer, row: Row): ServerUse {

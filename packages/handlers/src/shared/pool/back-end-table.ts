@@ -1,6 +1,12 @@
 import { byCodePoint, mayBeDown } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
+import {
+  addressOf,
+  type BackEnd,
+  type BackEndOptions,
+  backEndOf,
+  onPublishedPorts,
+} from './back-ends.js';
 import { drainFilter } from './drain.js';
 import { Losses } from './losses.js';
 
@@ -57,11 +63,12 @@ export class BackEndTable {
         `${lost.length} of ${size} servers failed at the same time, so they are being kept in the pool (if they are gone for good, run tserf force-leave NAME)`,
       );
     }
-    const next = dedupeByAddress(alive, lost, problems);
+    const isEmpty = alive.length + lost.length === 0;
+    const kept = onPublishedPorts(isEmpty ? this.#backEnds : lost, selected, this.#options);
+    this.#backEnds = dedupeByAddress(alive, kept, problems);
     // A pool also runs empty in a deploy or a reboot, and the status reports it if that lasts.
     const isPlanned = selected.length > 0 && live.length + failed.length === 0;
-    if (next.length > 0) this.#backEnds = next;
-    else if (!isPlanned) problems.push(this.#emptyProblem());
+    if (isEmpty && !isPlanned) problems.push(this.#emptyProblem());
     return { backEnds: this.#backEnds, problems };
   }
 

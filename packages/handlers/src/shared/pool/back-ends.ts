@@ -94,6 +94,20 @@ export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd 
   return weight === 0 ? undefined : { name, host: address, port, weight };
 }
 
+/** Updates servers that are kept from an earlier time to the ports that their members publish now. */
+export function onPublishedPorts(
+  backEnds: readonly BackEnd[],
+  members: readonly SerfMember[],
+  { port, service = '' }: BackEndOptions,
+): readonly BackEnd[] {
+  if (port !== undefined) return backEnds;
+  const tagsByName = new Map(members.map(({ name, tags }) => [name, tags]));
+  return backEnds.map((backEnd) => ({
+    ...backEnd,
+    port: publishedPorts(tagsByName.get(backEnd.name) ?? {}).get(service) ?? backEnd.port,
+  }));
+}
+
 /** Formats an address as `10.0.0.1:80` or `[::1]:80`. */
 export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): string {
   return joinHostPort(host, port);

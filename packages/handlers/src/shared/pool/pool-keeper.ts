@@ -4,6 +4,7 @@ import {
   type HandlerFunctions,
   memberSelector,
   type PoolReading,
+  type PoolServer,
   plural,
   problemText,
   type Timer,
@@ -14,7 +15,13 @@ import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { RoutingWatch } from './drain.js';
 import { poolMembers } from './pool-members.js';
-import { type PoolContents, poolServers, serviceBehind, serviceProblem } from './pool-report.js';
+import {
+  ownersOf,
+  type PoolContents,
+  poolServers,
+  serviceBehind,
+  serviceProblem,
+} from './pool-report.js';
 import { TemporaryDrains } from './temporary-drains.js';
 
 /** A service or file that receives a pool's servers. */
@@ -97,6 +104,9 @@ function keepTarget(
 
   /** The members that the last update began with. */
   let lastNames: string | undefined;
+  /** The servers that the last update began with. */
+  let lastGiven: readonly BackEnd[] = [];
+  let owners: ReadonlyMap<string, string> = new Map();
 
   async function currentMembers(): Promise<readonly SerfMember[]> {
     const inventory = options.service === undefined ? [] : await context.inventory();
@@ -107,6 +117,7 @@ function keepTarget(
     const members = await currentMembers();
     lastNames = namesOf(members);
     const { backEnds, problems } = table.update(members, performance.now());
+    lastGiven = backEnds;
     try {
       if (target.restore !== undefined) await temporary.update(members, backEnds);
       if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
@@ -125,20 +136,23 @@ function keepTarget(
     const members = await currentMembers();
     // No event announces a change of the inventory.
     if (options.service && lastUpdate && namesOf(members) !== lastNames) updates.changed(false);
-    // Nobody knows when the readers of a file stop using a server, so drains take their full time.
-    if (target.read === undefined)
-      return { state: 'up', servers: members.map(({ name }) => ({ node: name, state: 'used' })) };
+    if (target.read === undefined) return { state: 'up', servers: fileServers(members, lastGiven) };
     const service = options.service ?? serviceBehind(options, members, await context.inventory());
     try {
+      const given = lastGiven;
       const contents = await target.read(limit);
       if (contents.state === 'down') return { service, ...contents };
       if (lastUpdate === undefined)
         return { service, state: 'unknown', reason: 'its plugin is starting' };
+      owners = ownersOf(contents, [...lastUpdate.backEnds, ...given, ...lastGiven], owners);
       const facts = {
         options,
         members,
         wanted: lastUpdate.backEnds,
         temporary: temporary.backEnds,
+        given,
+        owners,
+        failure: lastUpdate.failure,
       };
       return { service, state: 'up', servers: poolServers(contents, facts) };
     } catch (error) {
@@ -157,6 +171,15 @@ function keepTarget(
         await withSignal([], restoreLimitMs, async (limit) => target.restore?.(backEnds, limit));
     },
   };
+}
+
+/**
+ * Nobody knows when the readers of a file stop using an address. Drains therefore take their full
+ * time, and the ports count as fixed.
+ */
+function fileServers(members: readonly SerfMember[], backEnds: readonly BackEnd[]): PoolServer[] {
+  const addresses = new Map(backEnds.map(({ name, host, port }) => [name, { host, port }]));
+  return members.map(({ name }) => ({ node: name, state: 'used', address: addresses.get(name) }));
 }
 
 /** Runs `work` after membership changes, and otherwise every `intervalMs`. Runs never overlap. */

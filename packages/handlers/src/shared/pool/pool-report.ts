@@ -6,6 +6,7 @@ import {
   shortList,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
+import { groupBy } from '../group-by.js';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
 
 /** What a load balancer does with one address. */
@@ -16,10 +17,12 @@ export interface ServerUse extends Pick<PoolServer, 'state' | 'reason' | 'reques
 
 interface RunningPool {
   readonly state: 'up';
-  /** By `addressOf`. */
+  /** By `addressOf`. A member's old port stays `used` for as long as it may get new requests. */
   readonly servers: ReadonlyMap<string, ServerUse>;
   /** Why the balancer can take no more servers, if it can't. */
   readonly whyFull?: string | undefined;
+  /** Why the balancer can't be relied on to move a server to another port, if it can't. */
+  readonly whyFixed?: string | undefined;
 }
 
 /** What a load balancer says about a pool. */
@@ -33,10 +36,19 @@ interface PoolFacts {
   readonly wanted: readonly BackEnd[];
   /** The servers that are drained only for a change. */
   readonly temporary: readonly BackEnd[];
+  /** The servers of the last update that began before the reading. It may still be under way. */
+  readonly given: readonly BackEnd[];
+  /** See `ownersOf`. */
+  readonly owners: ReadonlyMap<string, string>;
+  /** Why the last update failed. */
+  readonly failure?: string | undefined;
 }
 
 /** Says for each selected member whether the balancer uses it, and why not. */
-export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts): PoolServer[] {
+export function poolServers(pool: RunningPool, facts: PoolFacts): PoolServer[] {
+  const { servers, whyFull, whyFixed } = pool;
+  const usesPublished = facts.options.port === undefined;
+  const portsInUse = portFinder(pool, facts);
   const wanted = new Set(facts.wanted.map(addressOf));
   const temporary = new Set(facts.temporary.map(addressOf));
   return facts.members.map((member): PoolServer => {
@@ -55,20 +67,36 @@ export function poolServers({ servers, whyFull }: RunningPool, facts: PoolFacts)
     }
     // A pool keeps its last servers, whatever their tags say.
     backEnd ??= facts.wanted.find(({ name }) => name === node);
-    if (backEnd === undefined) return omission;
+    if (backEnd === undefined) return { ...omission, ...(usesPublished && { followsPort: true }) };
 
-    const key = addressOf(backEnd);
+    const { host, port } = backEnd;
+    const oldPort = usesPublished ? portsInUse(backEnd).find((each) => each !== port) : undefined;
+    const address = { host, port: oldPort ?? port };
+    const key = addressOf(address);
     const missing: ServerUse =
       whyFull && wanted.has(key) ? { state: 'rejected', reason: whyFull } : { state: 'removed' };
     const { isRestorable, ...use } = servers.get(key) ?? missing;
+    const isMoving = oldPort !== undefined;
+    const reason = usesPublished && use.state === 'used' && (isMoving ? facts.failure : whyFixed);
     return {
       node,
-      address: { host: backEnd.host, port: backEnd.port },
+      address,
+      ...(reason && { reason }),
       ...use,
-      ...(facts.options.port === undefined && { followsPort: true }),
+      ...(usesPublished && (isMoving || whyFixed === undefined) && { followsPort: true }),
       ...(isRestorable && temporary.has(key) && { isRestoredOnStop: true }),
     };
   });
+}
+
+/** Returns the name of the member for which the balancer was given each address that it still has. */
+export function ownersOf(
+  { servers }: RunningPool,
+  given: readonly BackEnd[],
+  before: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const all = [...before, ...given.map((each) => [addressOf(each), each.name] as const)];
+  return new Map(all.filter(([address]) => servers.has(address)));
 }
 
 /**
@@ -100,6 +128,20 @@ export function serviceProblem(
   const cause = own === undefined ? 'its members run several apps' : `no member runs ${own}`;
   const names = shortList([...new Set(apps)].sort(), 3);
   return `deploys and the status ignore this pool, because ${cause} (set 'service' to one of: ${names})`;
+}
+
+/** Returns a function that lists the ports of a member to which the balancer may send requests. */
+function portFinder({ servers }: RunningPool, { given, owners }: PoolFacts) {
+  const enabled = [...servers]
+    .filter(([, { state }]) => state !== 'removed' && state !== 'excluded')
+    .map(([address]) => {
+      const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+      return { name: owners.get(address), host, port: Number(port) };
+    });
+  const byHost = groupBy([...enabled, ...given], ({ host }) => host);
+  // An address from before the plugin started may belong to any member on its host.
+  return ({ name, host }: BackEnd) =>
+    (byHost.get(host) ?? []).filter((each) => (each.name ?? name) === name).map(({ port }) => port);
 }
 
 function servicesOn(members: readonly SerfMember[], inventory: readonly InventoryNode[]) {

@@ -1,6 +1,6 @@
 import { drainedServices, type HandlerContext, leaseProtocol } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import type { BackEnd, BackEndOptions } from './back-ends.js';
+import { type BackEnd, type BackEndOptions, onPublishedPorts } from './back-ends.js';
 
 /** How long a member that doesn't respond may delay its removal. */
 const replyLimitMs = 500;
@@ -27,7 +27,8 @@ export class TemporaryDrains {
       candidates.map((backEnd) => this.#isTemporary(backEnd, byName.get(backEnd.name))),
     );
     this.#pool = pool;
-    this.backEnds = candidates.filter((_, index) => verdicts[index]);
+    const temporary = candidates.filter((_, index) => verdicts[index]);
+    this.backEnds = onPublishedPorts(temporary, members, this.#context.options);
   }
 
   async #isTemporary(backEnd: BackEnd, member: SerfMember | undefined): Promise<boolean> {
