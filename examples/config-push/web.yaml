@@ -10,4 +10,4 @@ handlers:
           service: nginx # a push never takes down its last serving node
           reload: tserf unit reload nginx # if this fails, the old file is restored
           health: http://127.0.0.1:8000/
-          healthy_for: 2s # how long to wait before the next batch (default: 10s)
+          healthy_for: 2s # how long it must stay healthy (default: 10s)

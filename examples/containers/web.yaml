@@ -11,4 +11,4 @@ handlers:
           health: http://10.0.0.11:8080/
           drain: 1s # time out of the load balancers before a change (default: 5s)
           health_timeout: 10s
-          healthy_for: 3s # how long to wait before the next batch (default: 10s)
+          healthy_for: 3s # how long it must stay healthy (default: 10s)

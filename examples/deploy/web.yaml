@@ -11,6 +11,6 @@ handlers:
           after: tserf unit restart shop
           health: http://127.0.0.1:8080/
           health_timeout: 10s
-          healthy_for: 3s # how long to wait before the next batch (default: 10s)
+          healthy_for: 3s # how long it must stay healthy (default: 10s)
           log: tserf unit log shop # shown when a release does not become healthy
           drain: 3s # stop sending new requests 3 seconds before the restart

@@ -62,7 +62,17 @@ export async function simulatedTarget(
   const host: RolloutHost = {
     self,
     leases,
-    inventory: async () => [],
+    // A node that is the only one would not wait for its drain.
+    inventory: async () => [
+      {
+        name: 'other',
+        isAlive: true,
+        hasShutDown: false,
+        isForeign: true,
+        plugins: undefined,
+        services: [],
+      },
+    ],
     kind: { plugin, command: plugin, action: plugin },
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { countNodes, type JsonValue, type Result, showCount, showValue } from '@tserf/command';
 import type { DryRun } from '../protocol/dry-run.js';
 import { type NodeSample, sampleText } from '../protocol/limits.js';
-import { outputLines, skippedMigrationText } from './progress-text.js';
+import { downtimeText, outputLines, skippedMigrationText } from './progress-text.js';
 import type { Staged } from './submit.js';
 
 type Group = DryRun['groups'][number];
@@ -35,6 +35,7 @@ export function dryRunResult({ resource, version }: Staged, dryRun: DryRun): Res
     omittedCount > 0 ? [`Not shown: ${countNodes(omittedCount)}`] : [],
     migrationLines(dryRun),
     batchLines(dryRun),
+    dryRun.downtime === undefined ? [] : [downtimeText(dryRun.downtime)],
     [
       ...(behind === undefined ? [] : [showValue(`The rollout would wait for ${behind}.`)]),
       `Nothing has changed.${ok ? '' : ' The rollout would not succeed on all targets.'}`,
@@ -131,6 +132,7 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
     })),
     later_count: dryRun.laterCount,
     last_serving_node: dryRun.lastServingNode ?? null,
+    downtime: dryRun.downtime ?? null,
     too_many_failures: dryRun.hasTooManyFailures ?? false,
     migration: dryRun.migration ?? null,
     migration_node: dryRun.migrationNode ?? null,

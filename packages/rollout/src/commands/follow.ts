@@ -16,6 +16,7 @@ import { rolloutJson } from './json.js';
 import {
   cancelText,
   countInState,
+  downtimeText,
   fallbackText,
   openRolloutView,
   pauseText,
@@ -108,6 +109,7 @@ export async function watchRollout(
 
   try {
     let hasHinted = false;
+    let hasWarned = isCanceling;
     for (
       let waitMs = pollMs.first;
       !stopping.signal.aborted;
@@ -115,7 +117,11 @@ export async function watchRollout(
     ) {
       const progress = await poll();
       const hint = progress && (isCanceling ? cancelText(progress) : pauseText(progress, kind));
-      if (progress !== undefined) show?.(progress, hint);
+      const downtime: string | undefined = hasWarned ? undefined : progress?.downtime;
+      const notice = downtime && downtimeText(downtime);
+      hasWarned ||= downtime !== undefined;
+      if (progress !== undefined) show?.(progress, hint, notice);
+      if (show === undefined && notice !== undefined) printLine(io.stderr, notice);
       if (show === undefined && hint !== undefined && !hasHinted) printLine(io.stderr, hint);
       hasHinted ||= hint !== undefined;
       if (progress?.end !== undefined) return (await review?.(progress, agent)) ?? progress;

@@ -67,6 +67,10 @@ export function outputLines(output: string | undefined, prefix = '    | '): stri
   return lines.map((line) => prefix + line);
 }
 
+export function downtimeText(downtime: string): string {
+  return showValue(`Downtime: ${downtime}.`);
+}
+
 /** Abbreviates a rollout ID. */
 export function shortId(rollout: string): string {
   return showValue(rollout.slice(0, 8));
@@ -74,14 +78,30 @@ export function shortId(rollout: string): string {
 
 /**
  * Returns a function that displays a running rollout. On a terminal, the display is redrawn in
- * place. Otherwise, a line is printed whenever a node enters a new phase or finishes.
+ * place. Otherwise, a line is printed whenever a node enters a new phase or finishes. A `notice`
+ * goes to stderr, above the display.
  */
 export function openRolloutView({
   stdout,
-}: Pick<Io, 'stdout'>): (progress: Progress, footer: string | undefined) => void {
+  stderr,
+}: Pick<Io, 'stdout' | 'stderr'>): (
+  progress: Progress,
+  footer: string | undefined,
+  notice?: string,
+) => void {
   let drawn = '';
   const printChange = changePrinter(stdout);
-  return (progress, footer) => {
+  function draw(next: string): void {
+    if (next === drawn) return;
+    const up = drawn.split('\n').length - 1;
+    stdout.write(`${up === 0 ? '' : `\x1b[${up}A\x1b[J`}${next}`);
+    drawn = next;
+  }
+  return (progress, footer, notice) => {
+    if (notice !== undefined) {
+      draw('');
+      printLine(stderr, notice);
+    }
     const { nodes, migration } = progress;
     const migrated =
       migration?.state === 'succeeded' ? [showValue(`Migrated on ${migration.node}`)] : [];
@@ -105,11 +125,7 @@ export function openRolloutView({
     const title = `${titleOf(progress)}: ${countInState(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
     const lines = [title, ...nodeLines(shown.slice(0, room), progress), ...footerLines];
-    const next = lines.map((line) => `${line.slice(0, width)}\n`).join('');
-    if (next === drawn) return;
-    const up = drawn.split('\n').length - 1;
-    stdout.write(`${up === 0 ? '' : `\x1b[${up}A\x1b[J`}${next}`);
-    drawn = next;
+    draw(lines.map((line) => `${line.slice(0, width)}\n`).join(''));
   };
 }
 
@@ -248,6 +264,10 @@ function outlookOf(progress: Progress): readonly string[] {
       `The rollback has not taken effect: ${fallbackText(progress)}. To retry, repeat the rollback.`,
     ];
   if (end?.code === 'migration-interrupted') return [];
+  if (end?.code === 'traffic-not-moved')
+    return [
+      'Both versions keep running until every load balancer confirms the switch: see "tserf status".',
+    ];
   if (action === 'restart')
     return end?.result === 'interrupted'
       ? [

@@ -10,6 +10,7 @@ import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
 import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
+import { obstacleNote } from './downtime.js';
 import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
@@ -139,7 +140,11 @@ export function failureOf(
     tried && roster.inState('done').length === 0
       ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
       : '';
-  return new RolloutError('failed', code, `${problem}${doubt}. ${lastNodeRemedy(others)}`);
+  return new RolloutError(
+    'failed',
+    code,
+    `${problem}${doubt}${obstacleNote(node)}. ${lastNodeRemedy(others)}`,
+  );
 }
 
 /** Returns what one of the nodes that have the version reports to be wrong with its service. */

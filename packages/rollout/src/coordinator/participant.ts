@@ -1,5 +1,6 @@
 import {
   isFaulty,
+  isOutOfService,
   isUnsettled,
   type LeaseHolder,
   type LeaseResult,
@@ -13,6 +14,7 @@ import {
 import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { isLasting } from '../protocol/authorize.js';
+import { type Impact, impactSchema } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, Rejection, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
@@ -22,11 +24,14 @@ import { availabilityFor } from './availability.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { retryMs, StepDriver } from './step-driver.js';
-import { type EndedStep, pluginSilenceMs } from './step-machine.js';
+import { type EndedStep, pluginSilenceMs, type StepReply } from './step-machine.js';
 import { afterObservation, unobserved } from './watch.js';
 
 /** Maximum age of a node's report for it to be used when deciding to start a step. */
 const recentMs = 3_000;
+
+/** How long a reply shows that a node is only being watched. A new one is due every half second. */
+const watchedMs = 1_000;
 
 /** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
@@ -54,6 +59,8 @@ export const participantSchema = z.object({
   state: z.enum(nodeStates).optional(),
   service: z.string().optional(),
   reason: z.string().optional(),
+  impact: impactSchema.optional(),
+  leftover: z.string().optional(),
   isCanary: z.boolean().default(false),
   isRefusing: z.boolean().default(false),
   wasDown: z.boolean().default(false),
@@ -74,8 +81,10 @@ export interface ParticipantContext {
   readonly holder: LeaseHolder;
   /** How often a node that has the version reports. */
   readonly watchMs: number;
-  /** Whether the availability rule allows this node to be taken out of service now. */
-  canSpare(node: Participant): Promise<boolean>;
+  /** Whether the availability rule still allows the step that this node was chosen for. */
+  mayStart(node: Participant): Promise<boolean>;
+  /** Whether this node may go out of service now, to roll back the step that it is running. */
+  mayHalt(node: Participant): Promise<boolean>;
   /** Whether the rollout has failed or was canceled, so that nodes should stop applying it. */
   isUndoing(): boolean;
   /** Signals a change that may affect the next decision. */
@@ -105,6 +114,9 @@ export class Participant implements PlanNode {
    * gone, but is leased if it responds, so that no other rollout can start there.
    */
   needsLease: boolean;
+  impact: Impact | undefined;
+  /** Why visitors may still reach the instance that the node's last step has replaced. */
+  leftover: string | undefined;
   /** Why the node rejected the spec. */
   rejection: Rejection | undefined;
   readonly #context: ParticipantContext;
@@ -124,6 +136,7 @@ export class Participant implements PlanNode {
   #hasReported: boolean;
   /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
+  #watchedUntilMs = 0;
   #watch = unobserved;
   /** Whether the node may have a health check that its agent doesn't run. */
   #needsCheck = true;
@@ -136,6 +149,8 @@ export class Participant implements PlanNode {
     this.name = record.name;
     this.state = record.state;
     this.service = record.service;
+    this.impact = record.impact;
+    this.leftover = record.leftover;
     this.isCanary = record.isCanary;
     this.isRefusing = record.isRefusing;
     this.wasGone = record.wasGone;
@@ -145,7 +160,8 @@ export class Participant implements PlanNode {
     this.steps = new StepDriver(this, {
       ...context,
       signal: this.#stopping.signal,
-      canSpare: () => context.canSpare(this),
+      mayStart: () => context.mayStart(this),
+      mayHalt: () => context.mayHalt(this),
     });
     this.#context = context;
     this.#wakeup = new Wakeup(host);
@@ -159,6 +175,8 @@ export class Participant implements PlanNode {
     const { name, state, service, isCanary, wasDown, wasGone, needsLease } = this;
     const own = {
       isRefusing: this.isRefusing,
+      impact: this.impact,
+      leftover: this.leftover,
       reason: this.#reason,
       hasReported: this.#hasReported,
       token: this.lease.token,
@@ -169,7 +187,7 @@ export class Participant implements PlanNode {
   /** Undefined for a bystander. */
   get progress(): NodeProgress | undefined {
     const { name, state } = this;
-    const reason = this.#reason ?? (this.#isSettled ? this.#note : undefined);
+    const reason = this.#reason ?? this.leftover ?? (this.#isSettled ? this.#note : undefined);
     return state && { name, state, phase: this.#phase, reason, output: this.#output };
   }
 
@@ -186,6 +204,10 @@ export class Participant implements PlanNode {
 
   get hasFailedCompanion(): boolean {
     return this.#watch.companionProblem !== undefined;
+  }
+
+  get isWatched(): boolean {
+    return this.#context.host.nowMs() < this.#watchedUntilMs;
   }
 
   get isRecent(): boolean {
@@ -307,6 +329,7 @@ export class Participant implements PlanNode {
       // because a rollout also repairs drift and restarts services that are down.
       if (reply.holds === 'intact' && !isFaulty(this.availability(this.service)))
         this.state = 'unchanged';
+      this.impact = reply.impact;
       this.#note = reply.damage && clipReason(`repaired, because ${reply.damage}`);
     } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
@@ -327,6 +350,10 @@ export class Participant implements PlanNode {
   begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
       this.wasDown = isFaulty(this.availability(this.service));
+    // A node without visitors has no need to overlap, and would decline to.
+    if (this.impact?.type === 'overlap' && isOutOfService(this.availability(this.service)))
+      this.impact = undefined;
+    this.#watchedUntilMs = 0;
     this.state = runningStates[step];
     this.#phase = undefined;
   }
@@ -410,14 +437,21 @@ export class Participant implements PlanNode {
       failure: this.#reason,
       isRepeated,
       isWanted: () => this.step === step,
-      onReply: (reply) => {
-        if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
-        if (reply.status === 'busy') this.#phase = 'finishing an earlier change';
-      },
+      onReply: (reply) => this.#noteReply(reply),
     });
     if (end !== undefined) await this.#conclude(step, end);
     this.refresh();
     this.#context.changed();
+  }
+
+  #noteReply(reply: StepReply): void {
+    const { host, changed } = this.#context;
+    if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
+    if (reply.status === 'busy') this.#phase = 'finishing an earlier change';
+    if (reply.status === 'not-started') this.impact = reply.declined ?? this.impact;
+    const isWatched = reply.status === 'running' && reply.isWatched;
+    if (isWatched && !this.isWatched) changed();
+    this.#watchedUntilMs = isWatched ? host.nowMs() + watchedMs : 0;
   }
 
   async #conclude(step: NodeStep, end: EndedStep): Promise<void> {
@@ -452,7 +486,12 @@ export class Participant implements PlanNode {
     this.state = finishedStates[step][outcome.status];
     this.#watch = unobserved;
     this.#phase = undefined;
-    if (outcome.status === 'done') return;
+    this.leftover = undefined;
+    if (outcome.status === 'done') {
+      this.impact = outcome.impact;
+      this.leftover = outcome.leftover && clipReason(outcome.leftover);
+      return;
+    }
     if (outcome.halted !== undefined && this.#context.isUndoing()) {
       this.state = outcome.halted === 'untouched' ? 'waiting' : outcome.halted;
       if (outcome.halted !== 'undo-failed') return;

@@ -10,9 +10,10 @@ import {
   type Takedown,
   type TakedownVerdict,
 } from '@tserf/agent/plugin';
+import { type Impact, obstacleOf } from '../protocol/impact.js';
 import type { StepName } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
-import { batchSize, failureLimit, type Plan } from '../protocol/spec.js';
+import { batchSize, failureLimit, type Spec } from '../protocol/spec.js';
 
 export interface PlanNode {
   readonly name: string;
@@ -28,6 +29,10 @@ export interface PlanNode {
   readonly wasDown: boolean;
   /** Whether a companion, such as a worker, is down on a node that has the version. */
   readonly hasFailedCompanion?: boolean;
+  /** That of the node's next or running change. A node that has promised to overlap is held to it. */
+  readonly impact?: Impact | undefined;
+  /** Whether a node that is changing is back in service, and only has to stay healthy. */
+  readonly isWatched?: boolean;
   /**
    * Whether the node was already gone when the rollout started. Such nodes don't count toward the
    * batch size.
@@ -54,6 +59,7 @@ export interface Limits {
   readonly allowRejections?: boolean | undefined;
   /** Whether to pause after the canaries. */
   readonly pauses: boolean;
+  readonly isRollback?: boolean | undefined;
 }
 
 /** The steps that run on every target. */
@@ -100,7 +106,11 @@ const preparingLimit = 50;
 const wait = { type: 'wait' } as const;
 
 /** Resolves a spec's plan for the number of targets that can be reached. */
-export function limitsOf(plan: Plan, targetCount: number, { isPromoted = false }): Limits {
+export function limitsOf(
+  { plan, isRollback }: Spec,
+  targetCount: number,
+  { isPromoted = false },
+): Limits {
   return {
     canary: plan.canary,
     batch: batchSize(plan, targetCount),
@@ -108,6 +118,7 @@ export function limitsOf(plan: Plan, targetCount: number, { isPromoted = false }
     allowDowntime: plan.allowDowntime ?? false,
     allowRejections: plan.allowRejections,
     pauses: plan.pauseMs !== undefined && !isPromoted,
+    isRollback,
   };
 }
 
@@ -148,7 +159,19 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (remaining.length === 0) return isBusy ? wait : conclude(nodes);
   const canaryRoom = missingCanaries > 0 ? missingCanaries : Number.POSITIVE_INFINITY;
   const candidates = new Set([...withUnprovenService(nodes), ...inState(nodes, 'waiting')]);
-  return nextBatch('apply', [...candidates], { ...limits, canaryRoom }, nodes);
+  const watched = countWatched(limits, nodes);
+  return nextBatch('apply', [...candidates], { ...limits, canaryRoom, watched }, nodes);
+}
+
+/**
+ * Counts the nodes that the next batch doesn't wait for, because they are only being watched. A new
+ * version must have proven itself first, and gets no more than one batch ahead.
+ */
+function countWatched(limits: Limits, nodes: readonly PlanNode[]): number {
+  const watched = inState(nodes, 'applying').filter((node) => node.isWatched && !node.isCanary);
+  if (limits.isRollback) return watched.length;
+  const isProven = provenNodes(nodes).length > 0 && countMissingCanaries(limits, nodes) <= 0;
+  return isProven ? Math.min(limits.batch, watched.length) : 0;
 }
 
 /** Each service needs a canary, because a node that runs only a worker says nothing about the site. */
@@ -205,6 +228,17 @@ export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
   return mayRestart({ own: recent(node), pools: node.pools(service), others }).answer === 'yes';
 }
 
+/** Whether a changing node may go out of service again. Nodes that are being watched take turns. */
+export function fitsInBatch(
+  { batch }: Limits,
+  node: PlanNode,
+  nodes: readonly PlanNode[],
+): boolean {
+  const rank = ({ isWatched = false }: PlanNode) => Number(isWatched);
+  const changing = nodes.filter(isChanging).sort((one, other) => rank(one) - rank(other));
+  return changing.indexOf(node) < batch;
+}
+
 /** Whether a node has gone down or disappeared after its switch. */
 function hasLapsed(node: PlanNode): boolean {
   return (
@@ -232,7 +266,8 @@ function decideRollback(
 
 function nextRollback(step: RollbackStep, limits: Limits, nodes: readonly PlanNode[]): Action {
   const canaryRoom = Number.POSITIVE_INFINITY;
-  return nextBatch(step, dueFor(step, nodes), { ...limits, canaryRoom }, nodes);
+  const watched = inState(nodes, 'undoing').filter((node) => node.isWatched).length;
+  return nextBatch(step, dueFor(step, nodes), { ...limits, canaryRoom, watched }, nodes);
 }
 
 function dueFor(step: RollbackStep, nodes: readonly PlanNode[]): PlanNode[] {
@@ -246,10 +281,10 @@ function dueFor(step: RollbackStep, nodes: readonly PlanNode[]): PlanNode[] {
 function nextBatch(
   step: 'apply' | RollbackStep,
   candidates: readonly PlanNode[],
-  { batch, canaryRoom, allowDowntime }: Limits & { readonly canaryRoom: number },
+  { batch, canaryRoom, watched, allowDowntime }: Limits & Record<'canaryRoom' | 'watched', number>,
   nodes: readonly PlanNode[],
 ): Action {
-  const busy = nodes.filter(isChanging).length;
+  const busy = nodes.filter(isChanging).length - watched;
   const down = candidates.filter((node) => isIn(node, 'down'));
   const idle = candidates.filter((node) => isIn(node, 'drained', 'behind', 'empty'));
   // Nodes that are already down can't be made worse, so update them without waiting for the
@@ -264,7 +299,8 @@ function nextBatch(
   const taking = new Set(starting);
   for (const node of isOthersTurn ? [] : inOrderOf(candidates, 'rejected', 'unrouted', 'serving')) {
     if (room(Math.max(1, batch - servers.outOfService(node.service, taking))) === 0) break;
-    if (!allowDowntime && servers.verdictOn(node, taking).answer !== 'yes') continue;
+    const needsWitness = !allowDowntime && !overlaps(node);
+    if (needsWitness && servers.verdictOn(node, taking).answer !== 'yes') continue;
     starting.push(node);
     taking.add(node);
   }
@@ -373,7 +409,9 @@ function unavoidableOutage(nodes: readonly PlanNode[]): Failure | undefined {
  */
 function irreplaceableNode(service: string, servers: readonly PlanNode[]): PlanNode | undefined {
   const unstarted = servers.filter((node) => node.service === service && isUnstarted(node));
-  const due = inOrderOf(unstarted, 'serving', 'rejected', 'unrouted');
+  const due = inOrderOf(unstarted, 'serving', 'rejected', 'unrouted').filter(
+    (node) => !mayOverlap(node),
+  );
   // Checking one of them is enough, provided that it can be the witness for the rest.
   const next = due.find(({ recordType }) => recordType === undefined) ?? due[0];
   if (next === undefined) return undefined;
@@ -392,7 +430,7 @@ function mayRestart(takedown: Omit<Takedown, 'purpose' | 'allowDowntime'>): Take
   return mayGoDown({ ...takedown, purpose: 'restart', allowDowntime: false });
 }
 
-function asOther(
+export function asOther(
   node: PlanNode,
   service: string,
   availability: ObservedAvailability = 'unknown',
@@ -401,7 +439,7 @@ function asOther(
 }
 
 /** Whether a running or future step of this rollout may leave the node serving. */
-function mayBeRepaired(node: PlanNode, service: string): boolean {
+export function mayBeRepaired(node: PlanNode, service: string): boolean {
   const availability = node.availability(service);
   if (availability === 'gone') return false;
   if (isChanging(node)) return true;
@@ -449,7 +487,7 @@ function inOrderOf(
 }
 
 /** The availability with which a node asks for witnesses, as if it were getting requests. */
-function ownOf(node: PlanNode): ObservedAvailability {
+export function ownOf(node: PlanNode): ObservedAvailability {
   return isIn(node, 'rejected') ? 'rejected' : 'serving';
 }
 
@@ -458,12 +496,21 @@ function isIn(node: PlanNode, ...availabilities: readonly ObservedAvailability[]
   return availability !== undefined && availabilities.includes(availability);
 }
 
+export function overlaps({ impact }: PlanNode): boolean {
+  return impact?.type === 'overlap';
+}
+
+/** An obstacle is only a guess until the node has prepared the version. */
+function mayOverlap(node: PlanNode): boolean {
+  return overlaps(node) || (node.state !== 'waiting' && obstacleOf(node.impact) !== undefined);
+}
+
 /** Whether a target has yet to start its change. */
 function isUnstarted({ state }: PlanNode): boolean {
   return state === 'queued' || state === 'preparing' || state === 'waiting';
 }
 
 /** Whether one of this rollout's steps may have taken the node out of service. */
-function isChanging({ state }: PlanNode): boolean {
+export function isChanging({ state }: PlanNode): boolean {
   return state === 'applying' || state === 'reverting' || state === 'undoing';
 }

@@ -36,13 +36,20 @@ const listedStates: Partial<Record<Outcome['result'], readonly NodeState[]>> = {
  * Judges a rollout that has run to its end. The exit code, the event, the history and the dashboard
  * all follow from this. `maxFailures` lets a rollout go on past failures, but doesn't excuse them.
  */
-export function verdictOf(nodes: readonly NodeProgress[]): Outcome {
+export function verdictOf(
+  nodes: readonly (NodeProgress & { readonly leftover?: string | undefined })[],
+): Outcome {
   const firstIn = (states: readonly NodeState[]) =>
     nodes.find(({ state }) => states.includes(state));
   const first = firstIn(failedStates) ?? firstIn(excludedStates);
-  if (first === undefined) return { result: 'succeeded' };
-  const reason = clipReason(`${first.name}: ${first.reason}`);
-  return { result: 'incomplete', code: 'nodes-left-out', reason };
+  if (first !== undefined) {
+    const reason = clipReason(`${first.name}: ${first.reason}`);
+    return { result: 'incomplete', code: 'nodes-left-out', reason };
+  }
+  const unmoved = nodes.find(({ leftover }) => leftover !== undefined);
+  if (unmoved === undefined) return { result: 'succeeded' };
+  const reason = clipReason(`${unmoved.name}: ${unmoved.leftover}`);
+  return { result: 'incomplete', code: 'traffic-not-moved', reason };
 }
 
 /** Builds the coordinator's progress report. It lists all targets, without paging. */
@@ -71,6 +78,7 @@ export function progressOf(
     nodeCount: nodes.length,
     nodes: withFewOutputs(nodes),
     unknown,
+    downtime: state.downtime,
     migration,
     pausedUntilMs: pausedUntilMsOf(state),
     end,

@@ -13,6 +13,7 @@ import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import type { Envelope, Spec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
+import { foreseeDowntime } from './downtime.js';
 import { Migration } from './migration.js';
 import type { Participant } from './participant.js';
 import {
@@ -21,9 +22,11 @@ import {
   decideStop,
   decideUndo,
   decideUpdate,
+  fitsInBatch,
   isSpare,
   type Limits,
   limitsOf,
+  overlaps,
   witnessesFor,
 } from './plan.js';
 import { entryOf, pausedUntilMsOf, progressOf, verdictOf } from './report.js';
@@ -103,7 +106,9 @@ export class Rollout {
         },
       },
       watchMs: watchIntervalMs(nodes.length),
-      canSpare: (node: Participant) => this.#canSpare(node),
+      mayStart: (node: Participant) => this.#mayStart(node),
+      mayHalt: async (node: Participant) =>
+        (await this.#canSpare(node)) && fitsInBatch(this.#limits, node, this.#roster.all),
       isUndoing: () => state.stage === 'undoing' || this.#stop?.outcome.result === 'canceled',
       changed: () => this.#wakeup.notify(),
       interrupt: (error: RolloutError) => this.#stopWith(error),
@@ -386,10 +391,22 @@ export class Rollout {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);
     }
+    this.#noteDowntime(nodes);
     // Persist before notifying the nodes, so that a restarted coordinator knows which of them may
     // be out of service.
     if (action.type !== 'prepare') await this.#save();
     for (const node of nodes) node.run(this.#state.sources);
+  }
+
+  #noteDowntime(nodes: readonly Participant[]): void {
+    if (this.#state.stage === 'updating')
+      this.#state.downtime ??= foreseeDowntime(this.#limits, nodes, this.#roster.all);
+  }
+
+  async #mayStart(node: Participant): Promise<boolean> {
+    if (!overlaps(node) && !(await this.#canSpare(node))) return false;
+    this.#noteDowntime([node]);
+    return true;
   }
 
   async #canSpare(node: Participant): Promise<boolean> {
@@ -428,7 +445,11 @@ export class Rollout {
   }
 
   get #verdict(): Outcome {
-    return verdictOf(this.progress.nodes);
+    return verdictOf(
+      this.#roster.targets.flatMap(({ progress, leftover }) =>
+        progress ? { ...this.#migration.amend(progress), leftover } : [],
+      ),
+    );
   }
 
   get #committed(): Envelope {
@@ -437,7 +458,7 @@ export class Rollout {
 
   get #limits(): Limits {
     const leased = this.#roster.targets.filter(({ wasGone }) => !wasGone);
-    return limitsOf(this.spec.plan, leased.length, this.#state);
+    return limitsOf(this.spec, leased.length, this.#state);
   }
 
   async #sleep(): Promise<void> {

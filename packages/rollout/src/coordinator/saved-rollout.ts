@@ -30,6 +30,7 @@ const savedRolloutSchema = z.object({
    * rolled back.
    */
   isFirstRelease: z.boolean(),
+  downtime: z.string().optional(),
   sources: z.array(z.string()),
   isPromoted: z.boolean(),
   pausedUntilMs: z.number().optional(),

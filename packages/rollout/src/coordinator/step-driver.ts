@@ -1,5 +1,6 @@
 import type { NodeLease } from '@tserf/agent/plugin';
 import type { Answer, RolloutHost } from '../host/host.js';
+import type { Impact } from '../protocol/impact.js';
 import type { GrantType, StepName } from '../protocol/messages.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
@@ -20,6 +21,7 @@ interface DrivenNode {
   readonly name: string;
   readonly lease: NodeLease;
   readonly isGone: boolean;
+  readonly impact: Impact | undefined;
   keepLease(): Promise<unknown>;
   refresh(): void;
 }
@@ -30,7 +32,8 @@ interface DriverContext {
   readonly key: RolloutKey;
   /** Aborts when the participant is stopped. */
   readonly signal: AbortSignal;
-  canSpare(): Promise<boolean>;
+  mayStart(): Promise<boolean>;
+  mayHalt(): Promise<boolean>;
   isUndoing(): boolean;
 }
 
@@ -71,12 +74,13 @@ export class StepDriver {
   }
 
   /** Returns the fencing token and proof that bind a message to the node's current lease. */
-  grant(type: GrantType) {
+  grant(type: GrantType, terms: { readonly mustOverlap?: boolean } = {}) {
     const { key, spec } = this.#context;
     const fencingToken = this.#node.lease.token ?? 'none';
     return {
+      ...terms,
       fencingToken,
-      proof: key.prove(spec.id, { type, node: this.#node.name, fencingToken }),
+      proof: key.prove(spec.id, { type, node: this.#node.name, fencingToken, ...terms }),
     };
   }
 
@@ -92,14 +96,21 @@ export class StepDriver {
         : { type: 'replied', reply };
     switch (task.type) {
       case 'send': {
-        const input = { ...name, ...this.grant(step), sources: [...sources], failure };
+        const isChange = step !== 'prepare' && step !== 'migrate';
+        const mustOverlap = isChange && this.#node.impact?.type === 'overlap';
+        const input = {
+          ...name,
+          ...this.grant(step, { mustOverlap }),
+          sources: [...sources],
+          failure,
+        };
         return eventOf(await host.ask(this.#node.name, 'step', input));
       }
       case 'poll':
         if (step === 'apply' && this.#context.isUndoing()) await this.#halt();
         return eventOf(await host.ask(this.#node.name, 'poll', name));
       case 'decide':
-        return { type: 'decided', isSpare: await this.#context.canSpare() };
+        return { type: 'decided', isSpare: await this.#context.mayStart() };
       case 'fence':
         await this.#node.lease.release();
         if (!this.#context.signal.aborted) await this.#node.keepLease();
@@ -113,8 +124,8 @@ export class StepDriver {
 
   /** This precedes every poll, so a lost message or a restart of the node only delays it. */
   async #halt(): Promise<void> {
-    const { host, spec, canSpare } = this.#context;
-    const type = (await canSpare()) ? 'halt' : 'halt-unless-serving';
+    const { host, spec, mayHalt } = this.#context;
+    const type = (await mayHalt()) ? 'halt' : 'halt-unless-serving';
     const name = { resource: spec.resource, rollout: spec.id };
     await host.ask(this.#node.name, 'halt', { ...name, type, ...this.grant(type) });
   }

@@ -114,6 +114,8 @@ function afterReply(state: ActiveStep, reply: StepReply): StepState {
     case 'running':
       return { ...state, task: poll, wasStarted: true, retry: state.retry && 'started' };
     case 'not-started':
+      if (reply.declined !== undefined)
+        return { ...state, task: whenNotStarted(state), wasStarted: false, retry: undefined };
       // A node doesn't journal its preparation, so only the coordinator can count those attempts.
       if ((state.step === 'prepare' || state.step === 'apply') && state.retry === 'started')
         return { status: 'finished', outcome: { status: 'failed', reason: interruptedTwice } };

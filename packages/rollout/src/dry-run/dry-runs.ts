@@ -122,9 +122,9 @@ export class DryRuns {
 
 function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
   const byText = new Map<string, { readonly preview: NodePreview; readonly names: string[] }>();
-  for (const [name, preview] of previews) {
+  for (const [name, { impact: _impact, ...preview }] of previews) {
     const text = JSON.stringify(preview);
-    const group = byText.get(text) ?? { preview, names: [] };
+    const group = byText.get(text) ?? { preview, names: [] as string[] };
     group.names.push(name);
     byText.set(text, group);
   }
@@ -157,12 +157,13 @@ function nodesOf(
   previews: ReadonlyMap<string, NodePreview>,
 ): PredictedNode[] {
   return census.nodes.map(({ name, service, reports }) => {
-    const result = previews.get(name)?.result;
+    const { result, impact } = previews.get(name) ?? {};
     return {
       name,
       service,
       recordType: host.leases.recordOf(name)?.type,
       state: result && statesByResult[result],
+      impact,
       isRefusing: result === 'rejected',
       reports:
         reports &&
@@ -176,9 +177,9 @@ function nodesOf(
   });
 }
 
-function batchesOf({ plan }: Spec, census: Census, nodes: readonly PredictedNode[]) {
+function batchesOf(spec: Spec, census: Census, nodes: readonly PredictedNode[]) {
   const targets = census.nodes.filter(({ role }) => role === 'target');
-  const limits = limitsOf(plan, targets.length, { isPromoted: true });
+  const limits = limitsOf(spec, targets.length, { isPromoted: true });
   const { batches, ...rest } = predictBatches(limits, nodes, dryRunLimits.batches);
   const behind = census.ahead[0]?.holder.description;
   return {

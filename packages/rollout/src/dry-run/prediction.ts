@@ -1,4 +1,5 @@
 import { isFaulty, type ObservedAvailability, type ServiceReport } from '@tserf/agent/plugin';
+import { foreseeDowntime } from '../coordinator/downtime.js';
 import {
   countMissingCanaries,
   decideUpdate,
@@ -9,7 +10,7 @@ import type { NodeState } from '../protocol/progress.js';
 
 /** A participant's state at the time of a dry run. */
 export interface PredictedNode
-  extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType' | 'isRefusing'> {
+  extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType' | 'isRefusing' | 'impact'> {
   /** Keyed by service. Undefined for a node that is down or unresponsive. */
   readonly reports: ReadonlyMap<string, ServiceReport> | undefined;
 }
@@ -19,6 +20,7 @@ export interface Prediction {
   /** The number of targets that would change after the last listed batch. */
   readonly laterCount: number;
   readonly lastServingNode: string | undefined;
+  readonly downtime: string | undefined;
   readonly hasTooManyFailures: boolean;
 }
 
@@ -33,16 +35,21 @@ export function predictBatches(
 ): Prediction {
   const nodes = found.map((node) => new IdealNode(node));
   const batches: Prediction['batches'][number][] = [];
+  let downtime: string | undefined;
   let decision = decideUpdate(limits, nodes);
   while (decision.type === 'apply' && batches.length < batchesLimit) {
     const names = new Set(decision.nodes);
     batches.push({ nodes: decision.nodes, isCanary: countMissingCanaries(limits, nodes) > 0 });
-    for (const node of nodes) if (names.has(node.name)) node.state = 'done';
+    const batch = nodes.filter(({ name }) => names.has(name));
+    for (const node of batch) node.state = 'applying';
+    downtime ??= foreseeDowntime(limits, batch, nodes);
+    for (const node of batch) node.state = 'done';
     decision = decideUpdate(limits, nodes);
   }
   const failure = decision.type === 'fail' ? decision : undefined;
   return {
     batches,
+    downtime,
     laterCount: nodes.filter(({ state }) => state === 'waiting').length,
     lastServingNode: failure?.code === 'last-serving-node' ? failure.node : undefined,
     hasTooManyFailures: failure?.code === 'node-failed' || failure?.code === 'rejected',
@@ -56,19 +63,21 @@ export class IdealNode implements PlanNode {
   readonly wasGone: boolean;
   readonly isRefusing: boolean;
   readonly recordType: PlanNode['recordType'];
+  readonly impact: PlanNode['impact'];
   readonly isCanary = false;
   readonly wasDown = false;
   readonly isRecent = true;
   state: NodeState | undefined;
   readonly #reports: PredictedNode['reports'];
 
-  constructor({ name, state, service, recordType, isRefusing, reports }: PredictedNode) {
+  constructor({ name, state, service, recordType, isRefusing, impact, reports }: PredictedNode) {
     this.name = name;
     this.state = state;
     this.service = service;
     this.wasGone = reports === undefined;
     this.recordType = recordType;
     this.isRefusing = isRefusing;
+    this.impact = impact;
     this.#reports = reports;
   }
 

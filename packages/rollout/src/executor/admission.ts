@@ -1,6 +1,7 @@
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import type { Impact } from '../protocol/impact.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
   type StepName,
@@ -42,6 +43,8 @@ export const admissionFormat: StateFormat<SavedAdmission> = {
 export class Admission {
   readonly spec: Spec;
   readonly check: RequestedCheck;
+  /** The steps that this node has declined, until they are sent again. */
+  readonly declined = new Map<StepName, Impact>();
   readonly #host: RolloutHost;
   readonly #file: StateFile<SavedAdmission>;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
@@ -109,12 +112,19 @@ export class Admission {
   }
 }
 
+/** What the coordinator needs to know about a node after a step. */
+export type Aftermath = Omit<Extract<StepOutcome, { status: 'done' }>, 'status'>;
+
 /** Converts a step's error, if any, to the outcome reported to the coordinator. */
-export function outcomeOf(error: StepError | undefined): StepOutcome {
-  if (error === undefined) return { status: 'done' };
+export function outcomeOf(
+  error: StepError | undefined,
+  { impact, leftover }: Aftermath = {},
+): StepOutcome {
+  if (error === undefined)
+    return { status: 'done', impact, leftover: leftover && clipReason(leftover) };
   return {
     status: 'failed',
-    reason: clipReason(error.message),
+    reason: clipReason(leftover === undefined ? error.message : `${error.message}; ${leftover}`),
     output: clipOutput(error.output),
     isRestored: error instanceof RestoredError,
     isInterrupted: error instanceof InterruptedStepError,

@@ -1,7 +1,7 @@
 // The waits of a change for its load balancers. See docs/internals/protocol/pools.md, "Routing".
 
-import { abortable } from '@tserf/agent/plugin';
-import { pauseStep, type RolloutHost } from '../host/host.js';
+import { abortable, type Routing, type ServiceAvailability } from '@tserf/agent/plugin';
+import { orTimeout, pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { StepError } from '../resource/resource.js';
 
@@ -9,6 +9,55 @@ const pollMs = 250;
 
 /** A balancer needs a few of its own checks, however quickly the service starts. */
 const leastTimeoutMs = 10_000;
+
+/** A service that is down, and whose check takes longer than this, has not recovered. */
+const recheckMs = 1_000;
+
+/** The drains of one task. See docs/internals/protocol/rollouts.md, "Draining". */
+export class Drain {
+  readonly #host: RolloutHost;
+  #state: 'in-use' | 'down' | 'idle';
+
+  /** @param before The service's availability before the task. */
+  constructor(host: RolloutHost, before: ServiceAvailability | undefined) {
+    this.#host = host;
+    this.#state = before === 'empty' ? 'idle' : before === 'down' ? 'down' : 'in-use';
+  }
+
+  /** Waits for the requests of a drained service, unless that would protect none of them. */
+  async wait(resource: ManagedResource, step: EngineStep): Promise<void> {
+    if (resource.drainMs === undefined || this.#state === 'idle') return;
+    const isPointless = (await this.#isOnlyNode(resource)) || (await this.#isDown(resource, step));
+    if (!isPointless) await awaitDrain(this.#host, resource, step);
+    step.signal.throwIfAborted();
+    this.#state = 'idle';
+  }
+
+  /** Call this when the service goes back into rotation. */
+  end(): void {
+    this.#state = 'in-use';
+  }
+
+  /** A member without an inventory entry, such as a Serf agent, may be a server too. */
+  async #isOnlyNode({ service }: ManagedResource): Promise<boolean> {
+    const host = this.#host;
+    const others = (await host.inventory()).filter(({ name }) => name !== host.self.name);
+    return others.every(
+      ({ plugins, services }) =>
+        plugins !== undefined && services.every(({ name }) => name !== service),
+    );
+  }
+
+  /** A service that is flapping counts as down, but may be answering requests right now. */
+  async #isDown({ health }: ManagedResource, { signal }: EngineStep): Promise<boolean> {
+    if (this.#state !== 'down' || health === undefined) return false;
+    const passes = abortable(signal, () => health.check(signal)).then(
+      () => true,
+      () => false,
+    );
+    return !(await orTimeout(this.#host, recheckMs, passes));
+  }
+}
 
 /** Waits until a drained service has no requests left, or for `drainMs` if nobody can tell. */
 export async function awaitDrain(
@@ -34,20 +83,22 @@ export async function awaitDrain(
 export async function awaitRouting(
   host: RolloutHost,
   { service, health }: ManagedResource,
-  { enter, signal, toPort }: EngineStep,
+  { enter, signal, toPort, isResuming }: EngineStep,
   checkHealth: () => Promise<void>,
-): Promise<void> {
-  if (service === undefined) return;
+): Promise<Routing['state']> {
+  if (service === undefined) return 'unknown';
   const untilMs = host.nowMs() + Math.max(leastTimeoutMs, health?.timeoutMs ?? 0);
   for (;;) {
     const routing = await abortable(signal, () => host.routing(service));
     if (routing.state === 'unreachable') throw new StepError(routing.reason);
-    if (routing.state !== 'rejected' && routing.state !== 'pending') return;
+    if (routing.state !== 'rejected' && routing.state !== 'pending') return routing.state;
     if (routing.state === 'rejected') await checkHealth();
     // The pools had nothing against the old port, and the old version is still running there.
-    if (routing.state === 'rejected' && toPort !== undefined) throw new StepError(routing.reason);
+    // After a reboot, however, they may just not have seen the service come back.
+    if (routing.state === 'rejected' && toPort !== undefined && !isResuming)
+      throw new StepError(routing.reason);
     if (host.nowMs() >= untilMs) {
-      if (routing.state === 'pending') return;
+      if (routing.state === 'pending') return routing.state;
       throw new StepError(routing.reason);
     }
     enter(routing.state === 'pending' ? 'waiting for the load balancer' : routing.reason);

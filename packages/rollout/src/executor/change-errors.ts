@@ -1,3 +1,4 @@
+import type { Impact } from '../protocol/impact.js';
 import type { HaltResult } from '../protocol/messages.js';
 import { StepError } from '../resource/resource.js';
 
@@ -14,5 +15,16 @@ export class HaltedError extends StepError {
   constructor(result: HaltResult, reason = 'the change was stopped') {
     super(reason);
     this.result = result;
+  }
+}
+
+/** Thrown instead of starting a change that has to overlap, but cannot. It is not a failure. */
+export class DeclinedError extends StepError {
+  override readonly name = 'DeclinedError';
+  readonly impact: Impact;
+
+  constructor(impact: Impact) {
+    super('the new version can no longer start beside the old one');
+    this.impact = impact;
   }
 }

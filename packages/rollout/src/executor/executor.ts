@@ -3,20 +3,23 @@ import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
+import type { Impact } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { Admission, outcomeOf } from './admission.js';
+import { Admission, type Aftermath, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
-import { HaltedError } from './change-errors.js';
+import { Drain } from './balancer-waits.js';
+import { DeclinedError, HaltedError } from './change-errors.js';
 import { failingCompanion } from './companions.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { type Attempt, ChangeJournal } from './journal.js';
 import { migrate, recoveredOutcome } from './migrate.js';
+import { foreseeImpact } from './overlap.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
 import { type ChangeContext, ResourceChanger } from './resource-changer.js';
 
@@ -40,11 +43,13 @@ interface TaskOptions {
    */
   readonly isPreparing?: boolean;
   readonly sources?: readonly string[];
+  readonly mustOverlap?: boolean | undefined;
 }
 
 interface Task extends TaskOptions {
   /** Whether the service had no release before the task. */
   readonly awaitsRelease: boolean;
+  readonly drain: Drain;
   phase: string | undefined;
   readonly aborter: AbortController;
   /** Resolves to whether the task succeeded. */
@@ -236,21 +241,37 @@ export class Executor {
       await admission.record('apply', outcomeOf(new HaltedError('untouched')));
   }
 
+  /** Predicts what applying a spec, or going back from it, would do to the service. */
+  async impactOf(spec: Spec, { isGoingBack = false } = {}): Promise<Impact> {
+    const owner = this.#restartedOwner(spec);
+    if (owner !== undefined) return foreseeImpact(this.#host, owner.name, owner.installed);
+    const back = this.actual?.id === spec.id ? this.#journal.before : this.actual;
+    const forward = spec.isRestart ? this.installed : spec;
+    return foreseeImpact(this.#host, this.name, isGoingBack ? back : forward);
+  }
+
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
-  startStep(spec: Spec, { step, sources, failure }: MessageInput<'step'>): 'started' | 'busy' {
+  startStep(spec: Spec, message: MessageInput<'step'>): 'started' | 'busy' {
+    const { step, sources, failure, mustOverlap } = message;
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
     const owner = isPreparing ? undefined : this.#restartedOwner(spec);
     const isChanging = (owner ?? this).condition.availability === 'changing';
     if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
-    void this.#run({ spec, attempt, isPreparing, sources }, (change) => {
+    this.#admission?.declined.delete(step);
+    void this.#run({ spec, attempt, isPreparing, sources, mustOverlap }, (change) => {
       if (owner === undefined) return this.#perform(step, spec, change, failure);
       // A change that resumes after a crash must not count as the whole step, because the owner
       // has not been restarted by then.
       const perform = (own: StepName) => {
         const { signal } = own === 'undo' ? this.#host : change;
-        return this.#perform(own, spec, { ...change, signal, attempt: undefined });
+        return this.#perform(own, spec, {
+          ...change,
+          signal,
+          attempt: undefined,
+          mustOverlap: false,
+        });
       };
       return performWithOwner(step, perform, owner.#asOwner(change, failure), this.#host.signal);
     });
@@ -261,27 +282,35 @@ export class Executor {
     const running = this.#taskOf(rollout, step);
     if (running !== undefined) await orTimeout(this.#host, pollWaitMs, running.finished);
     const task = this.#taskOf(rollout, step);
-    if (task !== undefined) return { status: 'running', phase: task.phase };
-    const outcome = this.#admission?.spec.id === rollout && this.#admission.outcomeOf(step);
-    return outcome || { status: 'not-started' };
+    if (task !== undefined) {
+      const isWatched = this.#affectedBy(task.spec).#changer.watching === 'steady';
+      return { status: 'running', phase: task.phase, isWatched };
+    }
+    const admission = this.#admission?.spec.id === rollout ? this.#admission : undefined;
+    return (
+      admission?.outcomeOf(step) ?? {
+        status: 'not-started',
+        declined: admission?.declined.get(step),
+      }
+    );
   }
 
   /**
    * Runs one step of reconciling to a committed spec, and resolves to true if the step succeeded.
    * The executor must be idle.
    */
-  reconcile(spec: Spec, step: 'prepare' | 'apply'): Promise<boolean> {
+  reconcile(spec: Spec, step: 'prepare' | 'apply', { mustOverlap = false } = {}): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
-    return this.#run(options, (change) => this.#perform(step, spec, change));
+    return this.#run({ ...options, mustOverlap }, (change) => this.#perform(step, spec, change));
   }
 
   /**
    * Reapplies the current spec when the resource is stale, meaning that applying the spec now would
    * give a different result. Resolves to the error, if any. The executor must be idle.
    */
-  async refresh(actual: Spec): Promise<StepError | undefined> {
+  async refresh(actual: Spec, { mustOverlap = false } = {}): Promise<StepError | undefined> {
     let error: StepError | undefined;
-    await this.#run({}, (change) =>
+    await this.#run({ mustOverlap }, (change) =>
       this.#changer.apply(actual, change).catch((cause) => {
         error = stepError(cause);
         throw error;
@@ -332,14 +361,14 @@ export class Executor {
   }
 
   /** Lets a step of an auxiliary resource restart the installed version, if any. */
-  #asOwner({ enter, signal }: ChangeContext, failure: string | undefined): Owner {
+  #asOwner({ enter, signal, mustOverlap }: ChangeContext, failure: string | undefined): Owner {
     const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
       await this.#runOrThrow((change) =>
-        work(installed, { ...change, enter, signal, isReconciling: false }),
+        work(installed, { ...change, enter, signal, mustOverlap, isReconciling: false }),
       );
     };
     return {
@@ -407,10 +436,11 @@ export class Executor {
   }
 
   #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const { awaitsRelease } = this.condition;
+    const { awaitsRelease, availability } = this.condition;
+    const drain = new Drain(this.#host, availability);
     const aborter = new AbortController();
     const finished = this.#last.then(() => this.#execute(task, work));
-    const task: Task = { ...options, awaitsRelease, phase: undefined, aborter, finished };
+    const task: Task = { ...options, awaitsRelease, drain, phase: undefined, aborter, finished };
     this.#task = task;
     if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
     // Make the next task wait for the cleanup too, because operations on a resource must not
@@ -464,6 +494,8 @@ export class Executor {
       resource,
       awaitsRelease: task.awaitsRelease,
       attempt: task.attempt,
+      mustOverlap: task.mustOverlap ?? false,
+      drain: task.drain,
       signal: task.aborter.signal,
       sources: task.sources ?? [],
       isReconciling: task.attempt?.step === undefined,
@@ -485,6 +517,13 @@ export class Executor {
    */
   async #settle({ spec, attempt }: Task, error: StepError | undefined): Promise<void> {
     const { log } = this.#host;
+    const admission = this.#admission;
+    const step = attempt?.specId === admission?.spec.id ? attempt?.step : undefined;
+    if (error instanceof DeclinedError) {
+      log.info(`${this.name}: ${error.message}`);
+      if (step !== undefined) admission?.declined.set(step, error.impact);
+      return;
+    }
     if (error !== undefined) {
       const output = error.output === '' ? [] : error.output.split('\n');
       log.error(`${this.name}: ${error.message}`);
@@ -493,8 +532,23 @@ export class Executor {
       if (attempt !== undefined) this.backoff.record(attempt, error, now);
       if (spec !== undefined) await this.#parts.verifier.record(spec, 'failed', error.message);
     }
-    if (attempt?.step !== undefined && attempt.specId === this.#admission?.spec.id)
-      await this.#admission.record(attempt.step, outcomeOf(error));
+    if (step === undefined || admission === undefined) return;
+    const outcome = outcomeOf(error, await this.#aftermath(admission.spec, step));
+    // A later admission has taken over the file.
+    if (this.#admission === admission) await admission.record(step, outcome);
+  }
+
+  /** Never rejects, because the step must get its outcome. */
+  async #aftermath(spec: Spec, step: StepName): Promise<Aftermath> {
+    if (step === 'migrate') return {};
+    if (step === 'prepare') return { impact: await this.impactOf(spec) };
+    const affected = this.#affectedBy(spec);
+    const resource = this.#host.resource(affected.name);
+    const [impact, leftover] = await Promise.all([
+      step === 'apply' ? this.impactOf(spec, { isGoingBack: true }) : undefined,
+      resource && affected.#changer.spare.leftover(resource).catch(() => undefined),
+    ]);
+    return { impact, leftover };
   }
 
   #attempt({ id }: Spec, step?: StepName): Attempt {
@@ -511,11 +565,16 @@ export class Executor {
     return name === undefined ? undefined : this.#parts.open(name);
   }
 
+  /** The executor whose service a spec interrupts. */
+  #affectedBy(spec: Spec | undefined): Executor {
+    return this.#restartedOwner(spec) ?? this;
+  }
+
   #haltTask(type: HaltType): void {
     const task = this.#task;
     if (task?.attempt?.step !== 'apply') return;
-    const { isWatching } = (this.#restartedOwner(task.spec) ?? this).#changer;
-    if (type === 'halt' || !isWatching) task.aborter.abort();
+    const { isCostlyToHalt } = this.#affectedBy(task.spec).#changer;
+    if (type === 'halt' || !isCostlyToHalt) task.aborter.abort();
   }
 
   #abortPreparation(): void {

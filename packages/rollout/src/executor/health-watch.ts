@@ -38,11 +38,13 @@ export class HealthWatch {
     const beganMs = this.#host.nowMs();
     let lastServedMs = beganMs;
     let askedMs = beganMs;
+    let failures = 0;
     for (let problem = await this.#check(); problem; problem = await this.#check()) {
       const nowMs = this.#host.nowMs();
       const passedMs = nowMs - beganMs;
       if (problem instanceof CompanionError) lastServedMs = nowMs;
-      if (isServing && nowMs - lastServedMs >= checkMs)
+      failures = problem instanceof CompanionError ? 0 : failures + 1;
+      if (isServing && failures > 1 && nowMs - lastServedMs >= checkMs)
         throw await this.#failure(becameUnhealthy(lastServedMs - beganMs), problem);
       if (passedMs >= timeoutMs)
         throw await this.#failure(`not healthy after ${timeoutMs / 1_000} s`, problem);
@@ -56,8 +58,15 @@ export class HealthWatch {
     }
   }
 
-  /** Resolves once all checks have passed for this long. */
-  async staysHealthy(forMs: number): Promise<void> {
+  /**
+   * Resolves once all checks have passed for this long.
+   *
+   * @param onCheck Gets the time for which they have passed so far, or undefined after a failure.
+   */
+  async staysHealthy(
+    forMs: number,
+    onCheck?: (passedMs: number | undefined) => void,
+  ): Promise<void> {
     const beganMs = this.#host.nowMs();
     let sinceMs = beganMs;
     let wasHealthy = true;
@@ -69,6 +78,7 @@ export class HealthWatch {
       wasHealthy = problem === undefined;
       const passedMs = this.#host.nowMs() - sinceMs;
       if (wasHealthy && passedMs >= forMs) return;
+      onCheck?.(wasHealthy ? passedMs : undefined);
       const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
       this.#step.enter(problem ? `not healthy yet: ${problem.message}` : `healthy for ${seconds}`);
       await this.#pause(wasHealthy ? Math.min(checkMs, Math.ceil(forMs - passedMs)) : checkMs);

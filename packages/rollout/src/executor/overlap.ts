@@ -3,6 +3,8 @@
 import { abortable, type Routing, reasonOf } from '@tserf/agent/plugin';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
+import type { Impact } from '../protocol/impact.js';
+import { clipReason } from '../protocol/limits.js';
 import type { Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { HealthWatch } from './health-watch.js';
@@ -38,6 +40,28 @@ export async function planOverlap(
   return from === undefined ? {} : { ports: { from, to: plan.port } };
 }
 
+export function impactOf({ drainMs }: ManagedResource, plan: OverlapPlan): Impact {
+  if (plan.ports !== undefined) return { type: 'overlap' };
+  if (plan.obstacle !== undefined) return { type: 'restart', obstacle: clipReason(plan.obstacle) };
+  return { type: drainMs === undefined ? 'unknown' : 'restart' };
+}
+
+/** Predicts the impact of changing a resource to a version. Never rejects. */
+export async function foreseeImpact(
+  host: RolloutHost,
+  name: string,
+  spec: Spec | undefined,
+): Promise<Impact> {
+  try {
+    const resource = host.resource(name);
+    if (resource !== undefined) return impactOf(resource, await planOverlap(host, resource, spec));
+  } catch (error) {
+    // The change itself will run into the same error, and report it.
+    host.log.debug(`${name}: cannot plan the change: ${reasonOf(error)}`);
+  }
+  return { type: 'unknown' };
+}
+
 /** Starts a resource's spare instance, and stops it once no load balancer can be using it. */
 export class Spare {
   /** Why the spare is still running after a change. */
@@ -59,10 +83,18 @@ export class Spare {
     port: number,
     step: EngineStep,
   ): Promise<void> {
-    const { overlap, service } = resource;
     this.#lastUsedMs = 'never';
     this.problem = undefined;
-    await overlap?.startSpare(spec, port, step);
+    await resource.overlap?.startSpare(spec, port, step);
+    await this.check(resource, port, step);
+  }
+
+  /** Resolves once the running spare is fit for visitors. */
+  async check(
+    { overlap, service }: ManagedResource,
+    port: number,
+    step: EngineStep,
+  ): Promise<void> {
     const health = overlap?.spare?.health;
     if (health === undefined || service === undefined)
       throw new StepError('its settings have changed, so that it can no longer run twice');
@@ -85,12 +117,13 @@ export class Spare {
     const untilMs = host.nowMs() + moveLimitMs;
     step.enter('moving the traffic');
     for (;;) {
-      const { port } = await abortable(step.signal, () => host.routing(service));
+      const { port, isUnused } = await abortable(step.signal, () => host.routing(service));
       if (port?.state === 'followed') {
         this.#lastUsedMs = host.nowMs();
         return undefined;
       }
-      if (host.nowMs() >= untilMs) return port?.state === 'moving' ? port.reason : undefined;
+      const isLive = port?.state === 'moving' || (port?.state === 'fixed' && !isUnused);
+      if (host.nowMs() >= untilMs) return isLive ? port.reason : undefined;
       await pauseStep(host, pollMs, step.signal);
     }
   }
@@ -104,22 +137,32 @@ export class Spare {
     }
   }
 
-  async #stop({
-    overlap,
-    service = '',
-    drainMs = 0,
-  }: ManagedResource): Promise<string | undefined> {
+  /** Says why the spare may still get new requests, if it may. */
+  async leftover({ overlap, service = '' }: ManagedResource): Promise<string | undefined> {
+    const version = overlap?.spare?.version;
+    if (version === undefined || this.#lastUsedMs === 'never') return undefined;
+    const doubt = this.#doubtAbout(await this.#host.routing(service));
+    this.#lastUsedMs = doubt === undefined ? (this.#lastUsedMs ?? this.#host.nowMs()) : undefined;
+    return doubt && `visitors may still get ${version}, because ${doubt}`;
+  }
+
+  #doubtAbout({ port }: Routing): string | undefined {
+    if (port?.state === 'moving') return port.reason;
+    // Silence doesn't take back a confirmation.
+    if (this.#lastUsedMs !== undefined) return undefined;
+    if (port?.state === 'unknown') return port.reason;
+    const isNew = this.#host.nowMs() - this.#createdMs < discoveryMs;
+    return port === undefined && isNew ? 'no load balancer has been heard from yet' : undefined;
+  }
+
+  async #stop(resource: ManagedResource): Promise<string | undefined> {
     const host = this.#host;
+    const { overlap, drainMs = 0 } = resource;
     if (overlap?.spare === undefined) return undefined;
-    const { version } = overlap.spare;
-    if (this.#lastUsedMs === undefined) {
-      const { port } = await host.routing(service);
-      if (port === undefined && host.nowMs() - this.#createdMs < discoveryMs) return undefined;
-      if (port?.state === 'moving' || port?.state === 'unknown')
-        return `visitors may still get ${version}, because ${port.reason}`;
-      this.#lastUsedMs = host.nowMs();
-    }
-    const leftMs = this.#lastUsedMs === 'never' ? 0 : this.#lastUsedMs + drainMs - host.nowMs();
+    const leftover = await this.leftover(resource);
+    if (leftover !== undefined) return leftover;
+    const usedMs = this.#lastUsedMs;
+    const leftMs = typeof usedMs === 'number' ? usedMs + drainMs - host.nowMs() : 0;
     if (leftMs > 0) await pauseStep(host, leftMs, host.signal);
     await overlap.stopSpare(host.signal);
     return undefined;

@@ -3,7 +3,7 @@
 import type { StepName } from '../protocol/messages.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { RestoredError } from './change-errors.js';
+import { DeclinedError, RestoredError } from './change-errors.js';
 
 /** The resource that an auxiliary resource belongs to. */
 export interface Owner {
@@ -49,6 +49,7 @@ async function restartAfter({ message, output }: StepError, owner: Owner): Promi
     await owner.restart();
     return new RestoredError(`${message} (restarted without the change)`, output);
   } catch (error) {
+    if (error instanceof DeclinedError) return error;
     return new StepError(
       `${message} (undoing it also failed: ${stepError(error).message})`,
       output,

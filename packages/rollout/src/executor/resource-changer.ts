@@ -1,16 +1,17 @@
+import { propagationMs } from '@tserf/agent/plugin';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { interruptedTwice } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { awaitDrain, awaitRouting } from './balancer-waits.js';
-import { HaltedError, RestoredError } from './change-errors.js';
+import { awaitDrain, awaitRouting, type Drain } from './balancer-waits.js';
+import { DeclinedError, HaltedError, RestoredError } from './change-errors.js';
 import { CompanionError, overallHealth } from './companions.js';
 import { ChangeDowntime } from './downtime.js';
 import { HealthWatch } from './health-watch.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
-import { planOverlap, Spare } from './overlap.js';
+import { impactOf, planOverlap, Spare } from './overlap.js';
 
 /** How often a phase may start: an interrupted one runs again once. */
 const attemptsLimit = 2;
@@ -37,6 +38,9 @@ export interface ChangeContext extends EngineStep {
    * `Condition.awaitsRelease`.
    */
   readonly awaitsRelease: boolean;
+  /** Whether to reject with a `DeclinedError` instead of restarting the service in place. */
+  readonly mustOverlap: boolean;
+  readonly drain: Drain;
   /**
    * Takes the service out of rotation for a switch, or puts it back. Resolves once the cluster has
    * been notified.
@@ -54,8 +58,11 @@ export class ResourceChanger {
   readonly #journal: ChangeJournal;
   /** Whether the last change left the resource without a healthy version. */
   isUnhealthy = false;
-  /** Whether a change has put the service back into rotation, and only watches its health. */
-  isWatching = false;
+  /**
+   * Set while a change has put the service back into rotation, and only watches it. It is `steady`
+   * while the load balancers use the service, and its checks pass.
+   */
+  watching: 'unsteady' | 'steady' | undefined;
   readonly downtime = new ChangeDowntime();
   readonly spare: Spare;
 
@@ -64,6 +71,11 @@ export class ResourceChanger {
     this.#host = host;
     this.#journal = journal;
     this.spare = new Spare(host);
+  }
+
+  /** Whether stopping the change now would take a serving node out of service. */
+  get isCostlyToHalt(): boolean {
+    return this.watching !== undefined && this.#journal.pending?.ports === undefined;
   }
 
   async uninstall(change: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
@@ -128,7 +140,9 @@ export class ResourceChanger {
     const { pending, isOutdated } = this.#journal;
     if (pending === undefined) return;
     if (isOutdated) {
-      const back = pending.isRollingBack ? firstTry(pending.spec) : this.#backFrom(pending);
+      const back = pending.isRollingBack
+        ? { ...firstTry(pending.spec), ports: pending.ports }
+        : this.#backFrom(pending);
       throw await this.#rollBack(back, 'the change could not be recorded on disk', change);
     }
     const { failure } = pending;
@@ -138,8 +152,10 @@ export class ResourceChanger {
 
   /** Lets the versions overlap if they can. */
   async #planned(pending: PendingChange, change: ChangeContext): Promise<PendingChange> {
-    const { ports } = await planOverlap(this.#host, change.resource, pending.spec);
-    return ports === undefined ? pending : { ...pending, phase: 'spare', ports };
+    const plan = await planOverlap(this.#host, change.resource, pending.spec);
+    if (plan.ports !== undefined) return { ...pending, phase: 'spare', ports: plan.ports };
+    if (change.mustOverlap) throw new DeclinedError(impactOf(change.resource, plan));
+    return pending;
   }
 
   async #change(pending: PendingChange, change: ChangeContext): Promise<void> {
@@ -147,7 +163,7 @@ export class ResourceChanger {
       await this.#switchTo(pending, change);
     } catch (error) {
       const reached = this.#journal.pending;
-      const back = { ...this.#backFrom(pending), ...backToOldPort(reached ?? pending) };
+      const back = this.#backFrom(reached ?? pending);
       if (!change.signal.aborted) throw await this.#rollBack(back, error, change);
       const halted = new HaltedError('untouched');
       if (reached === undefined) throw halted;
@@ -156,8 +172,13 @@ export class ResourceChanger {
     await this.#journal.confirm(pending.spec);
   }
 
-  #backFrom({ spec }: PendingChange): PendingChange {
-    return { ...firstTry(this.#journal.actual), keepsVersion: isSame(spec, this.#journal.actual) };
+  #backFrom(reached: PendingChange): PendingChange {
+    const { actual } = this.#journal;
+    return {
+      ...firstTry(actual),
+      keepsVersion: isSame(reached.spec, actual),
+      ...backToOldPort(reached),
+    };
   }
 
   /** Runs the phases of a change, from the one that `pending` has reached. */
@@ -174,17 +195,20 @@ export class ResourceChanger {
     change.signal.throwIfAborted();
     if (ports === undefined) {
       await change.setSwitching(true);
-      if (phase !== 'check') await awaitDrain(this.#host, resource, change);
+      if (phase !== 'check') await change.drain.wait(resource, change);
     } else if (phase === 'spare' && version !== undefined) {
       await begin('spare');
       await this.#write(pending, change, () => this.spare.start(resource, version, ports.to, step));
+    } else if (phase === 'activate' && resource.port !== ports.to) {
+      // On the way back, or after a crash, the spare may no longer be what it was.
+      await this.spare.check(resource, ports.to, step);
     }
     if (phase === 'spare' || phase === 'activate') {
       // A rollback that cannot be recorded starts over after each restart. Only its markers keep it
       // from restarting the agent forever.
       if (!(isRollingBack && this.#journal.isOutdated)) await markers.clear();
       await begin('activate');
-      this.spare.markUsed();
+      if (ports !== undefined) this.spare.markUsed();
       await this.#write(pending, change, () => resource.activate(version, step));
     }
     if (phase !== 'check') {
@@ -218,18 +242,25 @@ export class ResourceChanger {
     // After a reboot, both instances are starting.
     await watch?.untilHealthy({ isServing: overlaps && !isBackOnOldPort && !change.isResuming });
     this.isUnhealthy = false;
+    change.drain.end();
     await change.setSwitching(false);
     // The previous version has already proven itself, and someone is waiting for the rollout to end.
     if (!isChecked || change.awaitsRelease || pending.isHalted || isBackOnOldPort) return;
-    this.isWatching = true;
+    this.watching = 'unsteady';
     try {
       const routed = () =>
         awaitRouting(this.#host, resource, change, async () => watch?.staysHealthy(0));
-      await routed();
-      await watch?.staysHealthy(resource.health?.healthyForMs ?? 0);
+      const routing = await routed();
+      const isInUse = (passedMs: number) =>
+        routing === 'used' || (routing === 'unknown' && passedMs >= propagationMs);
+      await watch?.staysHealthy(resource.health?.healthyForMs ?? 0, (passedMs) => {
+        const isSteady = passedMs !== undefined && isInUse(passedMs) && !pending.failure;
+        this.watching = isSteady ? 'steady' : 'unsteady';
+      });
+      this.watching = 'unsteady';
       await routed();
     } finally {
-      this.isWatching = false;
+      this.watching = undefined;
     }
   }
 
@@ -329,11 +360,16 @@ export class ResourceChanger {
       await this.#switchTo(pending, { ...change, enter, signal });
     } catch (error) {
       if (signal.aborted) return failure;
-      this.isUnhealthy = true;
+      if (hasLostOldInstance(back, this.#journal.pending)) {
+        const inPlace = { ...firstTry(spec), keepsVersion, isHalted };
+        return this.#rollBack(inPlace, failure, change);
+      }
+      const hasStarted = this.#journal.pending?.phase === 'check';
+      // If the versions overlap, one of them is still serving.
+      this.isUnhealthy = back.ports === undefined || hasStarted;
       // The scheduled checks take over from here.
       this.downtime.observe(undefined, this.#host.nowMs());
       const problem = stepError(error).message;
-      const hasStarted = this.#journal.pending?.phase === 'check';
       await this.#journal.confirm(spec, hasStarted ? startFailure : problem);
       const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
       const reason = `${message} (${what} also failed: ${problem})`;
@@ -357,6 +393,11 @@ function backToOldPort({ phase, ports }: PendingChange): Partial<PendingChange> 
     phase: phase === 'spare' ? 'check' : 'activate',
     ports: { from: ports.to, to: ports.from },
   };
+}
+
+/** Whether a return to the old port has failed because nothing healthy runs there anymore. */
+function hasLostOldInstance(back: PendingChange, reached: PendingChange | undefined): boolean {
+  return back.ports !== undefined && back.phase !== 'spare' && reached?.phase !== 'start';
 }
 
 async function describeRollback(

@@ -79,7 +79,8 @@ export class Target {
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
     const refusal = await this.#parts.executors.rejection(resource, version);
     if (refusal !== undefined) return refusal;
-    if (spec.isRestart) return { status: 'admitted', holds: 'other' };
+    if (spec.isRestart)
+      return { status: 'admitted', holds: 'other', impact: await executor.impactOf(spec) };
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
     // this rollout holds its lease, so it sits out the rollout and reconciles afterward.
@@ -93,13 +94,16 @@ export class Target {
       if (!(await orTimeout(this.#parts.host, verifyWaitMs, verified)))
         return { status: 'verifying' };
     }
-    const damage = executor.has(spec) ? await executor.condition.damage() : undefined;
+    const [damage, impact] = await Promise.all([
+      executor.has(spec) ? executor.condition.damage() : undefined,
+      executor.impactOf(spec),
+    ]);
     // Don't report the version as installed while a change is running, since that change may be
     // switching to another version.
     if (!executor.has(spec) || executor.condition.activity !== 'idle')
-      return { status: 'admitted', holds: 'other' };
-    if (damage === undefined) return { status: 'admitted', holds: 'intact' };
-    return { status: 'admitted', holds: 'damaged', damage: clipReason(damage) };
+      return { status: 'admitted', holds: 'other', impact };
+    if (damage === undefined) return { status: 'admitted', holds: 'intact', impact };
+    return { status: 'admitted', holds: 'damaged', damage: clipReason(damage), impact };
   }
 
   async step(message: MessageInput<'step'>): Promise<MessageReply<'step'>> {
@@ -252,14 +256,14 @@ export class Target {
   #authorize(
     type: GrantType,
     spec: Spec,
-    { fencingToken, proof }: Grant,
+    { fencingToken, proof, mustOverlap }: Grant,
     verdict: Rejection | undefined,
   ): Rejection | undefined {
     const { host, store } = this.#parts;
     const holder = host.leases.holderOfToken(fencingToken, resourceKey(host, spec.resource));
     const admission = this.#executorOf({ resource: spec.resource, rollout: spec.id })?.admission;
     return authorize(
-      { type, node: host.self.name, fencingToken, proof },
+      { type, node: host.self.name, fencingToken, proof, mustOverlap },
       {
         spec,
         verdict,
@@ -280,4 +284,4 @@ export class Target {
   }
 }
 
-type Grant = Pick<MessageInput<'admit'>, 'fencingToken' | 'proof'>;
+type Grant = Pick<MessageInput<'step'>, 'fencingToken' | 'proof' | 'mustOverlap'>;

@@ -2,6 +2,7 @@
 
 import { z } from '@tserf/agent/plugin';
 import { changeCountsSchema } from './content.js';
+import { impactSchema } from './impact.js';
 import {
   nameSchema,
   nodeSampleSchema,
@@ -56,6 +57,7 @@ export const previewSchema = z.object({
   ]),
   reason: reasonSchema.optional(),
   output: outputSchema.optional(),
+  impact: impactSchema.optional(),
 });
 
 /** What a rollout would do on one node. */
@@ -64,7 +66,7 @@ export type NodePreview = Readonly<z.output<typeof previewSchema>>;
 export const dryRunSchema = z.object({
   targetCount: z.int().nonnegative(),
   /** Targets grouped by identical previews, with problems first. */
-  groups: z.array(previewSchema.extend({ nodes: nodeSampleSchema })),
+  groups: z.array(previewSchema.omit({ impact: true }).extend({ nodes: nodeSampleSchema })),
   /** The number of targets in groups that did not fit in the reply. */
   omittedCount: z.int().nonnegative(),
   /** The first batches, assuming that every step succeeds and no node goes down. */
@@ -75,6 +77,8 @@ export const dryRunSchema = z.object({
    * The last node serving its service, if the rollout would stop to avoid taking that node down.
    */
   lastServingNode: nameSchema.optional(),
+  /** Where and why the rollout would interrupt a service. */
+  downtime: reasonSchema.optional(),
   /** Whether more nodes would fail or reject the spec than the plan allows. */
   hasTooManyFailures: z.boolean().optional(),
   /**

@@ -25,6 +25,7 @@ import {
 } from './content.js';
 import { previewSchema } from './dry-run.js';
 import { historyDigestsSchema, historyEntrySchema, historyLogSchema } from './history.js';
+import { impactSchema } from './impact.js';
 import {
   idSchema,
   nameSchema,
@@ -111,7 +112,13 @@ const rejectionSchema = z.object({
 export type Rejection = Readonly<z.output<typeof rejectionSchema>>;
 
 export const stepOutcomeSchema = z.discriminatedUnion('status', [
-  z.object({ status: z.literal('done') }),
+  z.object({
+    status: z.literal('done'),
+    /** After `prepare`, that of `apply`. After `apply`, that of going back. */
+    impact: impactSchema.optional(),
+    /** Why visitors may still reach the instance that the step has replaced. */
+    leftover: reasonSchema.optional(),
+  }),
   z.object({
     status: z.literal('failed'),
     reason: reasonSchema,
@@ -213,6 +220,8 @@ export const engineMessages = {
         holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
         /** What is wrong with a `damaged` version. */
         damage: reasonSchema.optional(),
+        /** A guess, because the version has not been prepared. */
+        impact: impactSchema.optional(),
       }),
       /**
        * The node has admitted the spec, but is still checking its installed version. The
@@ -230,6 +239,8 @@ export const engineMessages = {
       sources: sourcesSchema,
       /** For `revert`, how the node has failed. */
       failure: reasonSchema.optional(),
+      /** If set, the node declines the step unless the versions can overlap. The proof covers it. */
+      mustOverlap: z.boolean().optional(),
     },
     z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
   ),
@@ -241,8 +252,17 @@ export const engineMessages = {
   poll: message(
     stepShape,
     z.discriminatedUnion('status', [
-      only('not-started'),
-      z.object({ status: z.literal('running'), phase: reasonSchema.optional() }),
+      z.object({
+        status: z.literal('not-started'),
+        /** Set if the node has declined a step with `mustOverlap`, because of this impact. */
+        declined: impactSchema.optional(),
+      }),
+      z.object({
+        status: z.literal('running'),
+        phase: reasonSchema.optional(),
+        /** The service is back in rotation and healthy, and only has to stay so. */
+        isWatched: z.boolean().optional(),
+      }),
       ...stepOutcomeSchema.options,
     ]),
   ),

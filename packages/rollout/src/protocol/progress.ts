@@ -94,6 +94,8 @@ export const outcomeSchema = z.object({
       'internal-error',
       /** The change is in effect, but more live targets lack it than the plan allows. */
       'nodes-left-out',
+      /** The change is in effect, but a load balancer may still use an old instance. */
+      'traffic-not-moved',
       /** The spec is committed, but most targets have not confirmed it. */
       'unconfirmed',
     ])
@@ -124,6 +126,8 @@ export const progressSchema = historyEntrySchema
      */
     unknown: nodeSampleSchema,
     migration: migrationSchema.optional(),
+    /** Set once it is known that the rollout interrupts a service. It says where, and why. */
+    downtime: reasonSchema.optional(),
     /** While the rollout is paused, the time at which it will be canceled. */
     pausedUntilMs: z.number().optional(),
     /** Undefined while the rollout is running. */

@@ -16,7 +16,12 @@ import type { Spec } from './spec.js';
  * one node and one lease.
  */
 export type Statement =
-  | { readonly type: GrantType; readonly node: string; readonly fencingToken: string }
+  | {
+      readonly type: GrantType;
+      readonly node: string;
+      readonly fencingToken: string;
+      readonly mustOverlap?: boolean | undefined;
+    }
   | { readonly type: 'preview'; readonly node: string }
   | { readonly type: 'commit' | 'abort' | 'migrated' };
 
@@ -60,5 +65,7 @@ export function isProven(spec: Spec, statement: Statement, proof: string | undef
 function encode(rollout: string, statement: Statement): Buffer {
   const node = 'node' in statement ? [statement.node] : [];
   const lease = 'fencingToken' in statement ? [statement.fencingToken] : [];
-  return Buffer.from(JSON.stringify(['tserf-rollout', statement.type, rollout, ...node, ...lease]));
+  const terms = 'mustOverlap' in statement && statement.mustOverlap ? ['overlap'] : [];
+  const fields = ['tserf-rollout', statement.type, rollout, ...node, ...lease, ...terms];
+  return Buffer.from(JSON.stringify(fields));
 }

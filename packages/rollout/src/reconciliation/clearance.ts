@@ -15,6 +15,7 @@ import {
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
+import { foreseeImpact } from '../executor/overlap.js';
 import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
@@ -54,6 +55,8 @@ interface Escort extends Server {
  * number of messages, no matter how many nodes are behind.
  */
 export class ReconciliationLeases {
+  /** Set if the change is allowed only because its versions overlap. */
+  mustOverlap = false;
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #spec: Spec;
@@ -150,6 +153,9 @@ export class ReconciliationLeases {
       others,
     });
     if (verdict.answer === 'yes') return undefined;
+    const impact = await foreseeImpact(this.#host, this.#spec.resource, this.#spec);
+    this.mustOverlap = impact.type === 'overlap';
+    if (this.mustOverlap) return undefined;
     if (verdict.answer === 'wait') return busy(`${service} to settle on another node`);
     const route = verdict.pool === undefined ? '' : ` through ${printable(verdict.pool)}`;
     const reason = `waiting, because this is the last node that serves ${service}${route} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;

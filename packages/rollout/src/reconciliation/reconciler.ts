@@ -4,6 +4,7 @@ import { reasonOf } from '@tserf/agent/plugin';
 import { selectedNames } from '../desired-state/placement.js';
 import { recordIfAbandoned } from '../executor/abandoned-rollout.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
+import { DeclinedError } from '../executor/change-errors.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
@@ -98,7 +99,7 @@ export class Reconciler {
       (each) => !each.isRunning && (isDue || executors.isDrained(each.name)),
     );
     for (const { condition } of inspected) inBackground(host, condition.update());
-    for (const executor of inspected) executor.tidyUp();
+    for (const executor of executors.all) executor.tidyUp();
     await Promise.all(opened.map(({ condition }) => condition.update()));
     const errors = await executors.publish();
     for (const executor of executors.all) if (!errors.has(executor.name)) this.#compare(executor);
@@ -233,7 +234,7 @@ export class Reconciler {
     const change = async () => {
       if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
       progress.isPrepared = false;
-      if (!(await executor.reconcile(spec, 'apply'))) return;
+      if (!(await executor.reconcile(spec, 'apply', leases))) return;
       await this.#record(spec, 'succeeded', beganMs);
     };
     await this.#whenCleared(executor, leases, progress, change, () => antiEntropy.sync());
@@ -266,7 +267,11 @@ export class Reconciler {
       if (executor.actual !== actual || !isFree(executor) || !leases.isValid) return;
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
-      const error = await executor.refresh(actual);
+      const error = await executor.refresh(actual, leases);
+      if (error instanceof DeclinedError) {
+        this.#maybeStale.add(executor);
+        return;
+      }
       if (error === undefined) progress.refreshFailures = 0;
       if (error === undefined || isLocal || this.#host.signal.aborted) return;
       progress.refreshAtMs = this.#host.nowMs() + backoffMsAfter(progress.refreshFailures);

@@ -28,7 +28,7 @@ export const serviceShape = {
   drain: durationOrZero()
     .optional()
     .describe(
-      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish, or until HAProxy has none left.',
+      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish, or until HAProxy has none left. A node that is empty, down or the only one does not wait.',
     ),
   health: checkSchema
     .refine(
@@ -43,7 +43,7 @@ export const serviceShape = {
     'How long the service has to pass `health`, measured from when the command that starts or reloads it exits.',
   ),
   healthy_for: durationOrZero('10s').describe(
-    'How long the service must stay healthy after passing `health` before the next batch starts. Two consecutive failed checks fail the rollout.',
+    'How long the service must stay healthy after passing `health`. The other nodes wait this long for the canary. Two consecutive failed checks fail the rollout.',
   ),
   log: z
     .string()

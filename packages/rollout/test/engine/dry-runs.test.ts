@@ -5,7 +5,7 @@ import type { DryRun } from '../../src/protocol/dry-run.js';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import type { Plan } from '../../src/protocol/spec.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster } from './world/cluster.js';
+import { runningCluster, setWaits } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
 
@@ -62,6 +62,8 @@ test.each<[string, Partial<Plan>, (machine: Machine) => void]>([
   ['a sick node', { batch: '2' }, (machine) => machine.service().sicken('until restarted')],
 ])('a dry run predicts the batches of a rollout with %s', async (_, plan, disturb) => {
   const { world, clock, client, web, begin } = await runningCluster(4);
+  // Nodes that are only being watched would not count toward the batch.
+  setWaits(web, { healthyForMs: second });
   disturb(web[2]);
   await clock.run(30 * second);
   const dryRun = await world.finish(client.dryRun('shop', '2', { plan }));

@@ -3,13 +3,20 @@ import { describe, expect, test, vi } from 'vitest';
 import type { AgentServices } from './world/agent-services.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster, statesOf } from './world/cluster.js';
+import { runningCluster, setWaits, statesOf } from './world/cluster.js';
 
 const nodeFailed = { result: 'failed', code: 'node-failed' };
 
+/** A cluster whose web-2 finishes its step before the next node starts. */
+async function clusterOf(size: number) {
+  const cluster = await runningCluster(size);
+  setWaits([cluster.web[1]], { healthyForMs: 0 });
+  return cluster;
+}
+
 /** A cluster in which web-1 and web-2 have switched to version 2, and web-3 is switching. */
 async function halfway(size: number, plan = {}) {
-  const cluster = await runningCluster(size);
+  const cluster = await clusterOf(size);
   const rollout = cluster.begin('shop', '2', { plan });
   await cluster.world.until(() => cluster.versions()[2] === '2');
   return { ...cluster, finish: () => cluster.world.finish(rollout) };
@@ -19,7 +26,7 @@ describe('a node that goes down after its switch', () => {
   test.for(['deploy', 'push', 'restart', 'secret'] as const)(
     'fails a %s before the next batch, and is restored',
     async (command) => {
-      const { world, web, ops, client } = await runningCluster(4);
+      const { world, web, ops, client } = await clusterOf(4);
       const own = command === 'push' ? new Client(ops, 'files') : client;
       const start = {
         deploy: () => own.update('shop', '2'),
@@ -42,7 +49,7 @@ describe('a node that goes down after its switch', () => {
   );
 
   test('fails the push of a file that has a check but no service', async () => {
-    const { world, web, begin, versions } = await runningCluster(3);
+    const { world, web, begin, versions } = await clusterOf(3);
     for (const machine of web)
       Object.assign(machine.engine('files').parts.host.resource('shop.conf') ?? {}, {
         service: undefined,

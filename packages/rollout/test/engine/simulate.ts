@@ -67,7 +67,8 @@ class Simulation {
     const isSigned = seed % 4 !== 0;
     const undrained = this.#services.filter(() => dice.chance(0.3));
     const migrateMs = seed % 3 === 0 ? undefined : dice.pick([2, 10, 40]) * second;
-    this.#world = new World({ seed, machines, isSigned, undrained, migrateMs, tell });
+    const overlapping = (seed % 13) % 3 === 1 ? ['shop'] : [];
+    this.#world = new World({ seed, machines, isSigned, undrained, overlapping, migrateMs, tell });
     this.#convergence = new Convergence(this.#world);
     this.#lagging = new Lagging(this.#world);
     // Signed commands need clocks that agree within five minutes.
@@ -132,7 +133,8 @@ class Simulation {
 
   /**
    * Crashes all servers but one, in half of the runs after taking the app off them. Whatever has come
-   * and gone before, a rollout must be refused exactly if a crashed server still has the app.
+   * and gone before, a rollout must be refused exactly if a crashed server still has the app,
+   * unless its versions overlap.
    */
   async #deployToLastServer(): Promise<void> {
     const world = this.#world;
@@ -157,6 +159,11 @@ class Simulation {
           });
     const { end } = await world.finish(client.follow(started));
     const detail = `${end?.result}: ${end?.reason}`;
+    if (world.canOverlap('shop')) {
+      world.count('last server overlapped');
+      if (end?.result !== 'succeeded') world.violate('an overlapping change is held up', detail);
+      return;
+    }
     world.count(isExpectedBack ? 'last server kept' : 'only server restarted');
     if (isExpectedBack && end?.code !== 'last-serving-node')
       world.violate('a server that is expected back is ignored', detail);

@@ -88,6 +88,7 @@ export class AgentServices {
       const declared = services.find((service) => service.name === name);
       if (declared === undefined) entry.declared.delete(plugin);
       else entry.declared.set(plugin, declared);
+      if (declared?.port !== undefined) entry.service.pool?.publish(declared.port);
       if (before?.condition !== declared?.condition) {
         entry.fresh = undefined;
         if (before?.condition === 'changing' && conditionOf(entry) !== 'changing')
@@ -136,7 +137,7 @@ export class AgentServices {
       fresh: this.#recent(entry) ?? { status: 'none' },
       pools: this.#agent.machine.pools,
       routing: {
-        ...this.#agent.machine.routing(),
+        ...this.#agent.machine.routing(name),
         forMs: this.#agent.clock.nowMs - entry.returnedMs,
         sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       },

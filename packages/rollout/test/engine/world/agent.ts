@@ -186,7 +186,7 @@ export class Agent {
       ask: this.asker(plugin),
       askAgent: this.asker('agent'),
       leases: this.leases,
-      routing: async () => machine.routing(),
+      routing: async (service) => machine.routing(service),
       declare: async (services) => {
         if (machine.agent === this) this.services.declare(plugin, services);
       },

@@ -3,7 +3,7 @@ import type { Progress } from '../../../src/protocol/progress.js';
 import { Client, type UpdateOptions } from './client.js';
 import { second } from './clock.js';
 import { type Machine, pluginNames } from './machine.js';
-import { pluginOf } from './service.js';
+import { pluginOf, resourceOf } from './service.js';
 import { World, type WorldOptions } from './world.js';
 
 interface ClusterOptions extends Omit<WorldOptions, 'machines'> {
@@ -74,6 +74,18 @@ export async function runningCluster(size: number, options: ClusterOptions = {})
     expect(end).toMatchObject({ result: 'succeeded' });
   await cluster.clock.run(5 * second);
   return cluster;
+}
+
+/** Changes the waits of `shop` and its file, until the agents restart. */
+export function setWaits(
+  machines: readonly Machine[],
+  { drainMs = second, healthyForMs = 4 * second },
+): void {
+  for (const machine of machines)
+    for (const plugin of pluginNames) {
+      const resource = machine.engine(plugin).parts.host.resource(resourceOf(plugin, 'shop'));
+      Object.assign(resource ?? {}, { drainMs, health: { ...resource?.health, healthyForMs } });
+    }
 }
 
 /** The state of each target, by name. */

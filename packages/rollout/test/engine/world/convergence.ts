@@ -83,6 +83,9 @@ export class Convergence {
       for (const name of machine.agent?.services.drained ?? [])
         if (machine.service(name).installed.deploy !== undefined && !differs(machine.service(name)))
           problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
+      for (const { name, spare } of machine.services.values())
+        if (spare !== undefined)
+          problems.push(['a spare keeps running', `${name} on ${machine.name}`]);
       for (const plugin of machine.plugins) {
         const { store, coordinator, executors } = machine.engine(plugin).parts;
         const where = `${plugin} on ${machine.name}`;

@@ -173,6 +173,16 @@ export class Faults {
           });
         },
       },
+      'troubled pool': {
+        everyMs: minute,
+        inject({ services }, later) {
+          const pools = [...services.values()].flatMap(({ pool }) => pool ?? []);
+          for (const pool of pools) pool.become(clock.pick(['silent', 'stuck'] as const));
+          later(() => {
+            for (const pool of pools) pool.become('following');
+          });
+        },
+      },
       'changed tags': {
         everyMs: 5 * minute,
         inject(machine) {

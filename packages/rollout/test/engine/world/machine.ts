@@ -68,7 +68,12 @@ export class Machine {
   readonly #dropped = new Map<string, Service>();
   #isDrained = false;
   /** What the load balancers say about the machine's services. */
-  routing = (): Routing => ({ state: 'unknown', isIdle: false, isUnused: false });
+  routing = (service: string): Routing =>
+    this.services.get(service)?.pool?.routing() ?? {
+      state: 'unknown',
+      isIdle: false,
+      isUnused: false,
+    };
   pools: string[] | undefined;
 
   constructor(

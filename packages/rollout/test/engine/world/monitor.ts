@@ -37,6 +37,8 @@ interface Change {
   /** The state of the cluster when the service became unavailable. */
   outage?: { readonly wasServing: boolean; readonly isLast: boolean };
   rollout?: string;
+  /** Whether the service has passed a check since its switch. */
+  hasPassed?: boolean;
 }
 
 /** The observed history of a rollout. */
@@ -236,6 +238,11 @@ export class Monitor {
     change.outage = { wasServing: service.isServing, isLast };
   }
 
+  passed(service: Service, plugin: PluginName): void {
+    const change = this.#changeOf(service, plugin);
+    if (change?.rollout !== undefined) change.hasPassed = true;
+  }
+
   activating(service: Service, plugin: PluginName, spec: Spec | undefined, step: EngineStep): void {
     const world = this.#world;
     const resource = resourceOf(plugin, service.name);
@@ -247,7 +254,7 @@ export class Monitor {
     world.tell(`${service.machine.name} ${kind} ${resource} ${spec?.version}`);
     if (plugin === 'files' && service.installed.deploy === undefined)
       this.#unchecked.add(spec?.version);
-    this.takingOut(service, plugin);
+    if (step.toPort === undefined) this.takingOut(service, plugin);
     const change = this.#changeOf(service, plugin);
     if (change === undefined) world.violate('an undeclared change', nameOf(service));
     // Only check the first switch of a change. Later switches are not decisions, since they just
@@ -329,7 +336,9 @@ export class Monitor {
         machine.plugins.includes(plugin) &&
         machine.services.has(service.name),
     );
-    const out = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
+    const changing = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
+    const out = changing.filter(({ hasPassed }) => !hasPassed);
+    if (out.length < changing.length) this.#world.count('started while another is watched');
     if (out.length > batchSize(plan, new Set([...targets, ...leased]).size))
       this.#world.violate(
         'more than a batch is out',

@@ -5,9 +5,13 @@ import { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
+import { Pool, ports } from './pool.js';
 import { Secrets, secretsOf } from './secrets.js';
 
-/** Versions that start with `bad` either never become healthy or stay healthy only briefly. */
+/**
+ * Versions that start with `bad` either never become healthy, like `bad-at-once`, or stay healthy only
+ * briefly, like `bad-later`.
+ */
 export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
 
 /**
@@ -19,6 +23,16 @@ export const resourceOf = (plugin: PluginName, service: string) =>
 export const pluginOf = (resource: string): PluginName =>
   resource.endsWith('.conf') ? 'files' : 'deploy';
 
+/** A process of the app. */
+interface Instance {
+  readonly version: string | undefined;
+  readonly port: number;
+  healthyFromMs: number;
+  healthyUntilMs: number;
+  /** False for one that was started as a spare, until it has passed a check. */
+  isFit: boolean;
+}
+
 /**
  * The ground truth about a service on a machine, regardless of what the engine believes. It
  * outlives the agent.
@@ -29,6 +43,11 @@ export class Service {
   /** The installed versions of the app and of its file. */
   readonly installed: Partial<Record<PluginName, string | undefined>> = {};
   readonly secrets = new Secrets();
+  /** Set if the app's versions can overlap. */
+  readonly pool: Pool | undefined;
+  spare: Instance | undefined;
+  /** Why they cannot overlap at the moment. */
+  obstacle: string | undefined;
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
   /** If set, the app or the file refuses all specs with this reason. */
@@ -63,18 +82,23 @@ export class Service {
   #settingsBefore = 'initial';
   #sickness: 'lasting' | 'until restarted' | undefined;
   #sickenedMs = 0;
-  #healthyFromMs = 0;
-  #healthyUntilMs = Number.POSITIVE_INFINITY;
+  #active: Instance = {
+    version: undefined,
+    port: ports[0],
+    healthyFromMs: 0,
+    healthyUntilMs: Number.POSITIVE_INFINITY,
+    isFit: true,
+  };
 
   constructor(machine: Machine, name: string) {
     this.machine = machine;
     this.name = name;
+    this.pool = machine.world.canOverlap(name) ? new Pool(this) : undefined;
     if (!machine.plugins.includes('deploy')) this.installed.deploy = 'installed by hand';
   }
 
   get isHealthy(): boolean {
-    const { nowMs } = this.machine.world.clock;
-    const isRunning = nowMs >= this.#healthyFromMs && nowMs < this.#healthyUntilMs;
+    const isRunning = this.#works(this.#active);
     return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
   }
 
@@ -103,6 +127,16 @@ export class Service {
     this.#sickness = sickness;
   }
 
+  instanceOn(port: number): Instance | undefined {
+    return [this.#active, this.spare].find((each) => each?.port === port);
+  }
+
+  /** Lets the processes start again after a power cut, which takes this long. */
+  reboot(ms: number): void {
+    for (const instance of [this.#active, this.spare])
+      if (instance !== undefined) instance.healthyFromMs = this.machine.world.clock.nowMs + ms;
+  }
+
   disturb(): void {
     this.disturbedMs = this.machine.world.clock.nowMs;
   }
@@ -124,8 +158,14 @@ export class Service {
       agent.engines.get('deploy')?.parts.store.newest(secretsOf(this.name))?.version;
     const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
     const digests = () => (plugin === 'deploy' ? { env: this.settings } : undefined);
+    const overlap = this.pool && plugin === 'deploy' ? this.#overlap(agent) : undefined;
+    const port = () => overlap && this.#active.port;
     return {
       service: this.name,
+      overlap,
+      get port() {
+        return port();
+      },
       get settings() {
         return digests();
       },
@@ -143,8 +183,12 @@ export class Service {
       activate: async (spec: Spec | undefined, step: EngineStep) => {
         monitor.activating(this, plugin, spec, step);
         if (plugin === 'deploy') database.activating(this, spec, step);
-        if (!this.hasBrokenStart) this.#healthyFromMs = Number.POSITIVE_INFINITY;
+        const { toPort } = step;
+        if (!this.hasBrokenStart && toPort === undefined)
+          this.#active.healthyFromMs = Number.POSITIVE_INFINITY;
         await agent.pause(clock.between(50, 500));
+        if (toPort === this.#active.port) return;
+        if (toPort !== undefined) this.#swap();
         this.installed[plugin] = spec?.version;
         this.unstarted.add(plugin);
         if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
@@ -155,12 +199,17 @@ export class Service {
         if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
         this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
       },
-      start: async (spec, { signal, enter, restartMarkerOf }) => {
+      start: async (spec, { signal, enter, restartMarkerOf, toPort }) => {
         const { restartMarkers } = machine.disk;
         const marker = restartMarkerOf?.('start') ?? '';
         if (restartMarkers.has(marker)) return;
         enter('starting');
         if (this.hasBrokenStart) throw new StepError('the hook failed');
+        if (toPort !== undefined) {
+          await abortable(signal, () => agent.pause(300));
+          this.unstarted.delete(plugin);
+          return;
+        }
         const startMs = clock.between(0.3, 3) * second;
         this.started.push(spec?.version);
         this.#restart(startMs);
@@ -179,6 +228,7 @@ export class Service {
         watch: { every: 5 * second, failures: 2, recoveries: 2 },
         check: async () => {
           if (!this.isHealthy) throw new StepError('connection refused');
+          monitor.passed(this, plugin);
         },
         output: async () => 'no such table',
       },
@@ -204,13 +254,81 @@ export class Service {
     };
   }
 
+  #overlap(agent: Agent): ManagedResource['overlap'] {
+    const { clock, monitor, database } = this.machine.world;
+    const health = {
+      timeoutMs: 4 * second,
+      healthyForMs: 0,
+      check: async () => {
+        if (!this.spare || !this.#works(this.spare) || this.#sickness === 'lasting')
+          throw new StepError('connection refused');
+        this.spare.isFit = true;
+      },
+      output: async () => 'no such table',
+    };
+    const spare = () => this.spare && { version: this.spare.version ?? '', health };
+    return {
+      plan: async () =>
+        this.obstacle === undefined
+          ? { port: this.#active.port === ports[0] ? ports[1] : ports[0] }
+          : { obstacle: this.obstacle },
+      startSpare: async (spec, port, step) => {
+        const { version } = spec;
+        monitor.activating(this, 'deploy', spec, { ...step, toPort: port });
+        database.activating(this, spec, step);
+        step.enter('starting the spare');
+        this.#stop(port);
+        this.started.push(version);
+        const hasBadSettings = monitor.isHarmful(this.secrets.stored) || isBad(this.settings);
+        const isBroken = isBad(version) || (hasBadSettings && !step.isRollingBack);
+        const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
+        this.spare = { version, port, isFit: false, ...life };
+        await abortable(step.signal, () => agent.pause(200));
+      },
+      get spare() {
+        return spare();
+      },
+      stopSpare: async () => {
+        if (this.spare !== undefined) this.#stop(this.spare.port);
+        await agent.pause(200);
+        this.spare = undefined;
+      },
+    };
+  }
+
+  #stop(port: number): void {
+    const { world, name } = this.machine;
+    if (port === this.pool?.port || port === this.#active.port)
+      world.violate('the port in use is stopped', `${this.name} on ${name}:${port}`);
+    if (this.spare !== undefined) this.spare.healthyUntilMs = 0;
+  }
+
+  #swap(): void {
+    if (this.spare === undefined) throw new StepError('nothing runs on that port');
+    [this.#active, this.spare] = [this.spare, this.#active];
+    if (this.#sickness !== 'until restarted') return;
+    this.#sickness = undefined;
+    this.spare.healthyUntilMs = 0;
+  }
+
+  #works({ healthyFromMs, healthyUntilMs }: Instance): boolean {
+    const { nowMs } = this.machine.world.clock;
+    return nowMs >= healthyFromMs && nowMs < healthyUntilMs;
+  }
+
   #restart(startMs: number): void {
-    const { clock } = this.machine.world;
     if (this.#sickness === 'until restarted') this.#sickness = undefined;
-    this.#healthyFromMs = clock.nowMs + startMs;
-    this.#healthyUntilMs =
-      this.hasBadVersion || isBad(this.appliedSettings)
-        ? this.#healthyFromMs + clock.pick([0, 2 * second])
-        : Number.POSITIVE_INFINITY;
+    const version = this.installed.deploy;
+    const life = this.#lifeOf(version, startMs, this.hasBadVersion || isBad(this.appliedSettings));
+    this.#active = { ...this.#active, version, ...life };
+  }
+
+  #lifeOf(version: string | undefined, startMs: number, isBroken: boolean) {
+    const { clock } = this.machine.world;
+    const healthyFromMs = clock.nowMs + startMs;
+    if (!isBroken) return { healthyFromMs, healthyUntilMs: Number.POSITIVE_INFINITY };
+    const lives: Record<string, number> = { 'bad-at-once': 0, 'bad-later': 2 * second };
+    const lifeMs = lives[version ?? ''] ?? clock.pick(Object.values(lives));
+    return { healthyFromMs, healthyUntilMs: healthyFromMs + lifeMs };
   }
 }

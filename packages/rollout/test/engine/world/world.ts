@@ -15,6 +15,8 @@ export interface WorldOptions {
   readonly operators?: Operators;
   /** Services whose changes do not drain first. */
   readonly undrained?: readonly string[];
+  /** Services whose versions can overlap, behind a pool that follows their ports. */
+  readonly overlapping?: readonly string[];
   /** How long it takes to verify an app. Default: apps cannot be verified. */
   readonly verifyMs?: number;
   /** How long a migration takes. Default: apps have none. */
@@ -101,6 +103,10 @@ export class World {
 
   get migrateMs(): number | undefined {
     return this.#options.migrateMs;
+  }
+
+  canOverlap(service: string): boolean {
+    return this.#options.overlapping?.includes(service) ?? false;
   }
 
   drainMsOf(service: string): number | undefined {
