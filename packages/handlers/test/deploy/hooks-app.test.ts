@@ -18,6 +18,7 @@ import { StateFiles } from '@tserf/agent/testing';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
+import { Drain } from '../../../rollout/src/executor/balancer-waits.js';
 import {
   ChangeJournal,
   journalFormat,
@@ -163,18 +164,20 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     withReservedSpace: (work: () => Promise<void>) => work(),
     restartMarkers: (name: string) => restartMarkersIn(root, name),
     routing: async () => ({ state: 'unknown', isIdle: false, isUnused: false }) as const,
-  };
+  } as Partial<RolloutHost> as RolloutHost;
   const files = new StateFiles({ warn() {}, logError() {} });
   const journal = new ChangeJournal(
     'shop',
     await files.open(join(root, 'journal.json'), journalFormat),
     await files.open(join(root, 'marker.json'), markerFormat),
   );
-  const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost, journal);
+  const engine = new ResourceChanger('shop', host, journal);
   const change = {
     ...context,
     resource,
     awaitsRelease: false,
+    mustOverlap: false,
+    drain: new Drain(host, 'serving'),
     setSwitching: async () => {},
   };
   await expect(engine.apply(specFor('0', 'bad'), change)).rejects.toThrow(
