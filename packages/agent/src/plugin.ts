@@ -105,7 +105,7 @@ export { portsTag, publishedPorts } from './node/tags/ports-tag.js';
 
 // Load balancers.
 
-export type { PoolReader, PoolReading, PoolServer } from './health/pools/pool.js';
+export type { PoolReader, PoolReading, PoolServer, PoolSite } from './health/pools/pool.js';
 export type { Routing } from './health/pools/routing.js';
 
 // Cluster status.

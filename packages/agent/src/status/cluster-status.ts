@@ -20,6 +20,7 @@ import type {
   ServiceSummary,
 } from './protocol.js';
 import { serviceWarnings } from './service-warnings.js';
+import { inventorySites, sitesOf } from './site-verdicts.js';
 
 /**
  * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all
@@ -54,7 +55,7 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
 export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
   return nodesOf(facts)
     .filter(({ isExempt }) => !isExempt)
-    .map(({ name, absence, plugins, services, previous }) => ({
+    .map(({ name, absence, plugins, services, pools, previous }) => ({
       name,
       isAlive: absence === undefined,
       hasShutDown: absence?.cause === 'stopped',
@@ -62,6 +63,7 @@ export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
         plugins === undefined && facts.nowMs - sinceOf('alive', previous, facts) > entryLimitMs,
       plugins,
       services,
+      ...inventorySites(pools),
     }))
     .sort((one, other) => byCodePoint(one.name, other.name));
 }
@@ -259,6 +261,7 @@ function summarizeService(
   const nodes = instances.map(({ published, ...instance }) => instance);
   const pools = placements[0]?.pools ?? [];
   const state = serviceState(nodes, pools);
+  const sites = sitesOf(pools);
   return {
     name,
     state,
@@ -268,6 +271,7 @@ function summarizeService(
     total: nodes.length,
     versions: versionsOf(nodes),
     warnings: serviceWarnings({ name, instances, pools }, facts),
+    ...(sites.length > 0 && { sites }),
     nodes,
   };
 }

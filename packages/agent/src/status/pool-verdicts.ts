@@ -84,7 +84,7 @@ function isDown({ state, isAbsent }: PlacedPool): boolean {
   return state === 'down' && !isAbsent;
 }
 
-function troubleOf(pool: PlacedPool): string {
+export function troubleOf(pool: PlacedPool): string {
   if (pool.isInMaintenance) return `${titleOf(pool)} is in maintenance`;
   if (pool.isAbsent) return `${titleOf(pool)} is silent, because its agent is gone or hangs`;
   const trouble = isDown(pool) ? 'is not running' : 'is in an unknown state';

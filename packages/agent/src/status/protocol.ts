@@ -1,5 +1,6 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
+import { siteSchema } from '../health/pools/protocol.js';
 import { instanceStates, publishedConditions, serviceStates } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { nodeStates } from './node-states.js';
@@ -74,6 +75,8 @@ const serviceSummarySchema = z.object({
   /** The distinct versions, the most common first. */
   versions: z.array(z.string()),
   warnings: z.array(warningSchema),
+  /** Where visitors reach the service, once for each balancer. Omitted if none has a site. */
+  sites: z.array(siteSchema.extend({ balancer: z.string() })).optional(),
   /**
    * Worst first. An ephemeral node that is gone is listed only if the service has no other node.
    */
@@ -162,6 +165,8 @@ const inventoryNodeSchema = z.object({
       }),
     )
     .readonly(),
+  /** The sites of the node's load balancers. Omitted if there are none. */
+  sites: z.array(z.object({ url: z.string(), service: z.string() })).optional(),
 });
 
 /** A node that is alive or expected back, and what it runs. */

@@ -4,6 +4,7 @@ import { describeDifferences, differingSettings } from '../health/setting-digest
 import type { StatusFacts } from './facts.js';
 import { balancerWarning, type PlacedPool } from './pool-verdicts.js';
 import type { ServiceInstance, ServiceSummary } from './protocol.js';
+import { siteWarning } from './site-verdicts.js';
 
 /** One service across its nodes. */
 export interface ComparedService {
@@ -21,6 +22,7 @@ const rules: Readonly<Record<string, Rule>> = {
   balancer: ({ pools }) => balancerWarning(pools),
   health: unknownHealth,
   settings: differentSettings,
+  site: ({ pools }) => siteWarning(pools),
 };
 
 /** Finds what is wrong with a service that none of its nodes can report by itself. */

@@ -127,3 +127,16 @@ test.each([
 
   expect(later.services).toMatchObject([{ state: 'outage', isInGrace }]);
 });
+
+const site = { url: 'https://shop.example.com', state: 'up' } as const;
+
+test.each<[string, Pool, string, string]>([
+  ['has a hint', { sites: [{ ...site, hint: 'behind NAT' }] }, 'up', 'ok'],
+  ['has a warning', { sites: [{ ...site, warning: 'expires soon' }] }, 'up', 'warning'],
+  ['does not answer', { sites: [{ ...site, state: 'down' }] }, 'down', 'warning'],
+  ['is on a dead balancer', { ...dead, sites: [site] }, 'down', 'critical'],
+  ['is on a silent balancer', { status: 'failed', sites: [site] }, 'unknown', 'warning'],
+])('when a site %s', (_, pool, state, level) => {
+  const sites = [{ url: site.url, balancer: 'lb-0', state }];
+  expect(statusOf([pool])).toMatchObject({ headline: { level }, services: [{ sites }] });
+});

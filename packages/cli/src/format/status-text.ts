@@ -61,6 +61,8 @@ const serviceColors: Record<ServiceSummary['state'], Color | undefined> = {
   ok: undefined,
 };
 
+const siteColors = { up: undefined, down: 'red', unknown: 'dim' } as const;
+
 const instanceWords: Partial<Record<ServiceInstance['state'], string>> = {
   empty: 'no release',
   unchecked: 'no health check',
@@ -91,6 +93,7 @@ export function statusLines(
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
     table(status.services.map((service) => serviceRow(service, hasVersions))),
+    table(status.services.flatMap(siteRows)),
     [
       ...table(attention.slice(0, nodeLimit)),
       ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
@@ -117,6 +120,13 @@ function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
     ],
     color: serviceColors[state],
   };
+}
+
+function siteRows({ name, sites = [] }: ServiceSummary): Row[] {
+  return sites.map(({ url, balancer, state, reason, hint }) => ({
+    cells: [url, name, `${state} on ${balancer}`, [reason, hint].filter(Boolean).join('; ')],
+    color: siteColors[state],
+  }));
 }
 
 /** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */

@@ -68,17 +68,21 @@ export class NodePools {
   list(): PublishedPool[] | undefined {
     const listed: PublishedPool[] = [];
     let room = poolLimits.unused;
+    let siteRoom = poolLimits.sites;
     for (const pool of this.#pools) {
       const { published } = pool;
       if (published === undefined) return undefined;
       const unused = published.unused.slice(0, room);
+      const sites = published.sites?.slice(0, siteRoom);
       listed.push({
         ...published,
         name: this.#nameOf(pool),
         unused,
         isTruncated: published.unused.length > room,
+        ...(sites && { sites }),
       });
       room -= unused.length;
+      siteRoom -= sites?.length ?? 0;
     }
     return listed;
   }
@@ -95,7 +99,7 @@ export class NodePools {
   answer(service: string, member: string): Promise<PoolAnswer[]> {
     const pools = this.#pools.filter(({ published }) => mayRoute(published ?? {}, service));
     const answering = pools.map(async (pool): Promise<PoolAnswer> => {
-      const reading = await pool.read();
+      const { sites: _, ...reading } = await pool.read();
       const name = this.#nameOf(pool);
       if (reading.state !== 'up') return { name, ...reading };
       const { servers, ...rest } = reading;
@@ -192,6 +196,7 @@ class WatchedPool {
     ).catch(
       (error): PoolReading => ({
         service: this.published?.service,
+        ...(this.published?.sites && { sites: this.published.sites }),
         state: 'unknown',
         reason: printable(reasonOf(error)).slice(0, poolLimits.reasonLength),
       }),

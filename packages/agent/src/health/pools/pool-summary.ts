@@ -58,7 +58,7 @@ export class PoolSummary {
   }
 
   #publish(reading: PoolReading, unused: readonly Unused[]): void {
-    const { service, state } = reading;
+    const { service, state, sites } = reading;
     const before = this.published;
     // The first reason stays, because one that contains a time or a count would churn the entry.
     const reason = state !== 'up' && (before?.state === state ? before.reason : reading.reason);
@@ -68,6 +68,7 @@ export class PoolSummary {
       state,
       ...(reason && { reason }),
       unused,
+      ...(sites && { sites }),
     };
   }
 

@@ -34,6 +34,20 @@ export interface PoolServer {
   readonly isRestoredOnStop?: boolean | undefined;
 }
 
+/** An address at which visitors reach a pool. Each text is truncated to 200 characters. */
+export interface PoolSite {
+  /** An origin, such as `https://shop.example.com`. */
+  readonly url: string;
+  /** Does it answer through the balancer? `down` raises a warning, so report only what lasts. */
+  readonly state: (typeof poolStates)[number];
+  /** Why it isn't `up`. */
+  readonly reason?: string | undefined;
+  /** Something that needs attention, such as an expiring certificate. */
+  readonly warning?: string | undefined;
+  /** Something that may or may not be a mistake. It is only shown. */
+  readonly hint?: string | undefined;
+}
+
 /** The state of a pool. See `Services.watchPool`. */
 export type PoolReading = {
   /**
@@ -41,6 +55,8 @@ export type PoolReading = {
    * but its servers wait for it whenever they drain.
    */
   readonly service?: string | undefined;
+  /** Shown in `tserf status`. Each change is sent to all nodes. */
+  readonly sites?: readonly PoolSite[] | undefined;
 } & (
   | { readonly state: 'up'; readonly servers: readonly PoolServer[] }
   | { readonly state: 'down' | 'unknown'; readonly reason: string }
@@ -72,10 +88,11 @@ export interface PublishedPool extends PoolHeader {
   }[];
   /** Whether there are more of them than an entry may list. */
   readonly isTruncated: boolean;
+  readonly sites?: readonly PoolSite[] | undefined;
 }
 
-/** `pools` and `unused` are totals for one node. */
-export const poolLimits = { pools: 100, unused: 100, reasonLength: 200 };
+/** `pools`, `unused` and `sites` are totals for one node. */
+export const poolLimits = { pools: 100, unused: 100, sites: 100, reasonLength: 200 };
 
 /** Bounds `ServiceReport.pools`. Only the first pools of a service, by name, are reported. */
 export const reportedPoolLimits = { count: 16, nameLength: 100 };

@@ -24,9 +24,22 @@ const serverSchema = z.object({
   isRestoredOnStop: z.boolean().optional(),
 });
 
+const isOrigin = (url: string) =>
+  /^https?:/.test(url) && URL.canParse(url) && new URL(url).origin === url;
+
+/** A `PoolSite`. */
+export const siteSchema = z.object({
+  url: z.string().max(300).refine(isOrigin, 'expected an origin, such as https://example.com'),
+  state: z.enum(poolStates),
+  reason: reason.optional(),
+  warning: reason.optional(),
+  hint: reason.optional(),
+});
+const sites = z.array(siteSchema).max(poolLimits.sites).readonly().optional();
+
 const readingSchema = z.discriminatedUnion('state', [
-  z.object({ service, state: z.literal('up'), servers: z.array(serverSchema) }),
-  z.object({ service, state: z.enum(['down', 'unknown']), reason }),
+  z.object({ service, sites, state: z.literal('up'), servers: z.array(serverSchema) }),
+  z.object({ service, sites, state: z.enum(['down', 'unknown']), reason }),
 ]);
 
 /**
@@ -50,10 +63,16 @@ const unusedSchema = z.object({
 /** The `PublishedPool`s of one node. */
 export const publishedPoolsSchema = z
   .array(
-    z.object({ ...header, unused: z.array(unusedSchema).readonly(), isTruncated: z.boolean() }),
+    z.object({
+      ...header,
+      unused: z.array(unusedSchema).readonly(),
+      isTruncated: z.boolean(),
+      sites,
+    }),
   )
   .max(poolLimits.pools)
   .refine((pools) => pools.flatMap(({ unused }) => unused).length <= poolLimits.unused)
+  .refine((pools) => pools.flatMap((pool) => pool.sites ?? []).length <= poolLimits.sites)
   .readonly();
 
 /** Asks a balancer's agent what its pools for a service do with the sender right now. */

@@ -260,7 +260,10 @@ export function releasesOf({ services }: Pick<Entry, 'services'>): string[] {
 
 /** What an entry counts toward `inventoryLimits.services`. */
 function sizeOf({ services, pools = [] }: Entry): number {
-  return pools.reduce((sum, { unused }) => sum + 1 + unused.length, services.length);
+  return pools.reduce(
+    (sum, { unused, sites = [] }) => sum + 1 + unused.length + sites.length,
+    services.length,
+  );
 }
 
 /** In a full table, an entry displaces those of a lower rank. */
