@@ -40,6 +40,9 @@ export function nextHop(
   const site = siteOf(hop);
   const url = parseLocation(location, site);
   if (url === undefined) return undefined;
+  // A server that has been told of a proxy's TLS refers to itself with `https`.
+  const isBehindTls = site.protocol === 'http:' && hop.headers['x-forwarded-proto'] === 'https';
+  if (isBehindTls && url.host === site.host) url.protocol = 'http:';
   const isSameSite = url.hostname === site.hostname;
   if (redirects === 'same-host' && !isSameSite && url.hostname !== hop.url.hostname)
     return undefined;

@@ -172,10 +172,23 @@ async function appsOf(
       files.settings.salvaged.active?.port === port ? name : [],
     );
   for (const { name, entry, files } of opened) {
-    const appContext = { name, identity, appsOnPort, log: context.log, secrets: secrets.of(name) };
+    const site = () => siteOf(context, name);
+    const appContext = {
+      name,
+      identity,
+      appsOnPort,
+      site,
+      log: context.log,
+      secrets: secrets.of(name),
+    };
     apps.set(name, createApp({ ...appContext, assignedPort: ports.get(name) }, entry, files));
   }
   return apps;
+}
+
+async function siteOf({ inventory }: RolloutContext, app: string): Promise<string | undefined> {
+  const sites = (await inventory()).flatMap((node) => node.sites ?? []);
+  return sites.find(({ service }) => service === app)?.url;
 }
 
 function ownAddresses(): string[] {

@@ -12,6 +12,7 @@ export function appContext(
     name: 'shop',
     identity: ['web-1'],
     appsOnPort: () => [],
+    site: async () => undefined,
     log,
     secrets: {
       missing: async () => undefined,

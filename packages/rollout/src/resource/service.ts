@@ -93,7 +93,9 @@ export function healthOf(
         // Omit the URL's credentials and query string, because failure reasons end up in chat
         // messages and push notifications.
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
-        throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
+        const site = health.headers['host'] ?? health.headers['Host'];
+        const suffix = site === undefined ? '' : ` (with Host: ${site})`;
+        throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}${suffix}`);
       }
     },
     async output(signal) {

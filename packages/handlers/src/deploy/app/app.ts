@@ -59,6 +59,8 @@ export interface AppContext {
   readonly assignedPort?: number | undefined;
   /** Returns the apps of this node that were last started with a port. */
   appsOnPort(port: number): readonly string[];
+  /** Resolves to the URL of the app's first site, if a load balancer has one. */
+  site(): Promise<string | undefined>;
   readonly secrets: AppSecrets;
   readonly log: HandlerLog;
 }

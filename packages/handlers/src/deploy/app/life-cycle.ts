@@ -41,6 +41,7 @@ import {
 } from './release-rules.js';
 import type { InstallStep, JobRun } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
+import { siteHealth } from './site-health.js';
 
 /**
  * The life cycle of an app on this node. The configured options decide how the next release is
@@ -244,7 +245,9 @@ export class App implements Resource {
 
   get health(): ResourceHealth | undefined {
     const { masking, inEffect, active } = this.#settings;
-    const health = this.#state.runtime.health(inEffect.health, () => this.#state.checkedSettings());
+    const health = siteHealth(this.#context, { ...inEffect, port: this.port }, (check) =>
+      this.#state.runtime.health(check, () => this.#state.checkedSettings()),
+    );
     if (health === undefined) return undefined;
     return {
       ...health,

@@ -9,6 +9,7 @@ import { assertPortIsFree } from './port-conflicts.js';
 import { onPort } from './ports.js';
 import type { InstallStep } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
+import { siteHealth } from './site-health.js';
 
 interface OverlapParts {
   readonly state: AppState;
@@ -58,7 +59,11 @@ export class AppOverlap implements Overlap {
   get spare(): Overlap['spare'] {
     const { state, settings } = this.#parts;
     const { spare, masking } = settings;
-    const health = spare && state.runtime.spareHealth?.(spare);
+    const health =
+      spare &&
+      siteHealth(this.#context, spare, (check) =>
+        state.runtime.spareHealth?.({ ...spare, health: check }),
+      );
     if (spare === undefined || health === undefined) return undefined;
     return {
       version: spare.version,
