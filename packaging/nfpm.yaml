@@ -20,6 +20,9 @@ contents:
   - src: ../lib/tserf/node_modules/tserf/systemd/tserf-control
     dst: /usr/sbin/tserf-control
     type: symlink
+  - src: ../lib/tserf/node_modules/tserf/systemd/tserf-caddy
+    dst: /usr/sbin/tserf-caddy
+    type: symlink
   - { src: tserf/node_modules/tserf/systemd/*.service, dst: /usr/lib/systemd/system/ }
   - { src: tserf/node_modules/tserf/systemd/*.socket, dst: /usr/lib/systemd/system/ }
   - src: tserf/node_modules/tserf/systemd/tserf-app-.service.d

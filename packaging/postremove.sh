@@ -2,7 +2,7 @@
 set -e
 # Keep the system users, which may still own files, and each app's data. Its other directories contain secrets.
 if [ "$1" = purge ]; then
-  rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf
+  rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf /var/lib/tserf-caddy
   if [ -d /var/lib/tserf-apps ]; then
     find /var/lib/tserf-apps -mindepth 2 -maxdepth 2 ! -name shared -exec rm -rf --one-file-system {} +
     rmdir --ignore-fail-on-non-empty /var/lib/tserf-apps
@@ -12,4 +12,9 @@ case "$1" in remove | 0) rm -rf /run/tserf /run/tserf-apps /run/tserf-results ;;
 # Keep these files on dpkg's "remove", so that the services start again after a reinstall.
 units=/etc/systemd/system
 case "$1" in purge | 0) rm -f $units/*.wants/tserf.service $units/*.wants/tserf-app-run-*.service $units/tserf-app-run-*.service ;; esac
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
+# Caddy could no longer start through tserf-caddy, and only a restart moves its admin endpoint back.
+drop_in=$units/caddy.service.d/10-tserf.conf has_caddy=
+case "$1" in remove | 0) if [ -f $drop_in ]; then rm $drop_in && has_caddy=yes; fi ;; esac
+[ -d /run/systemd/system ] || exit 0
+systemctl daemon-reload
+[ -z "$has_caddy" ] || systemctl try-restart caddy || true

@@ -24,6 +24,12 @@ export const serfBinaries = /** @type {const} */ ([
   },
 ]);
 
+/** Debian's Caddy, and the newest one. */
+export const caddyPaths = {
+  stable: cached('caddy-stable/usr/bin/caddy'),
+  newest: cached('caddy-newest/bin/caddy'),
+};
+
 export const newestNodePath = cached('newest-node/node_modules/node/bin/node');
 export const bunPath = cached('runtimes/node_modules/.bin/bun');
 export const denoPath = cached('runtimes/node_modules/.bin/deno');
@@ -96,6 +102,10 @@ export function serversAreMissing() {
     bindfs: 'bindfs',
     sshd: 'openssh-server',
   });
+}
+
+export function caddyIsMissing() {
+  return Object.values(caddyPaths).every(existsSync) ? undefined : 'Caddy: run .ci/install';
 }
 
 export function dockerIsMissing() {

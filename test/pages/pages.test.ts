@@ -198,6 +198,7 @@ const testedElsewhere = {
   'docs/internals/threat-model.md': 'has no blocks',
   'docs/guides/troubleshooting.md': 'has no blocks',
   'docs/plugins/cache-pool.md': 'test/real/cache-pool.test.ts',
+  'docs/plugins/caddy.md': 'test/debian/caddy.test.ts',
   'docs/plugins/dns.md': 'test/real/dns.test.ts',
   'docs/plugins/exec.md': 'test/system/operators.test.ts',
   'docs/plugins/load-balancer.md': 'test/real/load-balancer.test.ts',

@@ -48,7 +48,8 @@ function* optionRows(parent: JsonSchema, prefix: string): Generator<readonly str
       [option.additionalProperties, '.NAME.'],
     ] as const;
     for (const [child, separator] of nested)
-      if (isSchema(child) && !isCheck(child)) yield* optionRows(child, path + separator);
+      if (isSchema(child) && !isCheck(child))
+        for (const form of child.anyOf ?? [child]) yield* optionRows(form, path + separator);
   }
 }
 

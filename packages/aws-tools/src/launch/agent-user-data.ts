@@ -55,7 +55,7 @@ chmod 640 /etc/tserf/*.yaml
 
 cd "$(npm root --global)/tserf/systemd"
 cp -R ./*.service ./*.d ./*.socket /etc/systemd/system/
-install -D tserf-control /usr/local/sbin/tserf-control
+install -D -t /usr/local/sbin tserf-control tserf-caddy
 install -d -m 755 /etc/tserf-control
 install -d /etc/systemd/system/tserf.service.d
 ${writeFile('/etc/systemd/system/tserf.service.d/ephemeral.conf', '[Service]\nEnvironment=TSERF_EPHEMERAL=true')}

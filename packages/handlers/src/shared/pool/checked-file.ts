@@ -13,8 +13,8 @@ import type { PoolTarget } from './pool-keeper.js';
 
 interface CheckedFile {
   readonly file: string;
-  /** A command that fails if the file is invalid. `{}` is replaced with the file's path. */
-  readonly check?: string | undefined;
+  /** Fails if the file is invalid. In a command, `{}` is replaced with the file's path. */
+  readonly check?: string | (() => Promise<void>) | undefined;
   /** A command that makes the service reload the file. */
   readonly reload?: string | undefined;
   /** Called before the commands. The function that it returns rejects if no reload has followed. */
@@ -65,7 +65,7 @@ export async function writeChecked(
   const limits = { file, signal, timeoutMs: commandLimitMs };
   const reloaded = await expectReload?.();
   try {
-    if (check !== undefined) await runCommand(check, limits);
+    await (typeof check === 'string' ? runCommand(check, limits) : check?.());
   } catch (error) {
     await replace(file, previous ?? current);
     await rm(backup);

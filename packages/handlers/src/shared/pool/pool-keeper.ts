@@ -1,10 +1,10 @@
 import {
   after,
   type HandlerContext,
-  type HandlerFunctions,
   memberSelector,
   type PoolReading,
   type PoolServer,
+  type PoolSite,
   plural,
   problemText,
   type Timer,
@@ -41,6 +41,8 @@ export interface PoolTarget {
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
   /** Finds out what a load balancer does with its servers. Rejects if it cannot tell. */
   read?(signal: AbortSignal): Promise<PoolContents>;
+  /** Returns the addresses at which visitors reach the pool. */
+  sites?(): readonly PoolSite[];
   /** Puts removed servers back, provided that the balancer checks them before it uses them. */
   restore?(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void>;
 }
@@ -67,7 +69,7 @@ const namesLimit = 10;
 export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
-): Promise<HandlerFunctions> {
+): Promise<{ onMembers(): void; stop(): Promise<void> }> {
   const isSelected = await memberSelector(context.options.select ?? {});
   const selected = () => context.members().filter(isSelected);
   const problemsByTarget = new Map<PoolTarget, readonly string[]>();
@@ -161,7 +163,10 @@ function keepTarget(
   }
 
   const updates = schedule(context, target, update);
-  context.services.watchPool(target.name, read);
+  context.services.watchPool(target.name, async (limit) => ({
+    ...(await read(limit)),
+    ...(target.sites && { sites: target.sites() }),
+  }));
   return {
     changed: updates.changed,
     async stop() {

@@ -1,0 +1,104 @@
+import { createMutex, joinHostPort, type PoolSite, publishedPorts } from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
+import type { PoolTarget } from '../shared/pool/pool-keeper.js';
+import type { PoolContents, ServerUse } from '../shared/pool/pool-report.js';
+import type { Caddy } from './caddy.js';
+import { Markers, serverLimit } from './markers.js';
+import { Reachability } from './reachability.js';
+
+/** The servers to which Caddy sends the requests for one service. */
+export class CaddyPool implements PoolTarget {
+  readonly name: string;
+  readonly intervalMs = 1_000;
+  readonly service: string;
+  readonly markers: Markers;
+  sites: () => readonly PoolSite[] = () => [];
+  readonly #caddy: Caddy;
+  readonly #members: () => readonly SerfMember[];
+  readonly #reachability = new Reachability();
+  readonly #exclusively = createMutex();
+  #wanted: readonly BackEnd[] = [];
+  #used: readonly BackEnd[] = [];
+
+  constructor(service: string, caddy: Caddy, members: () => readonly SerfMember[]) {
+    // The name of a pool has at most 64 characters.
+    this.name = `caddy-${service}`.slice(-64);
+    this.service = service;
+    this.markers = new Markers(caddy.dir, service);
+    this.#caddy = caddy;
+    this.#members = members;
+  }
+
+  /** Whether Caddy has been given a server that accepts connections. */
+  get hasServer(): boolean {
+    return this.#used.some((backEnd) => this.#reachability.isReachable(backEnd));
+  }
+
+  async apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
+    if (!this.#caddy.hasDir) return false;
+    const taken = this.#takenAddresses();
+    const isFree = (backEnd: BackEnd) => !taken.has(addressOf(backEnd));
+    const wanted = backEnds.filter(isFree).slice(0, serverLimit);
+    const candidates = [...wanted, ...this.#used.filter(isFree)];
+    await this.#reachability.check(candidates, signal);
+    signal.throwIfAborted();
+    const reachable = candidates.filter((backEnd) => this.#reachability.isReachable(backEnd));
+    // A server keeps its old port until the new one is reachable, since a firewall may block that.
+    const usable = wanted.flatMap(({ name }) => reachable.find((it) => it.name === name) ?? []);
+    const used = usable.length > 0 ? usable : wanted;
+    return this.#exclusively(async () => {
+      const hasChanged = await this.markers.write(used.map(addressOf));
+      this.#wanted = wanted;
+      this.#used = used;
+      return hasChanged;
+    });
+  }
+
+  async read(signal: AbortSignal): Promise<PoolContents> {
+    const reason = await this.#caddy.whyUnrouted(this.service, signal);
+    if (reason !== undefined) return { state: 'down', reason };
+    const marked = await this.#exclusively(() => this.markers.read());
+    const servers = new Map<string, ServerUse>();
+    for (const address of [...marked, ...this.#wanted.map(addressOf)]) {
+      const problem = this.#reachability.problemOf(address);
+      const state = marked.includes(address) ? 'used' : 'checking';
+      servers.set(address, problem ? { state: 'rejected', reason: problem } : { state });
+    }
+    for (const wanted of this.#wanted) {
+      const old = this.#used.find(({ name, port }) => name === wanted.name && port !== wanted.port);
+      const reason = this.#reachability.problemOf(addressOf(wanted));
+      if (old !== undefined) servers.set(addressOf(old), { state: 'used', reason });
+    }
+    const isFull = this.#wanted.length === serverLimit;
+    const whyFull = isFull ? `a site can have at most ${serverLimit} servers` : undefined;
+    return { state: 'up', servers, whyFull };
+  }
+
+  /** A pool keeps its last server, but a site must not show the next app that gets that port. */
+  dropTakenPorts(): Promise<void> {
+    return this.#exclusively(async () => {
+      const marked = await this.markers.read();
+      const taken = this.#takenAddresses();
+      const kept = marked.filter((address) => !taken.has(address));
+      if (kept.length < marked.length) await this.markers.write(kept);
+    });
+  }
+
+  /** Whether the service runs somewhere, but its markers have yet to be written. */
+  async isUnfilled(): Promise<boolean> {
+    const isRunning = this.#members().some(({ tags }) => publishedPorts(tags).has(this.service));
+    return isRunning && (await this.markers.read()).length === 0;
+  }
+
+  #takenAddresses(): ReadonlySet<string> {
+    const live = this.#members().filter(({ status }) => status === 'alive');
+    return new Set(
+      live.flatMap(({ address, tags }) => {
+        const ports = publishedPorts(tags);
+        const others = [...ports.values()].filter((port) => port !== ports.get(this.service));
+        return others.map((port) => joinHostPort(address, port));
+      }),
+    );
+  }
+}

@@ -1,0 +1,118 @@
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerDefinition,
+  pause,
+  plural,
+  problemText,
+  reasonOf,
+  TserfError,
+} from '@tserf/agent/plugin';
+import type { SerfMember } from '@tserf/core';
+import { keepPool } from '../shared/pool/pool-keeper.js';
+import { Caddy } from './caddy.js';
+import { CaddyPool } from './caddy-pool.js';
+import { keepOnlyMarkers } from './markers.js';
+import { type CaddyOptions, optionsSchema, sitesOf } from './options.js';
+import { watchSite } from './site-watch.js';
+import { sitesFile } from './sites-file.js';
+
+type Context = HandlerContext<CaddyOptions>;
+
+/** How long a site that moves to another app waits for that app's markers. */
+const fillLimitMs = 5_000;
+
+/** Short enough that a Caddy which has just been installed gets its sites soon. */
+const retryMs = 9_000;
+
+/** The signal of the entry that last used each directory. */
+const claims = new Map<string, AbortSignal>();
+
+/**
+ * Serves apps over HTTPS through the Caddy on this node, which obtains the certificates.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/caddy"
+ *     with: { sites: { shop.example.com: shop } }
+ * ```
+ */
+const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
+  name: 'caddy',
+  // The name of a marker contains a colon.
+  platforms: ['!win32'],
+  options: optionsSchema,
+  async setup(context) {
+    const caddy = new Caddy(context.options);
+    // Two entries would overwrite each other's sites, and keep reloading Caddy.
+    if (claims.get(caddy.dir)?.aborted === false)
+      throw new TserfError('MISCONFIGURED', 'another entry drives this Caddy: merge their sites');
+    claims.set(caddy.dir, context.signal);
+
+    const problems = new Map<object, string | undefined>([[caddy, undefined]]);
+    const contextOf = (part: object): Context => ({
+      ...context,
+      problem(text) {
+        problems.set(part, text);
+        context.problem(problemText([...problems.values()].flatMap((each) => each ?? [])));
+      },
+    });
+    const services = new Set(sitesOf(context.options).map(({ service }) => service));
+    const pools = [...services].map((name) => new CaddyPool(name, caddy, () => membersOf(context)));
+    const loading = keepLoaded(contextOf(caddy), caddy, pools);
+    const keepers = await Promise.all(pools.map((pool) => keepServers(contextOf(pool), pool)));
+    return {
+      onMembers() {
+        for (const keeper of keepers) keeper.onMembers();
+      },
+      async stop() {
+        await Promise.all([loading, ...keepers.map((keeper) => keeper.stop())]);
+      },
+    };
+  },
+});
+export default handler;
+
+/** Keeps Caddy's configuration in line with the options. Resolves once the plugin has stopped. */
+function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[]): Promise<void> {
+  const markers = pools.map((pool) => pool.markers);
+  const sites = pools.flatMap((pool) =>
+    sitesFor(context, pool).map((site) => ({ ...site, markers: pool.markers })),
+  );
+  const fillByMs = performance.now() + fillLimitMs;
+
+  async function load(signal: AbortSignal): Promise<void> {
+    await caddy.createDir(signal);
+    for (const pool of pools) {
+      await pool.dropTakenPorts();
+      if (performance.now() < fillByMs && (await pool.isUnfilled())) return;
+    }
+    if (await caddy.load(sitesFile(sites), signal))
+      context.log.info(`reloaded Caddy with ${plural(sites.length, 'site')}`);
+    await keepOnlyMarkers(caddy.dir, markers);
+  }
+
+  return context.supervise('configuring Caddy', async (signal) => {
+    const problem = await load(signal).then(() => undefined, reasonOf);
+    if (!signal.aborted) context.problem(problem);
+    if (problem !== undefined) await pause(retryMs, signal);
+  });
+}
+
+function keepServers(context: Context, pool: CaddyPool) {
+  const { select, max_loss } = context.options;
+  const options = { select, max_loss, service: pool.service };
+  const watches = sitesFor(context, pool).map((site) => watchSite(context, site, pool));
+  pool.sites = () => watches.map((latest) => latest());
+  return keepPool({ ...context, options, members: () => membersOf(context) }, [pool]);
+}
+
+function sitesFor({ options }: Context, pool: CaddyPool) {
+  return sitesOf(options).filter(({ service }) => service === pool.service);
+}
+
+/** Caddy reaches this node's own apps on loopback, so they need not listen anywhere else. */
+function membersOf({ members, self }: Context): SerfMember[] {
+  return members().map((it) => (it.name === self.name ? { ...it, address: '127.0.0.1' } : it));
+}

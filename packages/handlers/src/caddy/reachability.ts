@@ -1,0 +1,54 @@
+import { connectTcp, reasonOf, within, withSignal } from '@tserf/agent/plugin';
+import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
+
+const connectLimitMs = 2_000;
+
+/** How long a server that drops packets may delay an update of its pool. */
+const waitMs = 200;
+
+interface Probe {
+  isRunning: boolean;
+  /** Undefined until the first attempt has ended. */
+  result?: { readonly problem?: string };
+}
+
+/** Finds out which servers accept connections. Caddy can only check upstreams that are constant. */
+export class Reachability {
+  #probes: ReadonlyMap<string, Probe> = new Map();
+
+  /** Tries these servers again, and forgets all others. Slow attempts go on in the background. */
+  async check(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void> {
+    const probes = new Map<string, Probe>();
+    const attempts = backEnds.map((backEnd) => {
+      const address = addressOf(backEnd);
+      const probe = probes.get(address) ?? this.#probes.get(address) ?? { isRunning: false };
+      probes.set(address, probe);
+      return probe.isRunning ? undefined : attempt(probe, backEnd, signal);
+    });
+    this.#probes = probes;
+    await within(waitMs, Promise.all(attempts), undefined);
+  }
+
+  isReachable(backEnd: BackEnd): boolean {
+    const result = this.#probes.get(addressOf(backEnd))?.result;
+    return result !== undefined && result.problem === undefined;
+  }
+
+  problemOf(address: string): string | undefined {
+    return this.#probes.get(address)?.result?.problem;
+  }
+}
+
+async function attempt(probe: Probe, backEnd: BackEnd, stopping: AbortSignal): Promise<void> {
+  probe.isRunning = true;
+  probe.result = await withSignal([stopping], connectLimitMs, async (signal) => {
+    try {
+      (await connectTcp(backEnd, { signal })).destroy();
+      return {};
+    } catch (error) {
+      const reason = signal.aborted ? 'no response (check the firewall)' : reasonOf(error);
+      return { problem: `cannot connect to ${addressOf(backEnd)}: ${reason}` };
+    }
+  });
+  probe.isRunning = false;
+}

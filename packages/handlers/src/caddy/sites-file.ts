@@ -1,0 +1,93 @@
+// The part of Caddy's configuration that tserf writes. It names no server, so that it can stay the
+// same while they change. See docs/internals/decisions.md, "Plugins and commands".
+
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import type { Markers } from './markers.js';
+import type { Site } from './options.js';
+
+/** Caddy tells the agent at this name which file it has loaded. No host has it (RFC 6761). */
+export const statusHost = 'tserf.invalid';
+export const digestHeader = 'tserf-sites';
+
+export interface SitesFile {
+  readonly text: string;
+  readonly digest: string;
+}
+
+interface RoutedSite extends Site {
+  readonly markers: Pick<Markers, 'dir' | 'capacity'>;
+}
+
+/** Caddy sends the digest for `/`, and for the path of each service that it routes. */
+export function statusPath(service?: string): string {
+  return service === undefined ? '/' : `/pool-${service}`;
+}
+
+export function sitesFile(sites: readonly RoutedSite[]): SitesFile {
+  const blocks = sites.map(siteBlock);
+  const digest = createHash('sha256').update(blocks.join()).digest('hex').slice(0, 16);
+  const paths = new Set([statusPath(), ...sites.map(({ service }) => statusPath(service))]);
+  const status = block(
+    `http://${statusHost}`,
+    [...paths].map((path) => `header ${path} ${digestHeader} ${digest}`),
+  );
+  const comment = "# Written by tserf, from the 'sites' option of its caddy plugin.";
+  return { digest, text: `${[comment, status, ...blocks].join('\n\n')}\n` };
+}
+
+function siteBlock({ url, markers, directives, proxy_directives }: RoutedSite): string {
+  const slots = Array.from({ length: markers.capacity }, (_, index) => index + 1);
+  return block(`${url.protocol}//${url.hostname}`, [
+    directives,
+    ...slots.map((slot) =>
+      block(`@tserf_slot_${slot} file`, [
+        `root ${JSON.stringify(join(markers.dir, String(slot)))}`,
+        // Caddy lists the directory, and then checks the file. A rename may come in between.
+        'try_files * *',
+      ]),
+    ),
+    'vars tserf_last none',
+    readSlots(slots),
+    '@tserf_empty vars tserf_last none',
+    'error @tserf_empty "No server is available." 503',
+    ...slots.flatMap((last) => proxyTo(slots.slice(0, last), proxy_directives)),
+  ]);
+}
+
+/** Reads the markers into variables, up to the first empty slot. */
+function readSlots([slot, ...rest]: readonly number[]): string | undefined {
+  if (slot === undefined) return undefined;
+  return block(`route @tserf_slot_${slot}`, [
+    // The path starts with a slash, which makes an address such as tcp/10.0.0.5:8000.
+    `vars tserf_server_${slot} tcp{http.matchers.file.relative}`,
+    `vars tserf_last slot_${slot}`,
+    readSlots(rest),
+  ]);
+}
+
+/** A proxy has a fixed number of upstreams, so there is one for each number of servers. */
+function proxyTo(slots: readonly number[], directives = ''): string[] {
+  const matcher = `@tserf_servers_${slots.length}`;
+  const upstreams = slots.map((slot) => `{http.vars.tserf_server_${slot}}`);
+  const defaults = {
+    lb_policy: 'lb_policy round_robin',
+    lb_retries: slots.length > 1 ? 'lb_retries 10' : undefined,
+    // A POST is lost if the app closes an idle connection at that moment, as Gunicorn does after two
+    // seconds. Other apps don't exit until Caddy has closed it.
+    transport: block('transport http', ['keepalive 1s']),
+  };
+  const given = directives.split('\n').map((line) => line.trim().split(/\s/)[0]);
+  return [
+    `${matcher} vars tserf_last slot_${slots.length}`,
+    block(`reverse_proxy ${matcher} ${upstreams.join(' ')}`, [
+      ...Object.entries(defaults).map(([name, text]) => (given.includes(name) ? undefined : text)),
+      directives,
+    ]),
+  ];
+}
+
+/** Nothing is indented, because that would change a directive's string that spans lines. */
+function block(head: string, lines: readonly (string | undefined)[]): string {
+  return [`${head} {`, ...lines.filter(Boolean), '}'].join('\n');
+}

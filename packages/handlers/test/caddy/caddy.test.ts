@@ -1,0 +1,126 @@
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { TestHandler, testMember } from '@tserf/agent/testing';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Caddy } from '../../src/caddy/caddy.js';
+import caddy from '../../src/caddy/index.js';
+import { Markers } from '../../src/caddy/markers.js';
+import { optionsSchema } from '../../src/caddy/options.js';
+import { sitesFile } from '../../src/caddy/sites-file.js';
+
+const eventually = <T>(check: () => T) => vi.waitFor(check, { timeout: 20_000 });
+const web = (name: string, port: number) =>
+  testMember({ name, address: '127.0.0.1', tags: { ports: `shop:${port}` } });
+
+/** Nothing listens on this port. */
+const closedPort = 1;
+
+async function listen(respond?: RequestListener): Promise<number> {
+  const server = createServer(respond).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+/** Starts the plugin with a stand-in for Caddy, which only says what it has loaded. */
+async function start({ importsSites = true } = {}) {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-caddy-'));
+  const read = (name: string) =>
+    existsSync(join(dir, name)) ? readFileSync(join(dir, name), 'utf8') : '';
+  const http_port = await listen((_, response) => {
+    const digest = /tserf-sites (\w+)/.exec(read('sites.caddy'))?.[1];
+    response.writeHead(200, importsSites && digest ? { 'tserf-sites': digest } : {}).end();
+  });
+  const sites = { 'http://shop.localhost': 'shop' };
+  const options = { sites, dir, http_port, reload: 'true' };
+  const handler = await TestHandler.start(caddy, { options });
+  onTestFinished(() => handler.stop().then(() => rmSync(dir, { recursive: true })));
+  const untilPorts = (...ports: number[]) =>
+    eventually(async () =>
+      expect(await new Markers(dir, 'shop').read()).toEqual(ports.map((it) => `127.0.0.1:${it}`)),
+    );
+  const untilPool = (pool: object) =>
+    eventually(async () => expect((await handler.pools())['caddy-shop']).toMatchObject(pool));
+  return { handler, options, read, untilPorts, untilPool };
+}
+
+test('a server keeps its old port while the new one is unreachable', async () => {
+  const { handler, untilPorts, untilPool } = await start();
+  const port = await listen();
+  await handler.join(web('web-1', port));
+  await untilPorts(port);
+
+  await handler.update('web-1', { ports: `shop:${closedPort}` });
+
+  const reason = expect.stringContaining('cannot connect to 127.0.0.1:1:');
+  await untilPool({ servers: [{ state: 'used', address: { port }, reason }] });
+  await untilPorts(port);
+});
+
+test('a server that refuses connections is rejected, and gets no requests', async () => {
+  const { handler, untilPorts, untilPool } = await start();
+  const port = await listen();
+
+  await handler.join(web('web-1', closedPort), web('web-2', port));
+
+  await untilPool({ servers: [{ state: 'rejected' }, { state: 'used' }] });
+  await untilPorts(port);
+});
+
+test("a site's last server is dropped when its port goes to another app", async () => {
+  const { handler, untilPorts } = await start();
+  const port = await listen();
+  await handler.join(web('web-1', port));
+  await untilPorts(port);
+
+  await handler.update('web-1', { ports: `blog:${port}` });
+
+  await untilPorts();
+});
+
+test('the ninth server gets a slot', async () => {
+  const { handler, read } = await start();
+
+  for (let index = 1; index <= 9; index += 1) await handler.join(web(`w${index}`, await listen()));
+
+  await eventually(() => expect(read('sites.caddy')).toContain('pool-shop/9'));
+});
+
+test('a reload that has no effect is reported', async () => {
+  const { handler, untilPool } = await start({ importsSites: false });
+
+  await eventually(() => expect(handler.problem).toContain('has not loaded'));
+
+  await untilPool({ state: 'down', sites: [{ state: 'unknown' }] });
+});
+
+test('a reload that has no effect is not repeated', async () => {
+  const { handler, options, read } = await start({ importsSites: false });
+  await handler.stop();
+  const reload = `echo reload >> ${options.dir}/reloads`;
+  const driven = new Caddy(await optionsSchema.parseAsync({ ...options, reload }));
+  const load = () => driven.load(sitesFile([]), new AbortController().signal);
+
+  await expect(load()).rejects.toThrow('has not loaded');
+  await expect(load()).rejects.toThrow('has not loaded');
+
+  expect(read('reloads')).toBe('reload\n');
+});
+
+test('a second entry for the same Caddy is refused', async () => {
+  const { options } = await start();
+
+  await expect(TestHandler.start(caddy, { options })).rejects.toThrow('merge their sites');
+});
+
+test.each(['*.example.com', 'example.com:8443', 'example.com/shop', 'a.com {', '10.0.0.1'])(
+  '%s is not a site',
+  async (address) => {
+    const parsing = optionsSchema.parseAsync({ sites: { [address]: 'shop' } });
+    await expect(parsing).rejects.toThrow('expected a lowercase domain');
+  },
+);
