@@ -4,6 +4,7 @@
  *
  * `-- --seconds=300 --seed=1` sets the duration and the random seed. A seed repeats the choices,
  * but not the timing of real processes. Several runs can share a machine.
+ * `--layout=caddy` uses Caddy instead.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,18 +17,25 @@ import type { Episode } from './episode.ts';
 import { modelOf } from './model.ts';
 import { Observer } from './observer.ts';
 import { randomEpisode, randomOutage } from './random-episode.ts';
-import { threeBehindHaproxy } from './site.ts';
+import { layouts } from './site.ts';
 import { episodeText, storyOf } from './story.ts';
 
 const { values } = parseArgs({
-  options: { seconds: { type: 'string', default: '1800' }, seed: { type: 'string' } },
+  options: {
+    seconds: { type: 'string', default: '1800' },
+    seed: { type: 'string' },
+    layout: { type: 'string', default: 'haproxy' },
+  },
 });
 const seed = Number(values.seed ?? Date.now() % 1_000_000);
 const durationMs = Number(values.seconds) * 1_000;
 if (!Number.isInteger(seed) || !(durationMs > 0))
   throw new Error('--seed and --seconds take numbers');
 
-const observer = new Observer(threeBehindHaproxy);
+const layout = layouts[values.layout];
+if (layout === undefined) throw new Error(`--layout takes ${Object.keys(layouts).join(' or ')}`);
+
+const observer = new Observer(layout);
 const { timeline } = observer;
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void exit(1));
 console.log(`Observing for ${values.seconds} s, seed ${seed}`);
@@ -87,7 +95,9 @@ function reportFailure(error: unknown): void {
   );
   console.error(`\n${error instanceof Error ? error.message : error}`);
   console.error(`\nThe whole story and the agents' logs are in ${dir}`);
-  console.error(`To replay: npm run observe -- --seed=${seed} --seconds=${values.seconds}`);
+  console.error(
+    `To replay: npm run observe -- --seed=${seed} --seconds=${values.seconds} --layout=${values.layout}`,
+  );
 }
 
 /** Exits explicitly, because an unfinished episode would otherwise start processes again. */

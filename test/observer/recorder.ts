@@ -1,7 +1,7 @@
 import { get } from '../real/traffic.ts';
 import { readStatus } from './cli.ts';
 import { balancerNode } from './episode.ts';
-import type { Site } from './site.ts';
+import { domain, type Site } from './site.ts';
 import type { PlayedEpisode, StatusSample, Timeline, Visit } from './timeline.ts';
 
 const intervalsMs = { balancer: 100, server: 250, status: 1_000 };
@@ -60,7 +60,11 @@ export class Recorder implements Timeline {
   async #visit(to: string, { host, port }: { host: string; port: number }, path: string) {
     const atMs = Date.now();
     try {
-      const body = await get(port, path, { host, signal: AbortSignal.timeout(patienceMs) });
+      const body = await get(port, path, {
+        host,
+        headers: { host: domain },
+        signal: AbortSignal.timeout(patienceMs),
+      });
       this.visits.push({ atMs, to, answer: JSON.parse(body) });
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;

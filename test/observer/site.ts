@@ -1,10 +1,12 @@
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { caddyPaths } from '../../tools/components.mjs';
 import { Agent, type AgentSettings, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { run } from '../harness/processes.ts';
+import { Caddy } from '../real/caddy.ts';
 import { Haproxy } from '../real/haproxy.ts';
 import { App } from './app.ts';
 import { balancerNode, type Fault, type Release } from './episode.ts';
@@ -25,10 +27,15 @@ export interface Layout {
   readonly createBalancer: (dir: string) => Balancer;
 }
 
-export const threeBehindHaproxy: Layout = {
-  servers: ['web-1', 'web-2', 'web-3'],
-  createBalancer: (dir) => new Haproxy(dir),
+const three = ['web-1', 'web-2', 'web-3'];
+
+export const layouts: Readonly<Record<string, Layout>> = {
+  haproxy: { servers: three, createBalancer: (dir) => new Haproxy(dir) },
+  caddy: { servers: three, createBalancer: createCaddy },
 };
+
+/** The name that visitors ask for. */
+export const domain = 'shop.localhost';
 
 /**
  * The processes of a balancer and its servers. Each node has its own loopback address, so an app
@@ -145,6 +152,7 @@ export class Site {
     const shop = app && {
       ...appTiming,
       dir: app.dir,
+      port: app.port,
       after: app.hook,
       health: { http: `http://127.0.0.1:${app.port}/`, every: healthInterval },
     };
@@ -164,4 +172,18 @@ export class Site {
     const flags = [`-config-file=${file}`, '-log-level=info'];
     this.#agents.push(await Agent.start(tserf, { node, ...this.#settings.get(node), flags }));
   }
+}
+
+function createCaddy(dir: string): Balancer {
+  const caddy = new Caddy(dir, caddyPaths.stable);
+  return {
+    get plugin() {
+      return caddy.plugin({ [`http://${domain}`]: 'shop' });
+    },
+    get port() {
+      return caddy.httpPort;
+    },
+    start: () => caddy.start(),
+    kill: () => caddy.kill(),
+  };
 }
