@@ -40,7 +40,7 @@ listen web
   bind :80
   mode http
   retries 0
-  server-template web 1 0.0.0.0:80 check inter 1s disabled
+  server-template web 2 tserf:80 init-addr last,0.0.0.0 check inter 1s disabled
 END
     systemctl restart haproxy
     mkdir /etc/systemd/system/tserf-app-run-web@shop.service.d
