@@ -75,7 +75,7 @@ test('on a full disk, the reserve makes room for a rollback script', async () =>
   const { size } = fs.statSync(reserve);
   vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
 
-  await new AppProcesses(units).select('1', new Map([['web', 'exec ./shop']]), 1_000);
+  await new AppProcesses(units).define('1', new Map([['web', 'exec ./shop']]), 1_000);
 
   expect(fs.statSync(reserve).size).toBeLessThan(size);
   expect(fs.readFileSync(join(units.controlDir, 'run.web'), 'utf8')).toContain('exec ./shop');
