@@ -2,7 +2,7 @@
  * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
  * (tserf / Serf). Requires a build.
  *
- * `npm run bench` runs all benchmarks, which takes half an hour. `npm run bench -- start
+ * `npm run bench` runs all benchmarks, which takes about 45 minutes. `npm run bench -- start
  * propagation` runs the named ones.
  *
  * - `--json` prints JSON.
@@ -22,6 +22,7 @@ import { root } from '../setup.mjs';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
 import { deploy } from './deploy.ts';
+import { everyday } from './everyday.ts';
 import { exchange } from './exchange.ts';
 import { type Benchmark, type Figure, textOf } from './figures.ts';
 import { flood } from './flood.ts';
@@ -39,6 +40,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   flood,
   exchange,
   deploy,
+  everyday,
   run,
   rollout,
   memory,
