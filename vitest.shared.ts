@@ -6,6 +6,8 @@ import { isNightly, skipsSlowTests } from './tools/suites.mjs';
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
 process.env['TMPDIR'] = testTempDir();
+// A command that finds no agent must not fall back to the developer's real cluster.
+process.env['TSERF_CLUSTER_FILE'] = 'none';
 
 /**
  * `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. Tests tagged `slow`

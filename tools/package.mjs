@@ -1,7 +1,17 @@
 // `npm run package` builds the Linux server packages into `dist`, each with a bundled Node.js. `npm
 // run package -- x64` builds one architecture, and `npm run package -- x64.deb` a single package.
+// With `--cache` after that, as `tserf setup` passes it, the output goes to `.cache/packages`.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeVersion, verifyNodeArchive } from './bundled-node.mjs';
@@ -27,7 +37,7 @@ process.env['VERSION'] = version;
 process.env['PROJECT_URL'] = projectUrl;
 await prepare();
 
-const dist = join(root, 'dist');
+const dist = join(root, process.argv[3] === '--cache' ? `.cache/packages/${wanted}` : 'dist');
 const dir = mkdtempSync(join(tmpdir(), 'tserf-package-'));
 process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
 const run = (command, ...args) => execFileSync(command, args, { cwd: dir, stdio: 'inherit' });
@@ -45,7 +55,7 @@ cpSync(join(root, 'packaging/install.sh'), join(dir, 'tserf/install.sh'));
 cpSync(join(root, 'LICENSE'), join(dir, 'tserf/LICENSE'));
 for (const file of documentation()) cpSync(join(root, file), join(dir, 'tserf', file));
 rmSync(dist, { recursive: true, force: true });
-mkdirSync(dist);
+mkdirSync(dist, { recursive: true });
 cpSync(join(root, 'packaging/install.sh'), join(dist, 'install.sh'));
 
 for (const { arch, format, name } of selected) {
@@ -67,7 +77,11 @@ for (const { arch, format, name } of selected) {
     run(nfpm, 'package', `--packager=${format}`, `--target=${file}`);
   }
 }
-execFileSync('sh', ['-c', 'sha256sum tserf-* >SHA256SUMS'], { cwd: dist });
+const checksums = selected.map(({ name }) => {
+  const hash = createHash('sha256').update(readFileSync(join(dist, `tserf-${name}`)));
+  return `${hash.digest('hex')}  tserf-${name}\n`;
+});
+writeFileSync(join(dist, 'SHA256SUMS'), checksums.join(''));
 console.log(`Packages and install.sh: ${dist}`);
 
 /** The pages, and the examples and READMEs that they link to. */

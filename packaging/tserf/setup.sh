@@ -16,6 +16,8 @@ fi
 # Kept outside /etc/tserf, which may be writable by the agent.
 install -d -m 755 /etc/tserf-control /var/lib/tserf-apps
 [ -e /etc/tserf-control/units ] || install -m 644 /usr/lib/tserf/units /etc/tserf-control/
+# "tserf setup" records which package it has installed, and this may be another one.
+rm -f /etc/tserf-control/setup-package
 
 command -v systemctl >/dev/null || exit 0
 # An administrator may have masked the service.

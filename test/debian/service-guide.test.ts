@@ -132,7 +132,10 @@ END
 
   test('the agents replace their own executable and configuration, but nothing that root runs', async () => {
     const [prepare = '', deploy = '', push = ''] = serviceGuide('Change all nodes');
-    onBoth(prepare);
+    // These servers have no sshd, so each sets itself up through a stand-in for ssh.
+    onBoth(`mkdir /root/bin; echo 'for last; do :; done; exec sh -c "$last"' > /root/bin/ssh
+      chmod +x /root/bin/ssh; export PATH=/root/bin:$PATH TSERF_RPC_ADDR=ssh://self
+      ${prepare.replace(/ssh:.*/, 'ssh://self')}`);
     await untilJoined();
 
     inside(plain, `cd /root; sh /usr/lib/tserf/install.sh --download tserf-${process.arch}.tar.gz`);

@@ -66,6 +66,14 @@ export function buildGuideImage(): string {
   ]);
 }
 
+/** Builds a Debian 12 image like a new cloud server, with sshd and sudo, and returns its name. */
+export function buildSshImage(): string {
+  return bootstrapDebian('tserf-test/debian-ssh:1', 'bookworm', [
+    '--include=systemd-sysv,ca-certificates,curl,openssh-server,procps,sudo',
+    ...downloadOptions('caddy'),
+  ]);
+}
+
 /**
  * Builds a Debian 13 image for the recipes, and returns its name. The frameworks and their databases
  * are installed, and the other packages that the recipes use can be installed offline.

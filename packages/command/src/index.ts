@@ -64,6 +64,7 @@ export {
 export { formatTags } from './output/tags.js';
 export { isoTime, showDuration } from './output/time.js';
 export { type AskMember, memberAsker } from './rpc/ask-member.js';
+export { chooseCluster, hasLocalAgent } from './rpc/choose-cluster.js';
 export {
   type AgentContext,
   agentFlags,
@@ -73,7 +74,7 @@ export {
   withAgent,
 } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
-export { type SignerContext, signerFlags } from './signing/sign-flags.js';
+export { namedTrustDomain, type SignerContext, signerFlags } from './signing/sign-flags.js';
 export {
   type AskTargetsOptions,
   askTargets,

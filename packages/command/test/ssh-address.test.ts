@@ -7,7 +7,7 @@ test.each([
   ['ssh://[2001:db8::5]:22/srv/my agent.sock', '-p 22 -- 2001:db8::5', '/srv/my agent.sock'],
   ['ssh://ada@[fe80::1%eth0]', '-l ada -- fe80::1%eth0', undefined],
 ] as const)('converts %s to ssh arguments', (address, args, socket) => {
-  expect(parseSshAddress(address)).toEqual({ destination: args.split(' '), socket });
+  expect(parseSshAddress(address)).toMatchObject({ destination: args.split(' '), socket });
 });
 
 test.each([

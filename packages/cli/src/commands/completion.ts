@@ -5,7 +5,7 @@ import type {
   CommandEntry,
   FlagTable,
 } from '@tserf/command';
-import { defineCommand, printLine, rpcTarget, sortedByName } from '@tserf/command';
+import { chooseCluster, defineCommand, printLine, rpcTarget, sortedByName } from '@tserf/command';
 import type { Catalog } from '../discovery/catalog.js';
 import { LoadError } from '../discovery/load.js';
 
@@ -214,7 +214,9 @@ async function memberNames(
   const flags = { 'rpc-addr': given('rpc-addr'), 'rpc-auth': given('rpc-auth') };
   try {
     const target = rpcTarget({ ...flags, 'rpc-timeout': undefined }, io.env);
-    const client = await connect({ ...target, timeoutMs: namesTimeoutMs, isUnattended: true });
+    const quick = { ...target, timeoutMs: namesTimeoutMs, isUnattended: true };
+    const cluster = await chooseCluster(quick, io.env, connect);
+    const client = await connect({ ...quick, address: cluster?.address ?? target.address });
     try {
       const names = (await client.members()).map(({ name }) => name);
       // Skip names that would need shell quoting.

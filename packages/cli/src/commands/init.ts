@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { isAbsolute, join, resolve, sep } from 'node:path';
@@ -22,11 +21,16 @@ import {
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
 import { errorText, joinHostPort, shellPath } from '@tserf/core/internal';
-import { parseTrust, readStampedFiles, readTrustFiles, withStamp } from '@tserf/signing';
+import { parseTrust, readStampedFiles, readTrustFiles } from '@tserf/signing';
 import { editWarnings } from '../init/edit-warnings.js';
 import { firstOperators } from '../init/first-operators.js';
 import { grantsOf, grantText } from '../init/grants.js';
-import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
+import {
+  decodeInvitation,
+  encodeInvitation,
+  type Invitation,
+  newInvitation,
+} from '../init/invitation.js';
 import { primaryKey, writeKeyring } from '../init/keyring.js';
 import { type OwnAddress, ownAddress } from '../init/own-address.js';
 import { asUser, serviceUser } from '../init/service-user.js';
@@ -181,17 +185,8 @@ async function replaceKey(
 
 async function newCluster({ flags, io }: Context, dir: string): Promise<Invitation> {
   const prepared = flags.operator.length > 0 ? undefined : await textOf(join(dir, 'operators'));
-  // The stamp makes later manual edits detectable.
-  const stamped = (content: string) => withStamp(content, 'edited', Date.now());
-  return {
-    name: flags['trust-domain'] || `cluster-${randomBytes(4).toString('hex')}`,
-    key: randomBytes(32).toString('base64'),
-    join: [],
-    trust: {
-      operators: prepared ?? stamped(await firstOperators(flags.operator, io)),
-      revokedKeys: (await textOf(join(dir, 'revoked_keys'))) ?? stamped(''),
-    },
-  };
+  const operators = prepared ?? (await firstOperators(flags.operator, io));
+  return newInvitation(flags['trust-domain'], operators, await textOf(join(dir, 'revoked_keys')));
 }
 
 /** Builds the invitation from the files on disk, so it carries the current key and operators. */

@@ -3,7 +3,7 @@ import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { findIdentities } from '@tserf/command/signing';
 import { systemErrorText } from '@tserf/core/internal';
-import { readKeyLine } from '@tserf/signing';
+import { readKeyLine, withStamp } from '@tserf/signing';
 
 const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. Changes apply without a restart.
 # Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, run.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
@@ -22,17 +22,29 @@ const noKey = `commands such as deploys are signed with an SSH key, and neither 
  * @throws {CommandError} If no key is found.
  */
 export async function firstOperators(paths: readonly string[], io: Io): Promise<string> {
+  const { operators, problems } = await findOperators(paths, io);
+  if (operators.size === 0) throw new CommandError([noKey, ...problems].join('\n'));
+  return operatorsFile(operators);
+}
+
+/**
+ * Returns the name of each key in `paths` or, if that is empty, of each key that the user has for
+ * an RPC address. `problems` explains why other keys cannot be used.
+ */
+export async function findOperators(paths: readonly string[], io: Io, address?: string) {
   const { identities, problems } =
-    paths.length > 0 ? { identities: [], problems: [] } : await findIdentities(io);
+    paths.length > 0 ? { identities: [], problems: [] } : await findIdentities(io, address);
   const found = [
     ...(await Promise.all(paths.map(operatorsIn))).flat(),
     ...identities.flatMap(({ line }) => operatorOf(line)),
   ];
-  if (found.length === 0) throw new CommandError([noKey, ...problems].join('\n'));
-  const names = new Map(found.map(({ key, name }) => [key, name]));
-  return (
-    heading + [...names].map(([key, name]) => `${name} namespaces="*@tserf" ${key}\n`).join('')
-  );
+  return { operators: new Map(found.map(({ key, name }) => [key, name])), problems };
+}
+
+/** Builds a file that grants all roles. Its stamp makes later manual edits detectable. */
+export function operatorsFile(operators: ReadonlyMap<string, string>): string {
+  const lines = [...operators].map(([key, name]) => `${name} namespaces="*@tserf" ${key}\n`);
+  return withStamp(heading + lines.join(''), 'edited', Date.now());
 }
 
 async function operatorsIn(path: string) {

@@ -1,6 +1,7 @@
+import { randomBytes } from 'node:crypto';
 import { deflateSync, inflateSync } from 'node:zlib';
 import { CommandError } from '@tserf/command';
-import { isTrustFiles, type TrustFiles } from '@tserf/signing';
+import { isTrustFiles, type TrustFiles, withStamp } from '@tserf/signing';
 
 /** Everything a machine needs to join a cluster. */
 export interface Invitation {
@@ -10,6 +11,20 @@ export interface Invitation {
   readonly join: readonly string[];
   /** The contents of `operators` and `revoked_keys`. */
   readonly trust: TrustFiles;
+}
+
+/** Creates a cluster, as the invitation for its first member. Its name is random by default. */
+export function newInvitation(
+  name: string | undefined,
+  operators: string,
+  revokedKeys = withStamp('', 'edited', Date.now()),
+): Invitation {
+  return {
+    name: name || `cluster-${randomBytes(4).toString('hex')}`,
+    key: randomBytes(32).toString('base64'),
+    join: [],
+    trust: { operators, revokedKeys },
+  };
 }
 
 /**

@@ -5,7 +5,7 @@ import { type CommandEntry, formatCommandRows } from '@tserf/command';
  * under it. Commands from other packages declare their heading in package.json.
  */
 const ownGroups: Readonly<Record<string, readonly string[]>> = {
-  'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload'],
+  'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload', 'setup'],
   'Manage members': ['force-leave', 'join', 'leave', 'maintenance', 'members', 'retire', 'tags'],
   'Monitor the cluster': ['dashboard', 'info', 'monitor', 'reachability', 'rtt', 'status'],
   'Deploy and operate apps': ['unit'],

@@ -62,6 +62,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     reload: ["Reloads the agent's configuration", () => import('../commands/reload.js')],
     retire: ['Removes a node permanently', () => import('../commands/retire.js')],
     rtt: ['Estimates the round-trip time between two nodes', () => import('../commands/rtt.js')],
+    setup: ['Sets up or updates servers through SSH', () => import('../commands/setup.js')],
     simulate: [
       'Simulates a cluster of any size, for capacity planning',
       () => import('../commands/simulate.js'),

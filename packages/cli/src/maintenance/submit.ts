@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';
 import {
   CommandError,
+  namedTrustDomain,
   printLine,
   type RpcClient,
   type SignerContext,
@@ -99,7 +100,7 @@ async function signerFor(
   subject: Subject,
 ): Promise<(fields: Unsigned & { readonly atMs: number }) => Promise<string>> {
   const { flags, io } = context;
-  const hasDomain = Boolean(flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN']);
+  const hasDomain = Boolean(namedTrustDomain(flags['trust-domain'], io.env));
   if (hasDomain || flags.identity || (await askOperators(client)) !== undefined)
     return findSigner(context, client, subject);
   const by = io.env['SUDO_USER'] || io.env['USER'] || io.env['USERNAME'];

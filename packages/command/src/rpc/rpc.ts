@@ -12,14 +12,15 @@ import type {
 import { duration, type FlagTable, type FlagValues, text } from '../definition/flags.js';
 import { formatFlag } from '../definition/format.js';
 import type { Io } from '../output/io.js';
-import { CommandError, printFailure, printLine } from '../output/output.js';
+import { CommandError, printFailure, printLine, showValue } from '../output/output.js';
 import { isSshAddress } from '../ssh/address.js';
+import { chooseCluster, chosenCluster } from './choose-cluster.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
 const rpcFlags = {
   'rpc-addr': text(
     'HOST:PORT',
-    "The agent's RPC address, socket path, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
+    "The agent's RPC address, socket path, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373, else the cluster of the last tserf setup.",
   ),
   'rpc-auth': text(
     'TOKEN',
@@ -55,7 +56,8 @@ export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): R
 
 /** Resolves just the address, like `rpcTarget`. `flag` is the value of `-rpc-addr`. */
 export function rpcAddress(flag: string | undefined, env: Io['env']): string | undefined {
-  const address = flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined);
+  const address =
+    flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || chosenCluster(env)?.address);
   return address && expandHome(address);
 }
 
@@ -118,6 +120,9 @@ export async function withAgent<T extends Outcome>(
   failure: string,
   use: (client: RpcClient) => Promise<T>,
 ): Promise<T | number> {
+  const cluster = await chooseCluster(rpcTarget(flags, io.env), io.env, connect);
+  if (cluster !== undefined)
+    printLine(io.stderr, showValue(`Using the cluster '${cluster.name}' at ${cluster.address}`));
   const target = rpcTarget(flags, io.env);
   const fail = (prefix: string, error: unknown) => {
     const reason = failureText(error);

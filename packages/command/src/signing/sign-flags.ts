@@ -1,5 +1,6 @@
 import { type FlagTable, type FlagValues, text } from '../definition/flags.js';
 import type { Io } from '../output/io.js';
+import { chosenCluster } from '../rpc/choose-cluster.js';
 
 /** `-identity` and `-trust-domain`, for commands that sign. */
 export const signerFlags = {
@@ -18,4 +19,12 @@ export interface SignerContext {
   /** `-rpc-addr` selects the host whose SSH configuration is searched for keys. */
   readonly flags: FlagValues<typeof signerFlags> & { readonly 'rpc-addr'?: string | undefined };
   readonly io: Io;
+}
+
+/**
+ * Returns the trust domain that the user has named, with the flag, the variable or the remembered
+ * cluster. Unlike the one that an agent reports, it can be trusted.
+ */
+export function namedTrustDomain(flag: string | undefined, env: Io['env']): string | undefined {
+  return flag || env['TSERF_TRUST_DOMAIN'] || chosenCluster(env)?.name;
 }

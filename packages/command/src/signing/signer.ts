@@ -20,7 +20,7 @@ import { CommandError, printLine, showValue } from '../output/output.js';
 import { rpcAddress } from '../rpc/rpc.js';
 import { findIdentities, type Identity, identitiesIn, type Keys } from './identities.js';
 import { unreadableReport } from './operator-reports.js';
-import type { SignerContext } from './sign-flags.js';
+import { namedTrustDomain, type SignerContext } from './sign-flags.js';
 import { signWith } from './sign-with.js';
 
 /** A command before the signer adds the common fields. `atMs` defaults to the current time. */
@@ -48,7 +48,7 @@ export async function findSigner(
   { checksRole = false } = {},
 ): Promise<(fields: Unsigned, onExpiring?: (expiresMs: number) => void) => Promise<string>> {
   const report = await askOperators(client);
-  const trustDomain = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.trustDomain;
+  const trustDomain = namedTrustDomain(flags['trust-domain'], io.env) ?? report?.trustDomain;
   if (trustDomain === undefined)
     throw new CommandError(
       "the agent has no 'operators' setting: connect to another agent, or pass -trust-domain",

@@ -4,6 +4,7 @@ import { CommandError } from '../output/output.js';
 export type SshAddress = `ssh://${string}`;
 
 interface SshTarget {
+  readonly host: string;
   /** The ssh arguments for the user, port and host. No options may follow them. */
   readonly destination: readonly string[];
   /** The path of the agent's socket on the server, if it is not the default. */
@@ -23,6 +24,8 @@ export function isSshAddress(address: string | undefined): address is SshAddress
 }
 
 /**
+ * Splits an address into its parts.
+ *
  * @throws {CommandError} If the address is invalid. The message omits it, because it may contain a
  *   password.
  */
@@ -34,5 +37,5 @@ export function parseSshAddress(address: SshAddress): SshTarget {
       'invalid SSH address: expected ssh://[USER@]HOST[:PORT][/SOCKET], such as ssh://ada@balancer or ssh://[2001:db8::5]:2222',
     );
   const destination = [...(user ? ['-l', user] : []), ...(port ? ['-p', port] : []), '--', host];
-  return { destination, socket };
+  return { host, destination, socket };
 }

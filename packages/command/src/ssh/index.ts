@@ -1,5 +1,11 @@
-// `@tserf/command/ssh`: both ends of `-rpc-addr=ssh://…`, for `tserf relay` and `tserf dashboard`.
-// Other commands get SSH support through `withAgent`.
-export { isSshAddress, type SshAddress } from './address.js';
+// `@tserf/command/ssh`: both ends of `-rpc-addr=ssh://…`, for `tserf relay`, `tserf dashboard` and
+// `tserf setup`. Other commands get SSH support through `withAgent`.
+export { isSshAddress, parseSshAddress, type SshAddress } from './address.js';
 export { greetingLine } from './greeting.js';
 export { forwardHttp, serveHttpRelay } from './http-relay.js';
+export { sshArguments } from './open-relay.js';
+export {
+  clusterFile,
+  type RememberedCluster,
+  readRememberedCluster,
+} from './remembered-cluster.js';

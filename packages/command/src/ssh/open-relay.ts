@@ -83,6 +83,11 @@ export async function openRelay(
   }
 }
 
+/** Returns the arguments for an ssh that runs a command without a terminal or any forwarding. */
+export function sshArguments(address: SshAddress, command: string): string[] {
+  return [...overrides, ...parseSshAddress(address).destination, command];
+}
+
 async function startSsh(
   destination: readonly string[],
   command: string,

@@ -9,6 +9,7 @@ import {
   type FlagTable,
   type FlagValues,
   isConfirmed,
+  namedTrustDomain,
   printLine,
   showValue,
   text,
@@ -173,7 +174,7 @@ function clusterOf(
   all: readonly Recipient[],
   { cluster }: ClaimedKeys,
 ) {
-  const named = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'];
+  const named = namedTrustDomain(flags['trust-domain'], io.env);
   if (named) return named;
   if (all.every((each) => each.cluster === cluster)) return cluster;
   throw new CommandError(

@@ -1,0 +1,86 @@
+import { readStatus } from '@tserf/agent/plugin';
+import { CommandError, connectToAgent, failureText, type RpcClient } from '@tserf/command';
+import { pause } from '@tserf/core/internal';
+import type { AgentState } from './agent-health.js';
+import { attempt, run } from './programs.js';
+
+const target = {
+  address: '/run/tserf/rpc.sock',
+  authKey: '',
+  timeoutMs: 10_000,
+  replyTimeoutMs: 60_000,
+};
+
+const pollMs = 250;
+
+/** A node leaves before these change, or the others would report its old identity as failed. */
+const identitySettings = ['node_name', 'bind', 'advertise', 'interface'];
+
+/** Resolves to the agent's state, or to the reason why it doesn't respond. */
+export function readAgent(): Promise<AgentState | string> {
+  return askAgent(async (client) => {
+    const node = (await client.stats())['agent']?.['name'] ?? '';
+    const handlers = await client.handlers();
+    const members = (await client.members()).filter(({ status }) => status === 'alive');
+    const services = (await readStatus(client)).status.services.flatMap(({ name, nodes }) =>
+      nodes.filter((each) => each.node === node).map(({ state }) => [name, state] as const),
+    );
+    return { node, members, handlers, services: new Map(services) };
+  });
+}
+
+/** Makes the agent use its files. Restarts it only if it must, or if a reload is not enough. */
+export async function reloadAgent(mustRestart: boolean): Promise<'reloaded' | 'restarted'> {
+  const report = await askAgent((client) => client.reload());
+  if (typeof report !== 'string') {
+    const { errors, needRestart } = report;
+    if (!mustRestart && errors.length + needRestart.length === 0) return 'reloaded';
+    if (needRestart.some((key) => identitySettings.includes(key)))
+      run(['systemctl', 'stop', 'tserf']);
+  }
+  restartAgent();
+  return 'restarted';
+}
+
+export function restartAgent(): void {
+  run(['systemctl', 'restart', 'tserf']);
+}
+
+/**
+ * Waits until the agent responds and `problemOf` finds nothing.
+ *
+ * @throws {CommandError} With the last problem, after `timeoutMs` or as soon as the agent exits.
+ */
+export async function waitForAgent(
+  problemOf: (state: AgentState) => string | undefined,
+  timeoutMs: number,
+): Promise<AgentState> {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (;;) {
+    const state = await readAgent();
+    const isLate = performance.now() > deadlineMs;
+    if (typeof state === 'string') {
+      if (!attempt(['systemctl', 'is-active', 'tserf']).isOk)
+        throw new CommandError(`the agent has exited:\n${journal()}`);
+      if (isLate) throw new CommandError(`the agent does not respond: ${state}\n${journal()}`);
+    } else {
+      const problem = problemOf(state);
+      if (problem === undefined) return state;
+      if (isLate) throw new CommandError(problem);
+    }
+    await pause(pollMs);
+  }
+}
+
+function journal(): string {
+  return attempt(['journalctl', '--unit=tserf', '--lines=8', '--output=cat']).stdout.trim();
+}
+
+async function askAgent<T>(ask: (client: RpcClient) => Promise<T>): Promise<T | string> {
+  try {
+    const client = await connectToAgent(target);
+    return await ask(client).finally(() => client.close());
+  } catch (error) {
+    return failureText(error);
+  }
+}

@@ -1,0 +1,141 @@
+import { existsSync } from 'node:fs';
+import { readFile, realpath, rm } from 'node:fs/promises';
+import { findServiceUser, type ServiceUser } from '@tserf/agent/installation';
+import { replaceFile, z } from '@tserf/agent/plugin';
+import { CommandError } from '@tserf/command';
+import { systemConfigDir } from '@tserf/command/signing';
+import { errorText, readJson } from '@tserf/core/internal';
+import { asUser } from '../init/service-user.js';
+import { type AgentState, healthProblem, peerProblem } from './agent-health.js';
+import { readAgent, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
+import { changeFiles, inverseOf } from './config-dir.js';
+import { asAgent, attempt, packagedTserf, run } from './programs.js';
+import { isSettingsFile, type Report, type Request, records } from './protocol.js';
+import { agentExecutable, allowSelfManagement, selfManagedConfig } from './self-managed.js';
+
+type Say = (progress: string) => void;
+
+/** Applies a request to this server, which has the package, and waits for a healthy agent. */
+export async function configure(request: Request, say: Say): Promise<Report> {
+  const { init, write, remove, becomesSelfManaged, admit, needsPeer, timeoutMs } = request;
+  const user = findServiceUser();
+  if (user === undefined) throw new CommandError('there is no user tserf: reinstall the package');
+  if (admit !== undefined) run(['usermod', '--append', '--groups=tserf', '--', admit]);
+  if (init !== undefined) {
+    await markUnfinished();
+    const bind = init.bind === undefined ? [] : [`-bind=${init.bind}`];
+    const { stderr } = run([packagedTserf, 'init', '-join', ...bind], init.invitation);
+    if (stderr !== '') say(stderr);
+  }
+  if (write.length + remove.length > 0 || becomesSelfManaged || existsSync(records.unfinished))
+    await changeConfiguration(request, user, say);
+  else run(['systemctl', 'start', 'tserf']);
+
+  if (init !== undefined && needsPeer) say('waiting for the other members');
+  const state = await waitForAgent(
+    (now) => healthProblem(now, undefined) ?? (needsPeer ? peerProblem(now) : undefined),
+    timeoutMs,
+  );
+  return reportOf(state, user);
+}
+
+/**
+ * Changes the files, and undoes that unless the agent is healthy with them. They are checked in
+ * place, because they may refer to each other by path, but before the agent reads them.
+ */
+async function changeConfiguration(request: Request, user: ServiceUser, say: Say): Promise<void> {
+  const { remove, becomesSelfManaged, timeoutMs } = request;
+  const write = [...request.write, ...(becomesSelfManaged ? [selfManagedConfig] : [])];
+  const names = request.write.map(({ name }) => name);
+  const wasUnfinished = existsSync(records.unfinished);
+  // A reload doesn't load a plugin's code again.
+  const mustRestart = wasUnfinished || becomesSelfManaged || !names.every(isSettingsFile);
+  const found = await readAgent();
+  const before = typeof found === 'string' ? undefined : found;
+  const activate = async () => {
+    if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
+    else restartAgent();
+    return waitForAgent((now) => healthProblem(now, before), timeoutMs);
+  };
+
+  const inverse = await inverseOf({ write, remove }, user);
+  const recorded = await recordedFiles();
+  await markUnfinished();
+  await recordFiles([...recorded, ...names]);
+  let hasAgentSeenIt = false;
+  try {
+    say('checking the configuration');
+    await changeFiles({ write, remove }, user);
+    checkConfiguration();
+    if (becomesSelfManaged) await allowSelfManagement(user);
+    hasAgentSeenIt = true;
+    const { node } = await activate();
+    // This signs the key for secrets, which belongs to the node's name.
+    if (wasUnfinished || node !== before?.node) run([packagedTserf, 'init']);
+  } catch (cause) {
+    if (write.length + remove.length === 0) throw cause;
+    say('restoring the previous configuration');
+    try {
+      await changeFiles(inverse, user);
+      await recordFiles(recorded);
+      if (hasAgentSeenIt) await activate();
+    } catch (error) {
+      const text = `${errorText(cause)}\nReturning to the previous configuration failed too: ${errorText(error)}`;
+      throw new CommandError(text, { cause });
+    }
+    if (!wasUnfinished) await rm(records.unfinished);
+    throw new CommandError(`${errorText(cause)}\nThe server keeps its previous configuration.`, {
+      cause,
+    });
+  }
+  await recordFiles([...recorded, ...names].filter((name) => !remove.includes(name)));
+  await rm(records.unfinished);
+}
+
+function checkConfiguration(): void {
+  const { isOk, stdout, stderr } = attempt(
+    asAgent(agentExecutable(), 'config', 'check', systemConfigDir),
+  );
+  if (!isOk) throw new CommandError(`the configuration is invalid:\n${stderr || stdout}`);
+}
+
+const markUnfinished = () => replaceFile(records.unfinished, '', 0o644);
+
+async function recordedFiles(): Promise<string[]> {
+  if (!existsSync(records.files)) return [];
+  return (await readFile(records.files, 'utf8')).split('\n').filter(Boolean);
+}
+
+function recordFiles(names: readonly string[]): Promise<void> {
+  return replaceFile(records.files, [...new Set(names)].map((name) => `${name}\n`).join(''), 0o644);
+}
+
+async function reportOf(state: AgentState, user: ServiceUser): Promise<Report> {
+  const { node, members, services } = state;
+  const handlers = state.handlers.filter((handler) => handler.state !== 'inactive');
+  const plugins = handlers.flatMap(({ plugin }) => plugin ?? []);
+  const warnings = handlers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+  const executable = await asUser(user, () => realpath(agentExecutable()));
+  if (executable !== packagedTserf)
+    warnings.push(
+      `the agent runs ${executable}, not the package (upgrade it with "tserf deploy tserf")`,
+    );
+  // A node installs no release while it lacks a secret.
+  const idle = [...services.keys()].filter((name) => services.get(name) !== 'serving');
+  const mayNeedGrant = members.length > 1 && plugins.includes('deploy');
+  return {
+    node,
+    members: members.map(({ name, address, port }) => ({ name, address, port })),
+    plugins,
+    lacksSecrets: mayNeedGrant ? idle.filter((app) => lacksSecrets(node, app)) : [],
+    warnings,
+  };
+}
+
+const secretListSchema = z.object({ missing_on: z.array(z.object({ node: z.string() })) });
+
+/** The command prints no list for a service that is not an app. */
+function lacksSecrets(node: string, app: string): boolean {
+  const { stdout } = attempt(asAgent(packagedTserf, 'secret', 'list', '-format=json', '--', app));
+  return readJson(secretListSchema, stdout)?.missing_on.some((each) => each.node === node) === true;
+}

@@ -1,0 +1,68 @@
+// What `tserf setup` and the programs that it runs on a server tell each other.
+import { z } from '@tserf/agent/plugin';
+
+/**
+ * Starts each message from the server, as in `tserf-setup: KEY VALUE`. Other lines come from login
+ * scripts and failing commands.
+ */
+export const messagePrefix = 'tserf-setup: ';
+
+/** What a server records about its setup, in a directory that only root can write to. */
+export const records = {
+  /** The SHA-256 hash of the installed package. Installing one in another way deletes it. */
+  package: '/etc/tserf-control/setup-package',
+  /** The files in /etc/tserf that came from `-config`, one per line. */
+  files: '/etc/tserf-control/setup-files',
+  /** Exists while the running agent may not match its files. */
+  unfinished: '/etc/tserf-control/setup-unfinished',
+} as const;
+
+export const selfManagedFile = 'self-managed.yaml';
+export const selfManagedDropIn = '/etc/systemd/system/tserf.service.d/self-managed.conf';
+
+/** A path below /etc/tserf. No part starts with a dot. */
+export const fileNamePattern = /^[\w@][\w@.+-]*(\/[\w@][\w@.+-]*)*$/;
+
+/** Whether the agent reads this file in /etc/tserf as configuration. */
+export const isSettingsFile = (name: string) =>
+  /^(?!package(-lock)?\.json$)[^/]+(?<!\.schema)\.(ya?ml|json)$/.test(name);
+
+const fileName = z.string().regex(fileNamePattern);
+
+const fileSchema = z.strictObject({
+  name: fileName,
+  base64: z.string(),
+  isExecutable: z.boolean(),
+});
+
+export type ConfigFile = z.output<typeof fileSchema>;
+
+/** Sent on standard input, because the invitation and the files contain secrets. */
+export const requestSchema = z.strictObject({
+  /** For a server that has no cluster yet. */
+  init: z.strictObject({ invitation: z.string(), bind: z.string().optional() }).optional(),
+  write: z.array(fileSchema),
+  remove: z.array(fileName),
+  becomesSelfManaged: z.boolean(),
+  /** A user to add to the tserf group. */
+  admit: z.string().optional(),
+  /** Whether the cluster has another live member, which this server must reach. */
+  needsPeer: z.boolean(),
+  timeoutMs: z.number(),
+});
+
+export type Request = z.output<typeof requestSchema>;
+
+/** Describes a server whose agent is healthy. */
+export const reportSchema = z.object({
+  node: z.string(),
+  /** The cluster's live members, including this one. */
+  members: z.array(z.object({ name: z.string(), address: z.string(), port: z.number() })),
+  /** The plugins that run on this node. */
+  plugins: z.array(z.string()),
+  /** The apps whose secrets this node doesn't have. */
+  lacksSecrets: z.array(z.string()),
+  warnings: z.array(z.string()),
+});
+
+export type Report = z.output<typeof reportSchema>;

@@ -1,0 +1,76 @@
+// `-self-managed`. See docs/guides/service.md, "Change all nodes".
+import { existsSync } from 'node:fs';
+import { appendFile, lchown, lstat, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { type ServiceUser, writablePart } from '@tserf/agent/installation';
+import { replaceFile } from '@tserf/agent/plugin';
+import { systemConfigDir } from '@tserf/command/signing';
+import { asUser } from '../init/service-user.js';
+import { packagedTserf, run } from './programs.js';
+import { type ConfigFile, selfManagedDropIn, selfManagedFile } from './protocol.js';
+
+const releasesDir = '/opt/tserf';
+const deployedTserf = `${releasesDir}/current/tserf`;
+const unitsFile = '/etc/tserf-control/units';
+
+const dropIn = `# Written by "tserf setup -self-managed".
+[Service]
+ExecStart=
+ExecStart=${deployedTserf} agent -config-dir=${systemConfigDir} -rpc-socket=/run/tserf/rpc.sock
+`;
+
+/** Passes if the agent has found another member, or if the cluster has no other node. */
+const health = `test $(tserf members -status=alive | wc -l) -gt 1 || test $(tserf status -format=json | grep -c '"alive":') = 1`;
+
+const yaml = `# Written by "tserf setup -self-managed". Lets operators push this agent's configuration and deploy its upgrades.
+handlers:
+  - use: "@tserf/handlers/config-push"
+    with:
+      files:
+        - path: ${systemConfigDir}/*.yaml
+          validate: ${deployedTserf} config check -with={} ${systemConfigDir}
+          reload: tserf unit restart tserf
+          health: ${health}
+  - use: "@tserf/handlers/deploy"
+    with:
+      apps:
+        tserf:
+          dir: ${releasesDir}
+          before: ./tserf config check ${systemConfigDir} # checks that the new version starts on this node
+          after: tserf unit restart tserf
+          health: ${health}
+`;
+
+export const selfManagedConfig: ConfigFile = {
+  name: selfManagedFile,
+  base64: Buffer.from(yaml).toString('base64'),
+  isExecutable: false,
+};
+
+/** The executable that the service starts. Root must not run it. */
+export const agentExecutable = () =>
+  existsSync(selfManagedDropIn) ? deployedTserf : packagedTserf;
+
+/** Lets the agent replace its executable and its configuration, and restart itself. Idempotent. */
+export async function allowSelfManagement(user: ServiceUser): Promise<void> {
+  const units = await readFile(unitsFile, 'utf8');
+  if (!/^tserf$/m.test(units))
+    await appendFile(unitsFile, units.endsWith('\n') ? 'tserf\n' : '\ntserf\n');
+  await mkdir(releasesDir, { recursive: true });
+  await handOver(releasesDir, user);
+  await handOver(systemConfigDir, user);
+  await asUser(user, async () => {
+    if (!(await readdir(releasesDir)).includes('current'))
+      await symlink(dirname(packagedTserf), dirname(deployedTserf));
+  });
+  await mkdir(dirname(selfManagedDropIn), { recursive: true });
+  await replaceFile(selfManagedDropIn, dropIn, 0o644);
+  run(['systemctl', 'daemon-reload']);
+}
+
+/** Unlike `chown -R`, this never enters a directory that the agent can already change. */
+async function handOver(path: string, user: ServiceUser): Promise<void> {
+  if ((await lstat(path)).isDirectory() && writablePart(path, user) === undefined)
+    for (const name of await readdir(path)) await handOver(join(path, name), user);
+  await lchown(path, user.uid, user.gid);
+}

@@ -1,0 +1,109 @@
+import { CommandError, failureText } from '@tserf/command';
+import { parseSshAddress, type SshAddress } from '@tserf/command/ssh';
+import { findOperators, operatorsFile } from '../init/first-operators.js';
+import { type Invitation, newInvitation } from '../init/invitation.js';
+import { configurationFor, readSourceFiles } from './configuration.js';
+import { connectedCluster } from './connection.js';
+import { clusterNameOf, type SetupContext } from './flags.js';
+import {
+  packageKind,
+  planCluster,
+  planServers,
+  refuse,
+  type Server,
+  type ServerPlan,
+} from './plan.js';
+import { findPackage, type ServerPackage } from './server-package.js';
+import type { Session } from './session.js';
+
+export interface Setup {
+  /** The cluster's name, and the member through which it is or will be reached. */
+  readonly name: string;
+  readonly address: SshAddress;
+  /** For the first server that isn't a member yet. */
+  readonly invitation: Invitation | undefined;
+  readonly plans: readonly ServerPlan[];
+}
+
+/**
+ * Checks everything that can be checked without changing a server, and returns what to do.
+ *
+ * @throws {CommandError} If any server cannot be set up.
+ */
+export async function checkSetup(
+  context: SetupContext,
+  session: Session,
+  addresses: readonly [SshAddress, ...SshAddress[]],
+): Promise<Setup> {
+  const { flags, io } = context;
+  const [first] = addresses;
+  const servers = await inspectServers(context, session, addresses);
+  const connected = await connectedCluster(context, session, servers);
+  const { operators, problems } = await findOperators(flags.operator, io, first);
+  const name = clusterNameOf(context);
+  const cluster = planCluster(servers, { connected, name, ownKeys: [...operators.keys()] });
+  if (cluster === undefined && operators.size === 0) {
+    const text =
+      'a new cluster needs your SSH key, which signs deploys: create one with "ssh-keygen -t ed25519", or pass -operator=KEY.pub';
+    throw new CommandError([text, ...problems].join('\n'));
+  }
+
+  const packages = await findPackages(context, session, servers);
+  const plans = planServers(servers, cluster, { packages, isSelfManaged: flags['self-managed'] });
+  if (cluster === undefined) {
+    const invitation = newInvitation(name, operatorsFile(operators));
+    return { name: invitation.name, address: first, invitation, plans };
+  }
+  const { address } = cluster.member;
+  const isGrowing = plans.some(({ membership }) => membership === 'join');
+  if (flags.operator.length > 0)
+    session.print('Note: -operator applies only to a new cluster. Use "tserf operators add".');
+  if (flags.bind !== undefined && !isGrowing)
+    session.print('Note: -bind applies only to a new server. Edit its /etc/tserf/agent.yaml.');
+  const invitation = isGrowing ? await session.invitationFrom(address) : undefined;
+  return { name: cluster.name, address, invitation, plans };
+}
+
+/** Asks one server at a time, because ssh and sudo may prompt. */
+async function inspectServers(
+  { flags }: SetupContext,
+  session: Session,
+  addresses: readonly SshAddress[],
+): Promise<Server[]> {
+  const source = flags.config === undefined ? undefined : await readSourceFiles(flags.config);
+  const unusedHosts = new Set(source?.flatMap(({ host }) => host ?? []));
+  const servers: Server[] = [];
+  const problems: string[] = [];
+  for (const address of addresses) {
+    try {
+      const facts = await session.inspect(address);
+      const { host } = parseSshAddress(address);
+      unusedHosts.delete(host);
+      servers.push({
+        address,
+        facts,
+        configuration: source && (await configurationFor(host, source)),
+      });
+    } catch (error) {
+      problems.push(`${address}: ${failureText(error)}`);
+    }
+  }
+  refuse(problems);
+  if (unusedHosts.size > 0)
+    session.print(
+      `Not for these servers: ${[...unusedHosts].map((host) => `hosts/${host}`).join(', ')}`,
+    );
+  return servers;
+}
+
+async function findPackages(context: SetupContext, session: Session, servers: readonly Server[]) {
+  const packages = new Map<string | undefined, ServerPackage | undefined>();
+  for (const { address, facts } of servers) {
+    const kind = packageKind(facts);
+    if (kind !== undefined && !packages.has(kind))
+      packages.set(kind, await findPackage(kind, context.flags.package, context));
+    if (packages.get(kind) === undefined && facts.packageHash !== undefined)
+      session.print(`Note: there is no package for ${address}, so it keeps its version of tserf.`);
+  }
+  return packages;
+}

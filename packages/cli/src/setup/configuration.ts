@@ -1,0 +1,119 @@
+import { createHash } from 'node:crypto';
+import type { Stats } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { checkConfigFiles, readSettings } from '@tserf/agent';
+import { CommandError } from '@tserf/command';
+import { byCodePoint, errorText } from '@tserf/core/internal';
+import {
+  type ConfigFile,
+  fileNamePattern,
+  isSettingsFile,
+  selfManagedFile,
+} from '../setup-server/protocol.js';
+
+/** A file in the directory of `-config`. */
+interface SourceFile extends ConfigFile {
+  readonly path: string;
+  /** For a file in `hosts/HOST/`, which only that server gets. */
+  readonly host: string | undefined;
+}
+
+/** One server's part of that directory. */
+export interface Configuration {
+  readonly files: readonly ConfigFile[];
+  readonly nodeName: string | undefined;
+}
+
+const limits = { files: 1_000, bytes: 16 * 1024 * 1024 } as const;
+
+/** These make a server a member, so `tserf init` writes them. */
+const reservedNames = [
+  'agent.yaml',
+  'config-push.yaml',
+  'operators',
+  'revoked_keys',
+  'trust',
+  selfManagedFile,
+];
+const reservedSettings = [
+  'trust_domain',
+  'keyring_file',
+  'encrypt_key',
+  'cluster',
+  'operators',
+  'revoked_keys',
+] as const;
+
+/** Reads a directory and its subdirectories, without hidden files. */
+export async function readSourceFiles(dir: string): Promise<SourceFile[]> {
+  const files: SourceFile[] = [];
+  let bytes = 0;
+  try {
+    for await (const { relative, stats } of walk(dir, '')) {
+      const [, host, name = relative] = /^hosts\/([^/]+)\/(.+)$/.exec(relative) ?? [];
+      if (!fileNamePattern.test(name))
+        throw new Error(`rename ${relative}: only letters, digits and @.+-_ are allowed`);
+      if (reservedNames.includes(name.replace(/\/.*/, '')))
+        throw new Error(`rename ${relative}: tserf writes a file of that name itself`);
+      bytes += stats.size;
+      if (files.length >= limits.files || bytes > limits.bytes)
+        throw new Error(`it has more than ${limits.files} files or ${limits.bytes / 2 ** 20} MiB`);
+      const path = join(dir, relative);
+      const isExecutable = (stats.mode & 0o100) !== 0;
+      files.push({ name, base64: await readFile(path, 'base64'), isExecutable, path, host });
+    }
+  } catch (cause) {
+    throw new CommandError(`cannot use the directory ${dir}: ${errorText(cause)}`, { cause });
+  }
+  return files;
+}
+
+/**
+ * Selects a server's files, and checks them as far as this machine can.
+ *
+ * @param host From the server's address. Its hostname would let a server claim another's secrets.
+ * @throws {CommandError} If they are invalid.
+ */
+export async function configurationFor(
+  host: string,
+  source: readonly SourceFile[],
+): Promise<Configuration> {
+  const selected = [undefined, host].flatMap((each) => source.filter((file) => file.host === each));
+  const files = [...new Map(selected.map((file) => [file.name, file])).values()].sort((a, b) =>
+    byCodePoint(a.name, b.name),
+  );
+  const configPaths = files.filter(({ name }) => isSettingsFile(name)).map(({ path }) => path);
+  const reports = await checkConfigFiles(configPaths, { isForOtherHost: true });
+  const problems = reports.flatMap((report) => report.problems);
+  if (problems.length > 0)
+    throw new CommandError(['the configuration is invalid:', ...problems].join('\n'));
+  const settings = await readSettings({ configPaths });
+  const reserved = reservedSettings.find((key) => settings[key]);
+  if (reserved !== undefined)
+    throw new CommandError(
+      `remove '${reserved}' from the configuration: setup manages the cluster's name, key and operators`,
+    );
+  return {
+    files: files.map(({ name, base64, isExecutable }) => ({ name, base64, isExecutable })),
+    nodeName: settings.node_name || undefined,
+  };
+}
+
+/** Identifies a file's contents and mode, as `inspectScript` does. */
+export function digestOf({ base64, isExecutable }: ConfigFile): string {
+  return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
+}
+
+async function* walk(
+  dir: string,
+  prefix: string,
+): AsyncGenerator<{ relative: string; stats: Stats }> {
+  for (const name of await readdir(join(dir, prefix))) {
+    if (name.startsWith('.') || name.endsWith('~')) continue;
+    const relative = prefix + name;
+    const stats = await stat(join(dir, relative));
+    if (stats.isDirectory()) yield* walk(dir, `${relative}/`);
+    else if (stats.isFile()) yield { relative, stats };
+  }
+}

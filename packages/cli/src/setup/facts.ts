@@ -1,0 +1,87 @@
+import { z } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/core/internal';
+import type { Messages } from './remote.js';
+
+/** What a server is and has, before anything changes. */
+export interface Facts {
+  /** Why tserf cannot run on it. */
+  readonly unsupported: string | undefined;
+  /** The same for all addresses of one machine. */
+  readonly machine: string;
+  readonly hostname: string;
+  readonly arch: string;
+  /** Undefined if it has neither apt nor dnf. */
+  readonly format: 'deb' | 'rpm' | undefined;
+  /** The hash of its tserf package. Empty if that was installed in another way. */
+  readonly packageHash: string | undefined;
+  /** Which of the requested system packages it lacks. */
+  readonly missingPackages: readonly string[];
+  /** The user who logs in, if that user may not open the agent's socket. */
+  readonly outsider: string | undefined;
+  /** Whether the agent runs, and no change of its configuration was interrupted. */
+  readonly isRunning: boolean;
+  readonly isSelfManaged: boolean;
+  /** `unknown` is an agent that was configured without `tserf init`. */
+  readonly membership: Membership | 'none' | 'unknown';
+  /** The files from earlier runs, each with the digest that it has now. */
+  readonly files: ReadonlyMap<string, string>;
+}
+
+export interface Membership {
+  readonly name: string;
+  /** Hashes of the gossip keys, which tell apart two clusters with the same name. */
+  readonly keyHashes: readonly string[];
+  /** The contents of the operators file. */
+  readonly operators: string;
+  /** The names of the live members. Empty if the agent doesn't respond. */
+  readonly nodes: readonly string[];
+}
+
+const architectures = new Map([
+  ['Linux x86_64', 'x64'],
+  ['Linux aarch64', 'arm64'],
+]);
+
+const membersSchema = z.object({ members: z.array(z.object({ name: z.string() })) });
+
+/** Interprets the messages of `inspectScript`. */
+export function factsOf(messages: Messages): Facts {
+  const all = (key: string) => messages.get(key) ?? [];
+  const one = (key: string) => all(key)[0] ?? '';
+  const decoded = (key: string) => Buffer.from(one(key), 'base64').toString();
+  const membership: Membership = {
+    name: readJson(z.string(), one('cluster')) ?? one('cluster'),
+    keyHashes: all('key'),
+    operators: decoded('operators'),
+    nodes: readJson(membersSchema, decoded('members'))?.members.map(({ name }) => name) ?? [],
+  };
+  const otherwise = messages.has('configured') ? 'unknown' : 'none';
+  return {
+    unsupported: whyUnsupported(one('system'), one('systemd'), one('libc')),
+    machine: one('machine'),
+    hostname: one('hostname'),
+    arch: architectures.get(one('system')) ?? '',
+    format: (['deb', 'rpm'] as const).find((format) => format === one('format')),
+    packageHash: all('package')[0],
+    missingPackages: all('missing'),
+    outsider: all('outsider')[0],
+    isRunning: messages.has('running'),
+    isSelfManaged: messages.has('self-managed'),
+    membership: membership.name && messages.has('key') ? membership : otherwise,
+    files: new Map(
+      all('file').map((line) => {
+        const [name = '', digest = ''] = line.split(' ');
+        return [name, digest];
+      }),
+    ),
+  };
+}
+
+function whyUnsupported(system: string, systemd: string, libc: string): string | undefined {
+  if (!architectures.has(system)) return `tserf needs Linux on x86_64 or aarch64, not ${system}`;
+  if (Number(/^systemd (\d+)/.exec(systemd)?.[1] ?? 0) < 239)
+    return `tserf needs systemd 239 or later, and this server runs ${systemd || 'without systemd'}`;
+  if (Number(/^glibc 2\.(\d+)/.exec(libc)?.[1] ?? 0) < 28)
+    return `tserf needs glibc 2.28 or later, and this server has ${libc || 'another C library'}`;
+  return undefined;
+}

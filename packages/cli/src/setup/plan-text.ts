@@ -1,0 +1,60 @@
+import { shellWord, shortList } from '@tserf/core/internal';
+import type { Report } from '../setup-server/protocol.js';
+import type { ServerPlan } from './plan.js';
+
+const listLimit = 12;
+
+/** Describes what will change on a server. Empty if nothing will. */
+export function changesText(plan: ServerPlan): string[] {
+  const { server, tserfPackage, membership } = plan;
+  const { outsider, isRunning } = server.facts;
+  const listed = (verb: string, names: readonly string[]) =>
+    names.length > 0 && `${verb} ${shortList(names, listLimit)}`;
+  return [
+    tserfPackage !== undefined && `install ${tserfPackage.path}`,
+    listed('install', plan.systemPackages),
+    outsider !== undefined && `add ${outsider} to the group tserf`,
+    membership !== 'keep' && `${membership} the cluster`,
+    listed(
+      'write',
+      plan.write.map(({ name }) => name),
+    ),
+    listed('remove', plan.remove),
+    plan.becomesSelfManaged && 'let the agent change its own configuration and version',
+    membership === 'keep' && !isRunning && 'start the agent',
+  ].filter((line) => line !== false);
+}
+
+/** Says which ports the servers need. */
+export function portsText(reports: readonly Report[]): string[] {
+  const members = reports.at(-1)?.members ?? [];
+  const nodesWith = (plugin: string) =>
+    shortList(
+      reports.filter(({ plugins }) => plugins.includes(plugin)).map(({ node }) => node),
+      listLimit,
+    );
+  const gossip = [...new Set(members.map(({ port }) => port))].join(', ');
+  const addresses = shortList(members.map(({ address }) => address).sort(), listLimit);
+  const lines = ['Open these ports in your firewall, besides SSH:'];
+  if (nodesWith('caddy')) lines.push(`  80 and 443 TCP on ${nodesWith('caddy')}, to everyone`);
+  const peers = members.length > 1 ? `: ${addresses}` : ', once there are several';
+  lines.push(`  ${gossip} TCP and UDP, only between the servers${peers}`);
+  if (nodesWith('deploy'))
+    lines.push(
+      `  23000-23999 TCP (apps) on ${nodesWith('deploy')}, only to a proxy on another server`,
+    );
+  return lines;
+}
+
+/** Says which grants the servers are waiting for. */
+export function grantsText(reports: readonly Report[]): string[] {
+  return [...new Set(reports.flatMap(({ lacksSecrets }) => lacksSecrets))].flatMap((app) => {
+    const nodes = reports
+      .filter(({ lacksSecrets }) => lacksSecrets.includes(app))
+      .map(({ node }) => node);
+    return [
+      `${app} needs its secrets before it can run on ${shortList(nodes, listLimit)}:`,
+      `  tserf secret grant ${shellWord(app)}`,
+    ];
+  });
+}

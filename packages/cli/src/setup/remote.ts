@@ -1,0 +1,140 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { CommandError, type Io, printLine } from '@tserf/command';
+import { type SshAddress, sshArguments } from '@tserf/command/ssh';
+import { errorText, shellWord } from '@tserf/core/internal';
+import { messagePrefix } from '../setup-server/protocol.js';
+
+/** The values of a script's messages, by key. */
+export type Messages = ReadonlyMap<string, readonly string[]>;
+
+interface RunOptions {
+  /** Other users can see these, so secrets belong in `input`. */
+  readonly args?: readonly string[];
+  readonly input?: string | Uint8Array;
+  readonly onProgress?: (line: string) => void;
+}
+
+const statuses = { needsPassword: 77, sshFailed: 255 } as const;
+
+const outputLimitBytes = 16 * 1024 * 1024;
+const shownLines = 15;
+
+/** Without these, a server that drops packets would hold up the command for minutes, or forever. */
+const timeouts = ['-oConnectTimeout=30', '-oServerAliveInterval=15'];
+
+/** Every script starts with this. */
+const prelude = `set -eu
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
+umask 022
+cd /
+say() { printf '%s\\n' "${messagePrefix}$*"; }
+echo
+say root yes
+`;
+
+/** These run their arguments as root. With `-k`, sudo always consumes the password. */
+const withoutPassword = `exec 2>&1
+[ "$(id -u)" != 0 ] || exec "$@"
+command -v sudo >/dev/null || { echo "this user is not root, and sudo is not installed"; exit 1; }
+sudo -k -n true 2>/dev/null || exit ${statuses.needsPassword}
+exec sudo -n "$@"`;
+const withPassword = 'exec sudo -k -S -p "" "$@" 2>&1';
+
+/** Runs shell scripts as root on a server, through the user's ssh. */
+export class Remote {
+  readonly address: SshAddress;
+  readonly #io: Io;
+  #password: string | undefined;
+
+  constructor(address: SshAddress, io: Io) {
+    this.address = address;
+    this.#io = io;
+  }
+
+  /**
+   * Runs a script, which sends messages with `say KEY VALUE`.
+   *
+   * @throws {CommandError} If the login, sudo or the script fails.
+   */
+  async run(script: string, options: RunOptions = {}): Promise<Messages> {
+    const { status, messages, others } = await this.#ssh(script, options);
+    const hasStarted = messages.has('root');
+    if (status === 0 && hasStarted) return messages;
+    if (status === statuses.needsPassword && !hasStarted && this.#password === undefined) {
+      this.#password = await askPassword(this.#io, this.address);
+      return this.run(script, options);
+    }
+    if (status === statuses.sshFailed)
+      throw new CommandError(
+        hasStarted
+          ? 'the connection was lost'
+          : 'ssh could not connect or log in (see its message above)',
+      );
+    const summary = hasStarted ? `a command failed with ${status}` : 'cannot run commands as root';
+    throw new CommandError(
+      (messages.get('error') ?? [summary, ...others.slice(-shownLines)]).join('\n'),
+    );
+  }
+
+  async #ssh(script: string, { args = [], input = '', onProgress }: RunOptions) {
+    const asRoot = this.#password === undefined ? withoutPassword : withPassword;
+    const words = ['sh', '-c', asRoot, 'sh', 'sh', '-c', prelude + script, 'sh', ...args];
+    const command = words.map(shellWord).join(' ');
+    const ssh = spawn('ssh', [...timeouts, ...sshArguments(this.address, command)], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      env: this.#io.env,
+    });
+    // Ignore write errors. The exit status explains why ssh stopped reading.
+    ssh.stdin.on('error', () => {});
+    if (this.#password !== undefined) ssh.stdin.write(`${this.#password}\n`);
+    ssh.stdin.end(input);
+
+    const messages = new Map<string, string[]>();
+    const others: string[] = [];
+    let outputBytes = 0;
+    ssh.stdout.on('data', (chunk: Buffer) => {
+      outputBytes += chunk.length;
+      if (outputBytes > outputLimitBytes) ssh.kill();
+    });
+    createInterface({ input: ssh.stdout }).on('line', (line) => {
+      if (line.startsWith(messagePrefix)) {
+        const [key = '', ...rest] = line.slice(messagePrefix.length).split(' ');
+        const values = messages.get(key) ?? [];
+        values.push(rest.join(' '));
+        messages.set(key, values);
+        if (key === 'progress') onProgress?.(rest.join(' '));
+      } else if (line !== '') others.push(line);
+    });
+    const [code, signal] = await once(ssh, 'close').catch((cause) => {
+      throw new CommandError(`cannot run ssh: ${errorText(cause)} (install the OpenSSH client)`, {
+        cause,
+      });
+    });
+    if (outputBytes > outputLimitBytes)
+      throw new CommandError('the server printed too much output');
+    return { status: (code ?? signal) as number | string, messages, others };
+  }
+}
+
+function askPassword({ onKey, stderr }: Io, address: SshAddress): Promise<string> {
+  if (onKey === undefined)
+    throw new CommandError(
+      'sudo needs a password: run this command in a terminal, log in as root, or allow this user NOPASSWD',
+    );
+  return new Promise((resolve, reject) => {
+    const typed: string[] = [];
+    const stop = onKey((key) => {
+      if (key === '\x7f' || key === '\b') typed.pop();
+      else if (!['\r', '\n', '\x03'].includes(key)) typed.push(key);
+      else {
+        stop();
+        printLine(stderr, '');
+        if (key === '\x03') reject(new CommandError('no password was entered'));
+        else resolve(typed.join(''));
+      }
+    });
+    stderr.write(`Password for sudo on ${address}: `);
+  });
+}

@@ -1,0 +1,80 @@
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { type CommandEnvironment, CommandError, printLine } from '@tserf/command';
+import { errorText, systemErrorText } from '@tserf/core/internal';
+
+export interface ServerPackage {
+  readonly path: string;
+  readonly hash: string;
+}
+
+/**
+ * Finds the package of a kind, such as `x64.deb`. Unless the user has `given` a file or directory,
+ * it comes from the clone that this command runs from, and is built if necessary. Resolves to
+ * undefined if there is no such clone.
+ */
+export async function findPackage(
+  kind: string,
+  given: string | undefined,
+  environment: CommandEnvironment,
+): Promise<ServerPackage | undefined> {
+  const path = given ? givenPackage(kind, given) : await packageOfClone(kind, environment);
+  if (path === undefined) return undefined;
+  const bytes = await readFile(path).catch((cause) => {
+    throw new CommandError(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
+  });
+  return { path, hash: createHash('sha256').update(bytes).digest('hex') };
+}
+
+function givenPackage(kind: string, given: string): string {
+  if (given.endsWith(kind)) return given;
+  if (statSync(given, { throwIfNoEntry: false })?.isFile())
+    throw new CommandError(`a server needs tserf-${kind}, but -package is ${given}`);
+  return join(given, `tserf-${kind}`);
+}
+
+async function packageOfClone(kind: string, { io, cliDir }: CommandEnvironment) {
+  if (cliDir === undefined) return undefined;
+  const clone = join(cliDir, '../..');
+  const builder = join(clone, 'tools/package.mjs');
+  if (join(clone, 'packages/cli') !== cliDir || !existsSync(builder)) return undefined;
+
+  const name = `tserf-${kind}`;
+  const cached = join(clone, '.cache/packages', kind, name);
+  const builtMs = lastBuildMs(clone);
+  // The checksums are written last, so an interrupted build has none.
+  const isCurrent = (path: string) =>
+    existsSync(path) && modifiedMs(join(dirname(path), 'SHA256SUMS')) >= builtMs;
+  const found = [cached, join(clone, 'dist', name)].find(isCurrent);
+  if (found !== undefined) return found;
+
+  printLine(io.stdout, `Building ${name}, which takes about a minute`);
+  // Compiling again would replace the files that this command runs from.
+  const env = { ...io.env, TSERF_IS_BUILT: 'yes' };
+  await promisify(execFile)(process.execPath, [builder, kind, '--cache'], { env }).catch(
+    (cause) => {
+      throw new CommandError(`cannot build ${name}: ${errorText(cause).trim()}`, { cause });
+    },
+  );
+  return cached;
+}
+
+/** Returns when the code that goes into a package last changed. */
+function lastBuildMs(clone: string): number {
+  const outputs = readdirSync(join(clone, 'packages')).map((name) => `packages/${name}/dist`);
+  return [...outputs, 'packages/cli/systemd', 'packaging']
+    .map((dir) => join(clone, dir))
+    .filter(existsSync)
+    .flatMap((dir) => readdirSync(dir, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile())
+    .reduce(
+      (latest, { parentPath, name }) => Math.max(latest, modifiedMs(join(parentPath, name))),
+      0,
+    );
+}
+
+const modifiedMs = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -1;

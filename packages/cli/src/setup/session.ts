@@ -1,0 +1,84 @@
+import { readFile } from 'node:fs/promises';
+import { CommandError, failureText, printLine, showValue } from '@tserf/command';
+import type { SshAddress } from '@tserf/command/ssh';
+import { readJson } from '@tserf/core/internal';
+import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';
+import { type Report, type Request, reportSchema } from '../setup-server/protocol.js';
+import { type Facts, factsOf } from './facts.js';
+import { type SetupContext, systemPackagesOf } from './flags.js';
+import type { ServerPlan } from './plan.js';
+import { Remote } from './remote.js';
+import { configureScript, inspectScript, installScript, inviteScript } from './scripts.js';
+
+/** The operations of one command on its servers. Each rejects with a `CommandError`. */
+export class Session {
+  readonly #context: SetupContext;
+  readonly #remotes = new Map<SshAddress, Remote>();
+
+  constructor(context: SetupContext) {
+    this.#context = context;
+  }
+
+  /** Prints lines, which may contain text from a server. */
+  print(...lines: readonly string[]): void {
+    for (const line of lines) printLine(this.#context.io.stdout, showValue(line));
+  }
+
+  async inspect(address: SshAddress): Promise<Facts> {
+    this.print(`Checking ${address}`);
+    const facts = factsOf(await this.#run(address, inspectScript, systemPackagesOf(this.#context)));
+    if (facts.unsupported) throw new CommandError(`unsupported system: ${facts.unsupported}`);
+    return facts;
+  }
+
+  async invitationFrom(member: SshAddress): Promise<Invitation> {
+    try {
+      return decodeInvitation((await this.#run(member, inviteScript)).get('invitation')?.[0] ?? '');
+    } catch (cause) {
+      throw new CommandError(`cannot get an invitation from ${member}: ${failureText(cause)}`, {
+        cause,
+      });
+    }
+  }
+
+  /** Makes a server's changes, and waits until its agent is healthy. */
+  async apply(plan: ServerPlan, invitation: Invitation | undefined): Promise<Report> {
+    const { server, tserfPackage, systemPackages, becomesSelfManaged, needsPeer } = plan;
+    const { address, facts } = server;
+    const { bind, timeout } = this.#context.flags;
+    if (tserfPackage !== undefined || systemPackages.length > 0) {
+      const args = [facts.format ?? '', tserfPackage?.hash ?? '', ...systemPackages];
+      await this.#run(
+        address,
+        installScript,
+        args,
+        tserfPackage && (await readFile(tserfPackage.path)),
+      );
+    }
+    const request: Request = {
+      init: invitation && { invitation: encodeInvitation(invitation), bind },
+      write: [...plan.write],
+      remove: [...plan.remove],
+      becomesSelfManaged,
+      admit: facts.outsider,
+      needsPeer,
+      timeoutMs: timeout,
+    };
+    const messages = await this.#run(address, configureScript, [], JSON.stringify(request));
+    const report = readJson(reportSchema, messages.get('report')?.[0] ?? '');
+    if (report === undefined)
+      throw new CommandError('cannot read its report: pass a -package that matches your tserf');
+    return report;
+  }
+
+  #run(
+    address: SshAddress,
+    script: string,
+    args: readonly string[] = [],
+    input: string | Uint8Array = '',
+  ) {
+    const remote = this.#remotes.get(address) ?? new Remote(address, this.#context.io);
+    this.#remotes.set(address, remote);
+    return remote.run(script, { args, input, onProgress: (line) => this.print(`  ${line}`) });
+  }
+}

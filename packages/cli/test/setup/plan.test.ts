@@ -1,0 +1,132 @@
+import { describe, expect, test } from 'vitest';
+import { digestOf } from '../../src/setup/configuration.js';
+import { factsOf } from '../../src/setup/facts.js';
+import {
+  type ClusterWishes,
+  clusterOf,
+  planCluster,
+  planServers,
+  type Server,
+} from '../../src/setup/plan.js';
+import { changesText, grantsText, portsText } from '../../src/setup/plan-text.js';
+
+type Said = Readonly<Record<string, string | string[]>>;
+
+const file = (name: string, text = '') => ({ name, base64: btoa(text), isExecutable: false });
+const shop = file('shop.yaml');
+const packages = new Map([['x64.deb', { path: 'tserf-x64.deb', hash: 'new' }]]);
+
+function fresh(host: string, said: Said = {}, files = [shop]): Server {
+  const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };
+  const all = Object.entries({ ...system, format: 'deb', hostname: host, machine: host, ...said });
+  const messages = all.map(([key, value]) => [key, [value].flat()] as const);
+  const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)));
+  return { address: `ssh://${host}`, facts, configuration: { files, nodeName: undefined } };
+}
+
+function member(host: string, said: Said = {}, files = [shop]): Server {
+  const state = {
+    package: 'new',
+    running: 'yes',
+    configured: 'yes',
+    cluster: '"production"',
+    key: 'one',
+    operators: btoa('ada ssh-ed25519 ADA'),
+    members: btoa(JSON.stringify({ members: [{ name: host }] })),
+    file: `shop.yaml ${digestOf(shop)}`,
+  };
+  return fresh(host, { ...state, ...said }, files);
+}
+
+function plan(servers: Server[], wishes: Partial<ClusterWishes> = {}, isSelfManaged = false) {
+  const defaults = { connected: undefined, name: undefined, ownKeys: ['ssh-ed25519 ADA'] };
+  const cluster = planCluster(servers, { ...defaults, ...wishes });
+  return planServers(servers, cluster, { packages, isSelfManaged }).map(
+    (each) => `${each.server.facts.hostname}: ${changesText(each).join('; ')}`,
+  );
+}
+
+const connected = clusterOf(member('a'));
+const joins = 'install tserf-x64.deb; join the cluster; write shop.yaml';
+
+test('the first server creates the cluster, and the others join it', () => {
+  expect(plan([fresh('a'), fresh('b')])).toEqual([
+    `a: ${joins.replace('join', 'create')}`,
+    `b: ${joins}`,
+  ]);
+});
+
+test('a new server joins the connected cluster', () => {
+  expect(plan([fresh('b')], { connected })).toEqual([`b: ${joins}`]);
+});
+
+test("without a connection, the user's own member comes first and doesn't change", () => {
+  expect(plan([fresh('b'), member('a')])).toEqual(['a: ', `b: ${joins}`]);
+});
+
+test.each<[string, Server]>([
+  ['install tserf-x64.deb', member('a', { package: 'old' })],
+  ['install caddy', member('a', { missing: 'caddy' })],
+  ['add ada to the group tserf', member('a', { outsider: 'ada' })],
+  ['start the agent', member('a', { running: [] })],
+  ['write shop.yaml', member('a', {}, [file('shop.yaml', 'changed')])],
+  ['write shop.yaml', member('a', {}, [{ ...shop, isExecutable: true }])],
+  ['write blog.yaml; remove shop.yaml', member('a', {}, [file('blog.yaml')])],
+  ['', { ...member('a'), configuration: undefined }],
+  ['', member('a', { key: ['rotating', 'one'] })],
+  ['', member('a', { system: 'Linux aarch64', package: '' })],
+])('a member gets only what differs: "%s" (%#)', (changes, server) => {
+  expect(plan([server], { connected })).toEqual([`a: ${changes}`]);
+});
+
+test('a server becomes self-managed once', () => {
+  expect(plan([member('a', { 'self-managed': 'yes' }), member('b')], {}, true)).toEqual([
+    'a: ',
+    'b: let the agent change its own configuration and version',
+  ]);
+});
+
+test.each<[string, Server[], Partial<ClusterWishes>]>([
+  ["another cluster, 'staging'", [member('b', { cluster: 'staging' })], { connected }],
+  ["also named 'production'", [member('b', { key: 'two' })], { connected }],
+  ["another cluster, 'production'", [member('b')], { ownKeys: ['ssh-ed25519 BOB'] }],
+  ["another cluster, 'production'", [member('b')], { name: 'staging' }],
+  ["not to 'staging'", [fresh('b')], { connected, name: 'staging' }],
+  ['configured by hand', [fresh('b', { configured: 'yes' })], {}],
+  ['the same machine as ssh://a', [fresh('a'), fresh('b', { machine: 'a' })], {}],
+  ["also named 'a'", [fresh('a'), fresh('b', { hostname: 'a' })], {}],
+  ["also named 'a'", [fresh('b', { hostname: 'a' })], { connected }],
+  ['needs apt or dnf', [fresh('b', { format: [] })], {}],
+  ['needs tserf-arm64.rpm', [fresh('b', { system: 'Linux aarch64', format: 'rpm' })], {}],
+])('a server is refused: %s (%#)', (message, servers, wishes) => {
+  expect(() => plan(servers, wishes)).toThrow(message);
+});
+
+test.each<[Said, string]>([
+  [{ system: 'FreeBSD amd64' }, 'not FreeBSD amd64'],
+  [{ systemd: [] }, 'without systemd'],
+  [{ systemd: 'systemd 219' }, 'runs systemd 219'],
+  [{ libc: 'glibc 2.17' }, 'has glibc 2.17'],
+])('%j is unsupported', (said, reason) => {
+  expect(fresh('a', said).facts.unsupported).toContain(reason);
+});
+
+describe('the summary', () => {
+  const members = [5, 6].map((n) => ({ name: `web-${n}`, address: `10.0.0.${n}`, port: 7946 }));
+  const reports = [
+    { node: 'web-5', members, plugins: ['caddy', 'deploy'], lacksSecrets: [], warnings: [] },
+    { node: 'web-6', members, plugins: ['deploy'], lacksSecrets: ['shop'], warnings: [] },
+  ];
+
+  test('opens only the proxy to everyone', () => {
+    expect(portsText(reports).slice(1)).toEqual([
+      '  80 and 443 TCP on web-5, to everyone',
+      '  7946 TCP and UDP, only between the servers: 10.0.0.5, 10.0.0.6',
+      '  23000-23999 TCP (apps) on web-5, web-6, only to a proxy on another server',
+    ]);
+  });
+
+  test('names the grants that are missing', () => {
+    expect(grantsText(reports).join('\n')).toMatch(/on web-6:\n {2}tserf secret grant shop$/);
+  });
+});

@@ -1,0 +1,75 @@
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { recordIo } from '@tserf/command/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { configurationFor, readSourceFiles } from '../../src/setup/configuration.js';
+import { findPackage } from '../../src/setup/server-package.js';
+import { run } from '../support/terminal.js';
+
+function directory(files: Readonly<Record<string, string>>): string {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-setup-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, name)), { recursive: true });
+    writeFileSync(join(dir, name), text);
+  }
+  return dir;
+}
+
+const configure = async (files: Record<string, string>) =>
+  configurationFor('a', await readSourceFiles(directory(files)));
+
+test("a server gets the shared files and its own, but no other server's and no hidden ones", async () => {
+  const { files, nodeName } = await configure({
+    '.env': '',
+    'bin/hook': '',
+    'name.yaml': 'node_name: shared',
+    'hosts/a/name.yaml': 'node_name: own',
+    'hosts/b/other.yaml': 'node_name: other',
+  });
+
+  expect(files.map(({ name }) => name)).toEqual(['bin/hook', 'name.yaml']);
+  expect(nodeName).toBe('own');
+});
+
+test.each([
+  ['web.yaml', 'tagz: {}', "web.yaml:1:1: 'tagz'"],
+  ['web.yaml', 'keyring_file: /keys', "remove 'keyring_file'"],
+  ['hosts/a/agent.yaml', '', 'rename hosts/a/agent.yaml'],
+  ['trust/operators', '', 'rename trust/operators'],
+  ['a b.yaml', '', 'rename a b.yaml'],
+])('%s with "%s" is refused', async (name, text, message) => {
+  await expect(configure({ [name]: text })).rejects.toThrow(message);
+});
+
+test("a clone's package is used until the code is newer", async () => {
+  const clone = directory({
+    'packages/cli/dist/main.js': '',
+    'tools/package.mjs': 'console.error("no nfpm"); process.exit(1)',
+    'dist/tserf-x64.deb': '',
+    'dist/SHA256SUMS': '',
+  });
+  const environment = { io: recordIo().io, cliDir: join(clone, 'packages/cli') };
+  const find = () => findPackage('x64.deb', undefined, environment);
+
+  expect(await find()).toMatchObject({ path: join(clone, 'dist/tserf-x64.deb') });
+  utimesSync(join(clone, 'dist/SHA256SUMS'), 1, 1);
+  await expect(find()).rejects.toThrow(/cannot build tserf-x64.deb.*no nfpm/s);
+});
+
+test('a package for another system is refused', async () => {
+  const given = join(directory({ 'tserf-x64.deb': '' }), 'tserf-x64.deb');
+
+  await expect(findPackage('arm64.deb', given, recordIo())).rejects.toThrow(
+    'needs tserf-arm64.deb',
+  );
+});
+
+test.each([
+  ['root@a', 'write each server as ssh://'],
+  ['ssh://a -install=caddy,ssh-', '"ssh-" is not a package name'],
+  ['ssh://a ssh://b -bind=10.0.0.5', 'one server at a time'],
+])('tserf setup %s is a usage error', async (line, message) => {
+  expect((await run(['setup', ...line.split(' ')])).stderr).toContain(message);
+});

@@ -1,0 +1,214 @@
+// @module-tag nightly
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
+import { docker, inside } from '../harness/docker.ts';
+import { buildSshImage } from '../harness/docker-images.ts';
+import { root } from '../harness/pages.ts';
+import { killAll, Running } from '../harness/processes.ts';
+
+/*
+ * Runs `tserf setup` from this clone, against servers with sshd and systemd. Ada may use sudo
+ * without a password, and Bob with one. The tests build on each other.
+ */
+
+const hosts = ['web-1', 'web-2', 'web-3'] as const;
+const laptop = mkdtempSync(join(tmpdir(), 'tserf-laptop-'));
+const env = {
+  PATH: `${laptop}/bin:${root}/node_modules/.bin:${process.env['PATH']}`,
+  XDG_CONFIG_HOME: join(laptop, 'config'),
+  TSERF_CLUSTER_FILE: '',
+  SSH_AUTH_SOCK: '',
+};
+
+const container = (host: string) => `setup-${host}-${process.pid}`;
+const on = (host: string, commands: string) => inside(container(host), `set -e\n${commands}`);
+const pidOf = (host: string) => on(host, 'systemctl show -P MainPID tserf');
+const stateOf = (host: string) =>
+  pidOf(host) + on(host, "find /etc/tserf* /usr/lib/tserf/node -printf '%p %C@\\n'");
+
+const first = 'setup ssh://root@web-1 -config=server -install=caddy -trust-domain=production';
+const both = 'setup ssh://root@web-1 ssh://ada@web-2 -config=server';
+
+function write(name: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(join(laptop, name)), { recursive: true });
+  writeFileSync(join(laptop, name), text, { mode });
+}
+
+const start = (line: string) =>
+  new Running('sh', ['-c', `cd ${laptop}; exec ${line} 2>&1`], env, 'pipe');
+
+async function outputOf(running: Running, exitCode = 0): Promise<string> {
+  const code = await running.exited;
+  expect(code, running.stdout).toBe(exitCode);
+  return running.stdout;
+}
+
+const tserf = (line: string, exitCode = 0) => outputOf(start(`tserf ${line}`), exitCode);
+
+async function answering(line: string, question: RegExp, answer: string): Promise<string> {
+  const running = start(`script -qec 'tserf ${line}' /dev/null`);
+  await running.printed(question);
+  running.child.stdin?.write(`${answer}\r`);
+  return outputOf(running);
+}
+
+beforeAll(async () => {
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'ada', '-f', `${laptop}/key`]);
+  const key = readFileSync(`${laptop}/key.pub`, 'utf8').trim();
+  for (const host of hosts) startServer(container(host), [`--hostname=${host}`], buildSshImage());
+  const config = ['Host gone', 'HostName 127.0.0.1', 'Port 1'];
+  for (const host of hosts) {
+    await untilBooted(container(host));
+    // The servers are offline, so "apt-get update" would only wait for timeouts.
+    write('apt-get', '#!/bin/sh\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"\n', 0o755);
+    docker('cp', `${laptop}/apt-get`, `${container(host)}:/usr/local/bin/`);
+    on(
+      host,
+      `useradd -m ada; useradd -m -G sudo bob; echo bob:sesame | chpasswd
+      echo 'ada ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ada
+      for home in /root /home/*; do mkdir -p $home/.ssh; echo '${key}' > $home/.ssh/authorized_keys; done
+      rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh`,
+    );
+    config.push(`Host ${host}`, `HostName ${on(host, 'hostname -i')}`);
+  }
+  config.push('Host *', `IdentityFile ${laptop}/key`, 'IdentitiesOnly yes', 'LogLevel ERROR');
+  config.push(`UserKnownHostsFile ${laptop}/known_hosts`, 'StrictHostKeyChecking accept-new');
+  write('ssh-config', config.join('\n'));
+  write(
+    'bin/ssh',
+    `#!/bin/sh\necho "$@" >> ${laptop}/arguments\nexec /usr/bin/ssh -F ${laptop}/ssh-config "$@"`,
+    0o755,
+  );
+  write(
+    'server/shop.yaml',
+    'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { shop: {} } } }]',
+  );
+  // On a busy machine, a restart can outlast the default profile's failure timeout.
+  write('server/patient.yaml', 'profile: wan');
+  write('server/hosts/web-1/proxy.yaml', 'tags: { role: proxy }');
+}, 900_000);
+
+afterAll(async () => {
+  await killAll();
+  removeServers();
+  rmSync(laptop, { recursive: true });
+});
+
+test('no server is touched if one is unreachable, unsupported or needs a password', async () => {
+  on('web-2', 'mv /run/systemd/system /run/systemd/hidden');
+  const output = await tserf(
+    'setup ssh://root@web-1 ssh://gone ssh://ada@web-2 ssh://bob@web-3',
+    1,
+  );
+  on('web-2', 'mv /run/systemd/hidden /run/systemd/system');
+
+  expect(output).toContain('ssh://gone: ssh could not connect');
+  expect(output).toContain('ssh://ada@web-2: unsupported system');
+  expect(output).toContain('ssh://bob@web-3: sudo needs a password');
+  expect(await tserf(`${first} -dry-run`)).toContain('create the cluster');
+  for (const host of hosts) expect(on(host, "find /etc /run /var -name 'tserf*'")).toBe('');
+});
+
+test('one command creates a cluster, which later commands use', async () => {
+  expect(await tserf(first)).toContain('7946 TCP and UDP');
+
+  on('web-1', 'command -v caddy');
+  expect(await tserf('members')).toMatch(
+    /Using the cluster 'production'.*\nweb-1 .* alive .*role=proxy/,
+  );
+  write('secrets.env', 'TOKEN=hidden');
+  await answering('secret set shop -env-file=secrets.env', /\[y\/N\]/, 'y');
+});
+
+test('repeating it changes nothing', async () => {
+  const before = stateOf('web-1');
+
+  expect(await tserf(first)).toContain('ssh://root@web-1: no changes');
+  expect(stateOf('web-1')).toBe(before);
+});
+
+test('a server joins despite interruptions, and the first stays as it is', async () => {
+  const before = stateOf('web-1');
+  const line = 'setup ssh://ada@web-2 -config=server';
+  const installing = start(`setsid tserf ${line}`);
+  await installing.printed(/installing tserf/);
+  process.kill(-installing.pid, 'SIGINT');
+  const configuring = start(`tserf ${line}`);
+  await configuring.printed(/checking the configuration/, 180_000);
+  on('web-2', "kill -KILL $(pgrep -f '^/usr/lib/tserf/node .*configure-server')");
+  await outputOf(configuring, 1);
+
+  expect(await tserf(line)).toContain('tserf secret grant shop');
+  expect(await tserf('tags -set=by=ada -rpc-addr=ssh://ada@web-2')).toContain('Success');
+  expect(await tserf('members -name=web-2')).not.toContain('role=proxy');
+  expect(await answering('secret grant shop', /\[y\/N\]/, 'y')).toContain('known host');
+  expect(stateOf('web-1')).toBe(before);
+});
+
+test('files are added and removed without a restart', async () => {
+  const pid = pidOf('web-1');
+  write('server/zone.yaml', 'tags: { zone: a }');
+  rmSync(join(laptop, 'server/hosts'), { recursive: true });
+
+  expect(await tserf(both)).not.toContain('secret grant');
+  expect(on('web-1', 'tserf info')).not.toContain('role = proxy');
+  expect(on('web-2', 'tserf info')).toContain('zone = a');
+  expect(pidOf('web-1')).toBe(pid);
+});
+
+test.each([
+  ['tagz: {}', 'no server was changed', true],
+  ['interface: missing0', 'no such network interface', true],
+  ['rpc_addr: 127.0.0.1:22', 'the agent has exited', false],
+])('with "%s", the agents keep their configuration', async (text, message, keepsRunning) => {
+  const pid = pidOf('web-1');
+  const second = stateOf('web-2');
+  write('server/zone.yaml', text);
+  const output = await tserf(both, 1);
+  write('server/zone.yaml', 'tags: { zone: a }');
+
+  expect(output).toContain(message);
+  expect(on('web-1', 'cat /etc/tserf/zone.yaml; tserf info')).toMatch(/zone: a.*zone = a/s);
+  expect(pidOf('web-1') === pid).toBe(keepsRunning);
+  expect(stateOf('web-2')).toBe(second);
+});
+
+test("another name creates a second cluster, here with sudo's password", async () => {
+  const line = 'setup ssh://bob@web-3 -trust-domain=staging -self-managed';
+  const output = await answering(line, /Password for sudo/, 'sesame');
+
+  expect(output).toContain("For 'production', pass -rpc-addr=ssh://root@web-1");
+  // An invitation starts with zlib's header.
+  expect(output + readFileSync(`${laptop}/arguments`, 'utf8')).not.toMatch(/sesame|eJ[\w-]{60}/);
+});
+
+test('a member of another cluster is left untouched', async () => {
+  const before = stateOf('web-2');
+
+  const output = await tserf('setup ssh://root@web-2 -config=server -rpc-addr=ssh://root@web-3', 1);
+  expect(output).toContain("it belongs to another cluster, 'production'");
+  expect(stateOf('web-2')).toBe(before);
+});
+
+test('a single self-managed server accepts pushed configuration', async () => {
+  write('rack.yaml', 'tags: { rack: b }');
+
+  await tserf('push rack.yaml -path=/etc/tserf/rack.yaml');
+  expect(on('web-3', 'tserf info')).toContain('rack = b');
+});
+
+test("the agent's links don't make root write elsewhere", async () => {
+  const line = 'setup ssh://root@web-3 -rpc-addr=ssh://root@web-3 -config=linked';
+  write('linked/hooks/job', '#!/bin/sh', 0o755);
+  on('web-3', 'runuser -u tserf -- ln -s /usr/local/sbin /etc/tserf/hooks');
+
+  expect(await tserf(line, 1)).toContain('permission denied');
+  expect(on('web-3', 'ls -A /usr/local/sbin; rm /etc/tserf/hooks')).toBe('');
+  await tserf(line);
+  expect(on('web-3', "stat -c '%U %a' /etc/tserf/hooks/job")).toBe('tserf 750');
+  expect(await tserf(line)).toContain('no changes');
+});
