@@ -30,7 +30,9 @@ handlers:
         - path: ${systemConfigDir}/*.yaml
           validate: ${deployedTserf} config check -with={} ${systemConfigDir}
           reload: tserf unit restart tserf
-          health: ${health}
+          health:
+            command: ${health}
+            timeout: 20s
   - use: "@tserf/handlers/deploy"
     with:
       apps:
@@ -38,7 +40,9 @@ handlers:
           dir: ${releasesDir}
           before: ./tserf config check ${systemConfigDir} # checks that the new version starts on this node
           after: tserf unit restart tserf
-          health: ${health}
+          health:
+            command: ${health}
+            timeout: 20s
 `;
 
 export const selfManagedConfig: ConfigFile = {
