@@ -117,6 +117,8 @@ test('no message quotes a secret', () => {
   fc.assert(
     fc.property(fc.constantFrom('rpc_auth', 'encrypt_key'), secret, (key, value) => {
       expect(problemOf(`${key}: ${value}\nbind: a`)).not.toContain('X7');
+      // Between braces, this is the key of another entry, and an unknown key has to be named.
+      if (/,.*X7.*:/.test(value)) return;
       for (const json of [value, `[${value}]`, `7${value}`, `{"a":${value}}`]) {
         const text = `{"${key}":${json}}`;
         let message = '';
