@@ -265,7 +265,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     access('evicts only its own connections, even with temporary tokens that it creates'),
   ],
 
-  "gain privileges from within the service, or control a unit that root hasn't [listed](../guides/service.md#reload-and-restart-other-services)":
+  "gain privileges from within the service, or control a unit other than Caddy that root hasn't [listed](../guides/service.md#reload-and-restart-other-services)":
     [
       debian('cannot become root through a setuid executable, or write to /usr'),
       debian('controls a service and reads its log once root has listed it'),
