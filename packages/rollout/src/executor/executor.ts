@@ -544,9 +544,10 @@ export class Executor {
     if (step === 'prepare') return { impact: await this.impactOf(spec) };
     const affected = this.#affectedBy(spec);
     const resource = this.#host.resource(affected.name);
+    const doubtOf = (error: unknown) => `cannot tell whether the traffic moved: ${reasonOf(error)}`;
     const [impact, leftover] = await Promise.all([
       step === 'apply' ? this.impactOf(spec, { isGoingBack: true }) : undefined,
-      resource && affected.#changer.spare.leftover(resource).catch(() => undefined),
+      resource && affected.#changer.spare.leftover(resource).catch(doubtOf),
     ]);
     return { impact, leftover };
   }
