@@ -215,9 +215,13 @@ export class Watcher {
   }
 
   async #checkStart(name: string, { ending, service }: Watched): Promise<void> {
-    if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
+    if (ending.signal.aborted) return;
+    const wasPaused = this.#host.isPaused?.(name);
     const result = await this.checkNow(name);
-    if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
+    if (ending.signal.aborted) return;
+    // A change may cause failures. A pass still counts, since the change may wait for the drain to end.
+    const hasPassed = result !== undefined && result.problem === undefined;
+    if (!hasPassed && (wasPaused || this.#host.isPaused?.(name))) return;
     // If the check is inconclusive, end the grace period, so that the service doesn't stay drained.
     if (result === undefined) this.#endStart(name);
     else this.record(name, result, Math.min(service.every, startingCheckMs));

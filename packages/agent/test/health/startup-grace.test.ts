@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 /** Starts the checks as an agent does. `changes` records the tags after each change. */
-async function startAgent(check: ServiceCheck, everyMs = 5_000) {
+async function startAgent(check: ServiceCheck, everyMs = 5_000, isPaused = () => false) {
   const tags = new Map<string, string>();
   const changes: string[] = [];
   const setTag = async (name: string, value: string | undefined) => {
@@ -50,6 +50,7 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000) {
       stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
       setTag,
       changed,
+      isPaused,
     },
     node,
   );
@@ -109,4 +110,14 @@ test('a service that is added later gets no grace period', async () => {
   await vi.advanceTimersByTimeAsync(5_000);
 
   expect(changes).toEqual(['down']);
+});
+
+test('a change that is resumed keeps its service drained only until a check passes', async () => {
+  const readyMs = Date.now() + 2 * graceMs;
+  const isChanging = () => true;
+  const { changes } = await startAgent(() => Date.now() >= readyMs, 5_000, isChanging);
+
+  await vi.advanceTimersByTimeAsync(2 * graceMs);
+
+  expect(changes).toEqual(['drain', '']);
 });

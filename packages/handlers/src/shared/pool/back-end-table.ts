@@ -72,6 +72,17 @@ export class BackEndTable {
     return { backEnds: this.#backEnds, problems };
   }
 
+  /**
+   * Takes over the servers that a balancer has kept since before the plugin started, so that they
+   * follow their ports. Does nothing unless each address belongs to exactly one member, because the
+   * others would be removed.
+   */
+  inherit(addresses: readonly Pick<BackEnd, 'host' | 'port'>[], selected: readonly SerfMember[]) {
+    const known = this.#read(selected, []);
+    const owners = addresses.map(({ host }) => known.filter((backEnd) => backEnd.host === host));
+    if (owners.every(({ length }) => length === 1)) this.#backEnds = [...new Set(owners.flat())];
+  }
+
   #read(members: readonly SerfMember[], problems: string[]): BackEnd[] {
     return members.flatMap((member) => {
       try {

@@ -16,6 +16,7 @@ import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { RoutingWatch } from './drain.js';
 import { poolMembers } from './pool-members.js';
 import {
+  enabledAddresses,
   ownersOf,
   type PoolContents,
   poolServers,
@@ -115,10 +116,20 @@ function keepTarget(
     return poolMembers(selected(), options, inventory);
   }
 
+  async function nextPool(members: readonly SerfMember[]) {
+    const pool = table.update(members, performance.now());
+    if (pool.backEnds.length > 0 || members.length === 0 || options.port !== undefined) return pool;
+    // A failure to read the balancer shows in the pool's own report.
+    const contents = await target.read?.(signal).catch(() => undefined);
+    if (contents?.state !== 'up') return pool;
+    table.inherit(enabledAddresses(contents), members);
+    return table.update(members, performance.now());
+  }
+
   async function update(): Promise<void> {
     const members = await currentMembers();
     lastNames = namesOf(members);
-    const { backEnds, problems } = table.update(members, performance.now());
+    const { backEnds, problems } = await nextPool(members);
     lastGiven = backEnds;
     try {
       if (target.restore !== undefined) await temporary.update(members, backEnds);

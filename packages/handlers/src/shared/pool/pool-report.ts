@@ -130,14 +130,22 @@ export function serviceProblem(
   return `deploys and the status ignore this pool, because ${cause} (set 'service' to one of: ${names})`;
 }
 
-/** Returns a function that lists the ports of a member to which the balancer may send requests. */
-function portFinder({ servers }: RunningPool, { given, owners }: PoolFacts) {
-  const enabled = [...servers]
+/** Returns the addresses to which the balancer may send requests. */
+export function enabledAddresses({ servers }: RunningPool): Pick<BackEnd, 'host' | 'port'>[] {
+  return [...servers]
     .filter(([, { state }]) => state !== 'removed' && state !== 'excluded')
     .map(([address]) => {
       const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
-      return { name: owners.get(address), host, port: Number(port) };
+      return { host, port: Number(port) };
     });
+}
+
+/** Returns a function that lists the ports of a member to which the balancer may send requests. */
+function portFinder(pool: RunningPool, { given, owners }: PoolFacts) {
+  const enabled = enabledAddresses(pool).map((each) => ({
+    ...each,
+    name: owners.get(addressOf(each)),
+  }));
   const byHost = groupBy([...enabled, ...given], ({ host }) => host);
   // An address from before the plugin started may belong to any member on its host.
   return ({ name, host }: BackEnd) =>

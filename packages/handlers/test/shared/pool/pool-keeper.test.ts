@@ -158,3 +158,37 @@ test.each([
   const options = { select: { role: 'web' }, service };
   expect(serviceProblem(options, [member(1)], inventory) ?? 'none').toMatch(expected);
 });
+
+test.for([
+  { balanced: ['10.0.0.1:8000'], expected: [8500] },
+  { balanced: ['10.0.0.1:8000', '10.0.0.2:8000'], expected: [] },
+  { balanced: [], expected: [] },
+])(
+  'a restarted pool whose only known member is down moves $balanced to $expected',
+  async ({ balanced, expected }) => {
+    let ports: number[] = [];
+    const balancer: PoolTarget = {
+      ...target,
+      async apply(backEnds) {
+        ports = backEnds.map(({ port }) => port);
+        return true;
+      },
+      read: async () => ({
+        state: 'up',
+        servers: new Map(balanced.map((address) => [address, { state: 'used' }])),
+      }),
+    };
+    const restarted = defineHandler({
+      name: 'pool',
+      options: z.strictObject(backEndOptions),
+      setup: (context) => keepPool(context, [balancer]),
+    });
+    const handler = await TestHandler.start(restarted, { options: { service: 'shop' } });
+
+    await handler.join({ ...member(1), tags: { down: 'shop', ports: 'shop:8500' } });
+    await vi.advanceTimersByTimeAsync(300);
+
+    expect(ports).toEqual(expected);
+    await handler.stop();
+  },
+);
