@@ -22,6 +22,8 @@ const steps = {
   'fuzz-commands': () => npmRun(['fuzz:commands', '1000000']),
   soak: () => npmRun(['soak']),
   observe: () => npmRun(['observe']),
+  'observe-caddy': () => npmRun(['observe', '--layout=caddy']),
+  'observe-one-server': () => npmRun(['observe', '--layout=one-server']),
 };
 
 const selected = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);

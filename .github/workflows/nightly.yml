@@ -26,6 +26,8 @@ jobs:
             fuzz-commands,
             soak,
             observe,
+            observe-caddy,
+            observe-one-server,
           ]
     uses: ./.github/workflows/ci.yml
     with:

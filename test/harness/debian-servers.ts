@@ -20,7 +20,7 @@ export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
 
 /** Builds and signs a release, once per test run. `packages` is passed to `npm run package`. */
 export async function buildRelease(packages: string): Promise<void> {
-  const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN']}.stamp`);
+  const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN'] ?? process.pid}.stamp`);
   if (existsSync(stamp)) return;
   const made = await run(process.execPath, ['tools/package.mjs', packages]);
   expect(made.code, made.stdout + made.stderr).toBe(0);

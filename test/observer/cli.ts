@@ -1,6 +1,7 @@
 // All that the observer learns from tserf: exit codes, and the documented JSON output.
-import { type Agent, call, tserf } from '../harness/agents.ts';
+import { call, tserf } from '../harness/agents.ts';
 import { Running } from '../harness/processes.ts';
+import type { SiteAgent } from './site.ts';
 import type { Output, StatusSample } from './timeline.ts';
 
 /** Only catches a command that hangs. */
@@ -8,7 +9,7 @@ const commandLimitMs = 300_000;
 
 /** Runs a signed command in a process of its own, without a terminal. */
 export async function runCommand(
-  agent: Agent,
+  agent: SiteAgent,
   identity: string,
   args: readonly string[],
 ): Promise<Output> {
@@ -32,7 +33,7 @@ export async function runCommand(
 }
 
 /** Resolves to undefined if the agent is unreachable. */
-export async function readStatus(agent: Agent): Promise<StatusSample | undefined> {
+export async function readStatus(agent: SiteAgent): Promise<StatusSample | undefined> {
   const startMs = Date.now();
   const { code, stdout } = await call(tserf, 'status', '-rpc-timeout=10s', ...flagsFor(agent));
   if (code !== 0 && !stdout.startsWith('{')) return undefined;
@@ -50,7 +51,7 @@ export async function readStatus(agent: Agent): Promise<StatusSample | undefined
 
 /** Looks up the result of a command that lost its agent, as the operator would have to. */
 export async function resultInHistory(
-  agent: Agent,
+  agent: SiteAgent,
   { startMs }: Output,
 ): Promise<string | undefined> {
   const { stdout } = await call(tserf, 'history', ...flagsFor(agent));
@@ -60,6 +61,6 @@ export async function resultInHistory(
   )?.result;
 }
 
-function flagsFor({ rpc }: Agent): string[] {
+function flagsFor({ rpc }: SiteAgent): string[] {
   return ['-format=json', `-rpc-addr=${rpc}`];
 }

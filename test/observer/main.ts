@@ -4,7 +4,7 @@
  *
  * `-- --seconds=300 --seed=1` sets the duration and the random seed. A seed repeats the choices,
  * but not the timing of real processes. Several runs can share a machine.
- * `--layout=caddy` uses Caddy instead.
+ * `--layout=caddy` uses Caddy instead, and `--layout=one-server` a single Debian server in Docker.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,10 +14,10 @@ import { RandomSource } from '@tserf/simulator';
 import { killAll } from '../harness/processes.ts';
 import { harmlessEpisodes, longOutages } from './checks.ts';
 import type { Episode } from './episode.ts';
+import { layoutNamed } from './layouts.ts';
 import { modelOf } from './model.ts';
 import { Observer } from './observer.ts';
 import { randomEpisode, randomOutage } from './random-episode.ts';
-import { layouts } from './site.ts';
 import { episodeText, storyOf } from './story.ts';
 
 const { values } = parseArgs({
@@ -32,10 +32,8 @@ const durationMs = Number(values.seconds) * 1_000;
 if (!Number.isInteger(seed) || !(durationMs > 0))
   throw new Error('--seed and --seconds take numbers');
 
-const layout = layouts[values.layout];
-if (layout === undefined) throw new Error(`--layout takes ${Object.keys(layouts).join(' or ')}`);
-
-const observer = new Observer(layout);
+const layout = layoutNamed(values.layout);
+const observer = new Observer(layout.createSite());
 const { timeline } = observer;
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void exit(1));
 console.log(`Observing for ${values.seconds} s, seed ${seed}`);
@@ -60,7 +58,7 @@ async function playRandomly(random: RandomSource): Promise<void> {
 }
 
 async function play(episode: Episode): Promise<void> {
-  const violations = await observer.play(episode);
+  const violations = await observer.play(layout.adapt?.(episode) ?? episode);
   for (const played of timeline.episodes.slice(-1)) console.log(episodeText(played));
   if (violations.length > 0) throw new Error(violations.join('\n'));
 }

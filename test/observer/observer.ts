@@ -4,7 +4,7 @@ import { resultInHistory, runCommand } from './cli.ts';
 import { argumentsOf, balancerNode, type Episode, isRollout } from './episode.ts';
 import { desiredOn, isSound, type Model, modelAfter, modelOf } from './model.ts';
 import { Recorder } from './recorder.ts';
-import { type Layout, Site } from './site.ts';
+import type { Site } from './site.ts';
 import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
 import { provingOutageMs, settledForMs, settlingLimitMs } from './timing.ts';
 
@@ -16,8 +16,8 @@ export class Observer {
   readonly #site: Site;
   readonly #recorder: Recorder;
 
-  constructor(layout: Layout) {
-    this.#site = new Site(layout);
+  constructor(site: Site) {
+    this.#site = site;
     this.#recorder = new Recorder(this.#site);
   }
 
@@ -86,7 +86,7 @@ export class Observer {
     if (when === undefined) return true;
     try {
       if ('afterMs' in when) await sleep(when.afterMs, undefined, { signal: exited });
-      else await this.#site.app(when.inHookOf).hookStarted(exited);
+      else await this.#site.hookStarted(when.inHookOf, exited);
       return true;
     } catch (error) {
       if (exited.aborted) return false;

@@ -1,7 +1,7 @@
 import { get } from '../real/traffic.ts';
 import { readStatus } from './cli.ts';
 import { balancerNode } from './episode.ts';
-import { domain, type Site } from './site.ts';
+import { type Address, domain, type Site } from './site.ts';
 import type { PlayedEpisode, StatusSample, Timeline, Visit } from './timeline.ts';
 
 const intervalsMs = { balancer: 100, server: 250, status: 1_000 };
@@ -26,10 +26,10 @@ export class Recorder implements Timeline {
   }
 
   start(): void {
-    const balancer = { host: '127.0.0.1', port: this.#site.balancer.port };
+    const balancer = this.#site.addressOf(balancerNode);
     this.#repeat(intervalsMs.balancer, () => this.#visit(balancerNode, balancer, '/slow'));
     for (const node of this.servers)
-      this.#repeat(intervalsMs.server, () => this.#visit(node, this.#site.app(node), '/'));
+      this.#repeat(intervalsMs.server, () => this.#visit(node, this.#site.addressOf(node), '/'));
     this.#repeat(intervalsMs.status, () => this.#sampleStatus());
   }
 
@@ -57,7 +57,7 @@ export class Recorder implements Timeline {
     this.#timers.push(timer);
   }
 
-  async #visit(to: string, { host, port }: { host: string; port: number }, path: string) {
+  async #visit(to: string, { host, port }: Address, path: string) {
     const atMs = Date.now();
     try {
       const body = await get(port, path, {

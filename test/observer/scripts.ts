@@ -1,11 +1,13 @@
 import { balancerNode, type Episode } from './episode.ts';
 import { provingOutageMs } from './timing.ts';
 
+export type Scripts = Readonly<Record<string, readonly Episode[]>>;
+
 /**
  * Sequences in which it is easy to report something untrue. Each starts with `v0` on three servers.
  * The last episode is the test, and any others must succeed.
  */
-export const scripts: Readonly<Record<string, readonly Episode[]>> = {
+export const scripts: Scripts = {
   // Refusing every command would satisfy the checks, but not this sequence.
   'nothing goes wrong': [
     { command: { type: 'deploy', version: 'v1' } },
@@ -50,5 +52,23 @@ export const scripts: Readonly<Record<string, readonly Episode[]>> = {
     { command: { type: 'deploy', version: 'v1' } },
     { command: { type: 'deploy', version: 'v1', to: ['web-2'] } },
     { command: { type: 'rollback', version: 'v0' } },
+  ],
+};
+
+/** The same for a single server, which is also the balancer. */
+export const oneServerScripts: Scripts = {
+  'the only agent is killed while a release boots': [
+    { command: { type: 'deploy', version: 'v1' } },
+    { command: { type: 'rollback', version: 'v0' } },
+    { command: { type: 'restart' } },
+    {
+      via: 'web-1',
+      command: { type: 'deploy', version: 'v4', hookMs: 5_000 },
+      disturbance: { type: 'kill-agent', nodes: ['web-1'], forMs: 0 },
+      when: { inHookOf: 'web-1' },
+    },
+  ],
+  'the only app dies': [
+    { disturbance: { type: 'kill-app', nodes: ['web-1'], forMs: provingOutageMs } },
   ],
 };

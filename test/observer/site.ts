@@ -1,189 +1,58 @@
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { caddyPaths } from '../../tools/components.mjs';
-import { Agent, type AgentSettings, tserf } from '../harness/agents.ts';
-import { eventually } from '../harness/eventually.ts';
-import { freePort } from '../harness/ports.ts';
 import { run } from '../harness/processes.ts';
-import { Caddy } from '../real/caddy.ts';
-import { Haproxy } from '../real/haproxy.ts';
-import { App } from './app.ts';
-import { balancerNode, type Fault, type Release } from './episode.ts';
-import { appTiming, healthInterval } from './timing.ts';
-
-/** A proxy for the service `shop`. Its servers have the tag `role=web`, and their port in `http`. */
-interface Balancer {
-  /** The entry of `handlers` that drives it. */
-  readonly plugin: object;
-  /** Where visitors reach it on 127.0.0.1, once it has started. */
-  readonly port: number;
-  start(): Promise<void>;
-  kill(): Promise<void>;
-}
-
-export interface Layout {
-  readonly servers: readonly string[];
-  readonly createBalancer: (dir: string) => Balancer;
-}
-
-const three = ['web-1', 'web-2', 'web-3'];
-
-export const layouts: Readonly<Record<string, Layout>> = {
-  haproxy: { servers: three, createBalancer: (dir) => new Haproxy(dir) },
-  caddy: { servers: three, createBalancer: createCaddy },
-};
+import type { Fault, Release } from './episode.ts';
 
 /** The name that visitors ask for. */
 export const domain = 'shop.localhost';
 
-/**
- * The processes of a balancer and its servers. Each node has its own loopback address, so an app
- * that listens only on 127.0.0.1 passes its health check, but is out of the balancer's reach.
- */
-export class Site {
-  readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-observed-'));
-  /** The operator's private key. */
-  readonly identity = join(this.#dir, 'ada');
-  readonly servers: readonly string[];
-  readonly balancer: Balancer;
-  readonly #apps = new Map<string, App>();
-  readonly #settings = new Map<string, AgentSettings>();
-  /** Includes the agents that have exited, for their logs. */
-  readonly #agents: Agent[] = [];
-
-  constructor({ servers, createBalancer }: Layout) {
-    this.servers = servers;
-    this.balancer = createBalancer(this.#dir);
-  }
-
-  async start(): Promise<void> {
-    await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', this.identity]);
-    const key = readFileSync(`${this.identity}.pub`, 'utf8');
-    writeFileSync(join(this.#dir, 'operators'), `ada namespaces="*@tserf" ${key}`);
-    const nodes = [balancerNode, ...this.servers];
-    for (const [index, node] of nodes.entries()) {
-      const host = `127.0.0.${10 + index}`;
-      this.#settings.set(node, {
-        node,
-        host,
-        gossipPort: await freePort(),
-        rpcPort: await freePort(),
-      });
-      if (node !== balancerNode)
-        this.#apps.set(node, await App.create(node, host, join(this.#dir, `shop-${node}`)));
-    }
-    await this.balancer.start();
-    for (const node of nodes) await this.#startAgent(node);
-    await this.agentsHaveMet();
-  }
-
-  /** Waits until every agent lists all nodes as alive. */
-  async agentsHaveMet(): Promise<void> {
-    const check = async () => {
-      for (const node of this.#settings.keys()) {
-        const statuses = await this.agent(node).statuses();
-        const missing = [...this.#settings.keys()].find((other) => statuses[other] !== 'alive');
-        if (missing !== undefined) throw new Error(`${node} does not list ${missing} as alive`);
-      }
-    };
-    await eventually(check, { withinMs: 120_000, everyMs: 500 });
-  }
-
-  get runningAgents(): Agent[] {
-    return this.#agents.filter(({ process }) => process.alive);
-  }
-
-  get logs(): string {
-    return this.#agents
-      .map(({ node, process }) => `--- ${node}\n${process.stdout}${process.stderr}`)
-      .join('\n');
-  }
-
-  agent(node: string): Agent {
-    const agent = this.#agents.findLast((each) => each.node === node);
-    if (agent === undefined) throw new Error(`${node} was not started`);
-    return agent;
-  }
-
-  app(node: string): App {
-    const app = this.#apps.get(node);
-    if (app === undefined) throw new Error(`${node} is not a server`);
-    return app;
-  }
-
-  /** Returns the release's directory. */
-  writeRelease({ version, flaw, worksForMs, hookMs }: Release): string {
-    const dir = join(this.#dir, 'sources', version);
-    mkdirSync(dir, { recursive: true });
-    copyFileSync(new URL('fixtures/shop.mjs', import.meta.url), join(dir, 'shop.mjs'));
-    writeFileSync(join(dir, 'release.json'), JSON.stringify({ version, flaw, worksForMs, hookMs }));
-    return dir;
-  }
-
-  async inject({ type, nodes }: Fault): Promise<void> {
-    for (const node of nodes) {
-      if (type === 'kill-balancer') await this.balancer.kill();
-      else if (type === 'kill-app') await this.app(node).kill();
-      else {
-        const { process } = this.agent(node);
-        process.signal(type === 'kill-agent' ? 'SIGKILL' : 'SIGTERM');
-        await process.exited;
-      }
-    }
-  }
-
-  async repair({ type, nodes }: Fault): Promise<void> {
-    for (const node of nodes) {
-      if (type === 'kill-balancer') await this.balancer.start();
-      else if (type === 'kill-app') this.app(node).start();
-      else await this.#startAgent(node);
-    }
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([...this.#agents, this.balancer].map((each) => each.kill()));
-    await Promise.all([...this.#apps.values()].map((app) => app.close()));
-    rmSync(this.#dir, { recursive: true, force: true });
-  }
-
-  async #startAgent(node: string): Promise<void> {
-    const app = this.#apps.get(node);
-    const shop = app && {
-      ...appTiming,
-      dir: app.dir,
-      port: app.port,
-      after: app.hook,
-      health: { http: `http://127.0.0.1:${app.port}/`, every: healthInterval },
-    };
-    const deploy = { use: '@tserf/handlers/deploy', with: { apps: { shop } } };
-    const config = {
-      data_dir: join(this.#dir, 'data'),
-      operators: join(this.#dir, 'operators'),
-      trust_domain: 'observed',
-      retry_join: [...this.#settings.values()].map(
-        ({ host, gossipPort }) => `${host}:${gossipPort}`,
-      ),
-      tags: app ? { role: 'web', http: `${app.port}` } : {},
-      handlers: app ? [deploy] : [deploy, this.balancer.plugin],
-    };
-    const file = join(this.#dir, `${node}.json`);
-    writeFileSync(file, JSON.stringify(config));
-    const flags = [`-config-file=${file}`, '-log-level=info'];
-    this.#agents.push(await Agent.start(tserf, { node, ...this.#settings.get(node), flags }));
-  }
+export interface Address {
+  readonly host: string;
+  readonly port: number;
 }
 
-function createCaddy(dir: string): Balancer {
-  const caddy = new Caddy(dir, caddyPaths.stable);
-  return {
-    get plugin() {
-      return caddy.plugin({ [`http://${domain}`]: 'shop' });
-    },
-    get port() {
-      return caddy.httpPort;
-    },
-    start: () => caddy.start(),
-    kill: () => caddy.kill(),
-  };
+export interface SiteAgent {
+  readonly node: string;
+  /** The value of `-rpc-addr`. */
+  readonly rpc: string;
+}
+
+/** The servers of the app `shop`, and their balancer. */
+export interface Site {
+  /** The operator's private key. */
+  readonly identity: string;
+  readonly servers: readonly string[];
+  readonly runningAgents: readonly SiteAgent[];
+  readonly logs: string;
+  start(): Promise<void>;
+  /** Waits until every agent lists all nodes as alive. */
+  agentsHaveMet(): Promise<void>;
+  agent(node: string): SiteAgent;
+  /** Where to visit a server or the balancer. */
+  addressOf(node: string): Address;
+  /** Resolves when a server's next hook starts. */
+  hookStarted(node: string, signal: AbortSignal): Promise<void>;
+  /** Returns the release's directory. */
+  writeRelease(release: Release): string;
+  inject(fault: Fault): Promise<void>;
+  repair(fault: Fault): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Creates a key, and returns its line for the operators file. */
+export async function createOperator(identity: string): Promise<string> {
+  await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', identity]);
+  return `ada namespaces="*@tserf" ${readFileSync(`${identity}.pub`, 'utf8')}`;
+}
+
+/** Returns the release's directory, which is below `parent`. */
+export function writeRelease(
+  parent: string,
+  { version, flaw, worksForMs, hookMs }: Release,
+): string {
+  const dir = join(parent, 'sources', version);
+  mkdirSync(dir, { recursive: true });
+  copyFileSync(new URL('fixtures/shop.mjs', import.meta.url), join(dir, 'shop.mjs'));
+  writeFileSync(join(dir, 'release.json'), JSON.stringify({ version, flaw, worksForMs, hookMs }));
+  return dir;
 }
