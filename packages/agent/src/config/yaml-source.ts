@@ -141,7 +141,7 @@ class YamlReader {
       );
     }
     // The library's range starts after the anchor or tag.
-    const before = isAlias(node) ? offset : this.#text.slice(0, offset).search(/[&!]\S*\s*$/);
+    const before = isAlias(node) ? offset : indicatorAtEnd(this.#text.slice(0, offset));
     const sign = this.#text[before] ?? '';
     throw new SourceSyntaxError(
       `YAML reads "${sign}" here as the start of ${signs.get(sign)}: ${quoteIt}`,
@@ -174,6 +174,14 @@ class YamlReader {
     const { line, col } = this.#lines.linePos(offset);
     return { line, column: col };
   }
+}
+
+/** Returns the offset of the anchor or tag in the last word, or else that of the last sign. */
+function indicatorAtEnd(text: string): number {
+  // Matching only from the start of a word keeps the time linear.
+  const rest = /(?<!\S)[^\s&!]*([&!]\S*\s*)$/.exec(text)?.[1];
+  if (rest !== undefined) return text.length - rest.length;
+  return Math.max(text.lastIndexOf('&'), text.lastIndexOf('!'));
 }
 
 const signs: ReadonlyMap<string, string> = new Map([

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -184,8 +185,8 @@ export class TestCluster<Input = unknown> {
       this.#plugin.release();
       this.#allowExit();
       // Retry, because the agent may still be writing the result of an interrupted command to the
-      // audit log.
-      rmSync(this.#dir, { recursive: true, force: true, maxRetries: 3 });
+      // audit log. The retries of `rmSync` would not delete a file that has appeared meanwhile.
+      await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
     }
   }
 }
