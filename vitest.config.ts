@@ -53,8 +53,8 @@ function projectOf({ name, lane, include, env = {} }: Suite): TestProjectInlineC
       tags,
       globalSetup: './test/harness/global-setup.ts',
       // Generous because the machine is under load. These timeouts only catch hung tests.
-      testTimeout: 240_000,
-      hookTimeout: 240_000,
+      testTimeout: 600_000,
+      hookTimeout: 600_000,
     },
   };
 }

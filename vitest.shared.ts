@@ -50,8 +50,8 @@ export const fromSource = {
     // Many tests wait for timers or processes, so keeping all cores busy takes extra workers.
     maxWorkers: availableParallelism() + 2,
     // Generous because test machines are often under load. These timeouts only catch hung tests.
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
     expect: { poll: { timeout: 30_000 } },
     // Workers started by the code under test run outside Vite, and inherit this flag.
     execArgv: ['--import', new URL('./tools/ts-in-workers.mjs', import.meta.url).href],

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
+import './property-seed.ts';
 import './wait-for-timeout.ts';
 
 // Keep an agent without `data_dir` from remembering the members of another test file that used the

@@ -9,7 +9,7 @@ import { click, settle, withChromium } from './tabs.ts';
 
 /*
  * Measurements are CPU time on the page's thread, which is far less sensitive to machine load than
- * wall-clock time.
+ * wall-clock time. They are relative to a plain page, so that the machine's speed doesn't matter.
  */
 
 const newTab = withChromium();
@@ -36,7 +36,7 @@ test.each([
   { view: 'service?name=shop', doing: 'scrolling', act: scroll },
   { view: 'query', doing: 'scrolling', act: scroll },
 ])(
-  '1,000 nodes change without a frame over 50 ms while $doing in $view',
+  '1,000 nodes change without a slow frame while $doing in $view',
   async ({ view, doing, act }) => {
     const sample = sampleCluster(1_000);
     const { nodes, resources } = sample.state;
@@ -51,7 +51,8 @@ test.each([
     });
     const entries = nodes.map(({ name }, index) => failureOf(name, sampleTime - index * 60_000));
 
-    await expectBelow(50, async () => {
+    // The busiest views take about a quarter of the plain table's time.
+    await expectBelow(0.4, async () => {
       const page = await newTab({ reducedMotion: 'no-preference' });
       const agent = await SampleAgent.start(page, { ...sample, entries });
       await page.goto(agent.url(view));
@@ -77,22 +78,38 @@ test.each([
         await page.evaluate('console.timeStamp()');
       });
       await page.close();
-      return longestFrameMs(tasks);
+      return longestFrameMs(tasks) / (await plainTableMs());
     });
   },
 );
 
+/** Returns the time that it takes to draw a table with 1,000 rows of text. */
+async function plainTableMs(): Promise<number> {
+  const page = await newTab();
+  const table = `<table>${`<tr>${'<td>web-1'.repeat(4)}`.repeat(1_000)}</table>`;
+  const draw = async () => {
+    await page.evaluate(`void (document.body.innerHTML = '${table}')`);
+    await settle(page);
+    await page.evaluate('console.timeStamp()');
+  };
+  // The first frame also loads the font.
+  await draw();
+  const tasks = await tasksDuring(page, draw);
+  await page.close();
+  return longestFrameMs(tasks);
+}
+
 /**
  * Passes if at least one attempt stays below the limit. A busy machine slows down some attempts
  * through cache misses, but slow code is slow on every attempt. `--reporter=verbose` shows the
- * timings.
+ * ratios.
  */
-async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
-  const timesMs: number[] = [];
-  do timesMs.push(await measure());
-  while (timesMs.length < 3 && Math.min(...timesMs) >= limitMs);
-  console.info(`${timesMs.map(Math.round).join(', ')} of ${limitMs} ms`);
-  expect(Math.min(...timesMs)).toBeLessThan(limitMs);
+async function expectBelow(limit: number, measure: () => Promise<number>): Promise<void> {
+  const ratios: number[] = [];
+  do ratios.push(await measure());
+  while (ratios.length < 3 && Math.min(...ratios) >= limit);
+  console.info(`${ratios.map((ratio) => ratio.toFixed(2)).join(', ')} of ${limit}`);
+  expect(Math.min(...ratios)).toBeLessThan(limit);
 }
 
 interface Task {

@@ -305,7 +305,7 @@ test('the guide works from empty servers through a deploy, a broken release and 
   expect(inside(balancer, 'cd /etc/tserf; stat -Lc "%U:%G %a" agent.yaml operators')).toBe(
     'root:tserf 640\ntserf:tserf 640',
   );
-}, 600_000);
+}, 1_200_000);
 
 test('after tserf init, an admin can push a new operators file', () => {
   inside(balancer, '(cat /etc/tserf/operators; echo "# pushed") > /root/operators');

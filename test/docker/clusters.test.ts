@@ -24,7 +24,7 @@ beforeAll(async () => {
   buildSerfImage();
   const built = await cli('image', 'build', `-base=${nodeImage}`);
   expect(built.code, built.stderr).toBe(0);
-}, 240_000);
+});
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-clusters-'));
@@ -38,7 +38,7 @@ afterEach(async () => {
   if (network !== '') docker('network', 'rm', network);
   rmSync(dir, { recursive: true });
   expect(docker('ps', '-aq', `--filter=label=tserf.cluster=${name}`)).toBe('');
-}, 120_000);
+});
 
 afterAll(() => {
   docker('image', 'rm', '-f', nodeImage, serfImage);

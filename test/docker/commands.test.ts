@@ -24,7 +24,7 @@ beforeAll(async () => {
   const built = await cli('image', 'build', `-base=${nodeImage}`);
   expect(built.code, built.stderr).toBe(0);
   before = everything();
-}, 240_000);
+});
 
 afterEach(async () => {
   await killAll();

@@ -63,11 +63,11 @@ beforeAll(async () => {
     'VOLUME /data /own',
   );
   publish('2.1', 'echo "started $DEPLOY_VERSION" >&2; exec sleep 1000', 'VOLUME /data /own');
-}, 120_000);
+});
 
 afterEach(async () => {
   await open().remove({ deletesData: true, signal });
-}, 120_000);
+});
 
 afterAll(async () => {
   docker('rm', '-f', app);
@@ -225,7 +225,7 @@ test("after 'image' changes, each release still comes from its own repository", 
   });
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
   for (const name of [image, moved]) expect(docker('image', 'ls', '-q', name)).toBe('');
-}, 180_000);
+});
 
 test('rejects a manually started container, and anything that is not a pinned image', async () => {
   const resource = open();
@@ -284,7 +284,7 @@ test("shared directories and an image's volumes outlive releases, and logs follo
   expect(docker('image', 'ls', '-q', image)).toBe('');
   await resource.remove({ deletesData: true, signal });
   expect(volumes()).toEqual([]);
-}, 180_000);
+});
 
 test('a changed secret is pending until a restart, and a rollback restores the previous one', async () => {
   const secrets = { TOKEN: ' a "b" $c #d ', KEY: 'line one\nline two' };
@@ -305,7 +305,7 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   await change(resource, spec, { ...context, isRollingBack: true });
   expect(seen()).toBe(original);
   expect(await resource.find('2.0')).toEqual(spec.content);
-}, 180_000);
+});
 
 test('migrate runs alongside the app with its secrets and volumes, and is killed when interrupted', async () => {
   const spec = await resolved('2.0');
@@ -328,7 +328,7 @@ test('migrate runs alongside the app with its secrets and volumes, and is killed
   stopping.abort();
   expect(await outcome).toMatchObject({ name: 'InterruptedStepError' });
   expect(docker('ps', '-a', '--format={{.Names}}', `--filter=name=${app}`)).toBe(app);
-}, 180_000);
+});
 
 test('a signed deploy through an agent without the app stays pinned when its tag moves', {
   tags: ['nightly'],
@@ -405,7 +405,7 @@ test("a port that another process holds is refused, but not the container's own"
   await expect(open({ port: registryPort }).prepare(spec, context)).rejects.toThrow(
     `port ${registryPort} is taken by another process`,
   );
-}, 120_000);
+});
 
 test('a secret is masked where Docker splits a long line', async () => {
   const resource = open({}, { TOKEN: 'hunter2' });
@@ -418,4 +418,4 @@ test('a secret is masked where Docker splits a long line', async () => {
       lines.push(text.replace(/^0+/, ''));
     expect(lines).toContain('***');
   }, patience);
-}, 120_000);
+});

@@ -26,7 +26,7 @@ beforeAll(() => {
   buildNodeImage();
   buildShellImage();
   buildSerfImage();
-}, 120_000);
+});
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-images-'));

@@ -23,7 +23,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
   let agents: Agent[];
   beforeAll(async () => {
     agents = await startJoined(2, flags);
-  }, 120_000);
+  });
   afterAll(killAll);
 
   test.each([

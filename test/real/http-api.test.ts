@@ -19,7 +19,7 @@ beforeAll(async () => {
   ]);
   await example.printed(/Find all three/, 240_000);
   url = new URL(/http:\S+/.exec(example.stdout)?.[0] ?? '');
-}, 250_000);
+});
 
 afterAll(async () => {
   example.signal('SIGINT');
@@ -77,7 +77,7 @@ test('any agent shows the failed node, the failing check and the broken release'
     'lacks the permission',
   );
   expect(await (await fetch(url)).text()).toContain('page.js');
-}, 240_000);
+});
 
 test('a rollout that has failed can be restarted and canceled', async () => {
   const rollout = (await shop()).rollout?.id;
@@ -92,7 +92,7 @@ test('a rollout that has failed can be restarted and canceled', async () => {
   });
   const node = { version: '1.1', state: 'current' };
   await shopBecomes({ rollout: { end: { result: 'canceled' } }, nodes: [node, node] });
-}, 240_000);
+});
 
 test('a double click rolls back once', async () => {
   const spec = (await shop()).spec?.id;
@@ -103,4 +103,4 @@ test('a double click rolls back once', async () => {
   expect(both.map(({ hasChanged }) => hasChanged).sort()).toEqual([false, true]);
   await shopBecomes({ spec: { version: '1.0' }, nodes: [{ version: '1.0' }, { version: '1.0' }] });
   expect(await post('rollback', { spec })).toEqual({ status: 200, hasChanged: false });
-}, 240_000);
+});

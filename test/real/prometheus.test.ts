@@ -88,7 +88,7 @@ test("Prometheus scrapes the agents, the example's alerts fire, and its dashboar
       if (result?.length === 0) empty.push(title);
     }
   expect(empty).toEqual([]);
-}, 240_000);
+});
 
 test('metrics follow Prometheus conventions', async () => {
   const { http } = await startAgent('three');
@@ -102,7 +102,7 @@ test('metrics follow Prometheus conventions', async () => {
     code: 0,
     stderr: '',
   });
-}, 120_000);
+});
 
 test('the first failed rollout fires an alert, which later resolves', async () => {
   const series = 'tserf_handler_counts_total{handler="deploy",what="failed"}';
@@ -125,4 +125,4 @@ test('the first failed rollout fires an alert, which later resolves', async () =
   });
 
   expect(await run('promtool', ['test', 'rules', file])).toMatchObject({ code: 0, stderr: '' });
-}, 120_000);
+});

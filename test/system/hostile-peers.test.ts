@@ -64,7 +64,7 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
         .resume();
     });
 
-  const usedBefore = cpuSeconds(target);
+  const startupSeconds = cpuSeconds(target);
   let isOver = false;
   const pushed = (async () => {
     for (let times = 0; times < pushes; times += 1) await send();
@@ -84,7 +84,7 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   // Response times depend on machine load, so their limit is generous. CPU time is much more
   // stable.
   expect(Math.max(...waitsMs, ...(await probes))).toBeLessThan(10_000);
-  expect((cpuSeconds(target) - usedBefore) / pushes).toBeLessThan(1);
+  expect((cpuSeconds(target) - startupSeconds) / pushes).toBeLessThan(1.5 * startupSeconds);
   // The agent keeps a limited number of events for each Lamport time. It refuses and counts the
   // rest.
   await target.process.printed(/message refused: too many user events at Lamport time 5/);

@@ -4,11 +4,9 @@ import { join } from 'node:path';
 import { defineHandler, readStatus, z } from '@tserf/agent/plugin';
 import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { command as maintenance } from '../src/commands/maintenance.js';
 import { command as retire } from '../src/commands/retire.js';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 /** The `shop` service, which is down while the node's directory contains the file `broken`. */
 const shop = defineHandler({

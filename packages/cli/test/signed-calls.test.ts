@@ -10,9 +10,7 @@ import {
   toJson,
 } from '@tserf/command';
 import { fakeAgent, fakeMember, invokeCommand } from '@tserf/command/testing';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
+import { afterAll, beforeAll, expect, test } from 'vitest';
 
 const input = z.object({ volume: z.string().min(2) });
 const output = z.object({ signedBy: z.string() });

@@ -21,7 +21,7 @@ beforeAll(async () => {
     startAgent({ ...loopback, profile: 'local', node: 'one', tags: { role: 'web' } }),
     startAgent({ ...loopback, profile: 'local', node: 'two', rpcAuth: 's3cret' }),
   ]);
-}, 30_000);
+});
 
 afterAll(() => Promise.all([first.shutdown(), second.shutdown()]));
 
@@ -57,7 +57,7 @@ test('two agents join, list each other, and one leaves', async () => {
   expect(info.stdout).toContain('agent:\n\tname = one\n');
   expect(left).toEqual({ code: 0, stdout: 'Graceful leave complete\n', stderr: '' });
   expect(await first.closed).toEqual({ type: 'shutdown' });
-}, 20_000);
+});
 
 test('a failed join shows the reasons', async () => {
   const { code, stdout } = await run(['join', rpcFlag(second), '-rpc-auth=s3cret', '127.0.0.1:1']);

@@ -18,8 +18,6 @@ import { sendEvent } from '../src/server/routes/bodies.js';
 import { Recorder } from '../src/server/timeline/recorder.js';
 import { follow, serve, temporaryDir, tokens } from './served-agent.js';
 
-vi.setConfig({ testTimeout: 90_000 });
-
 const patient = { timeout: 60_000 };
 const as = (token: string) => ({ authorization: `Bearer ${token}` });
 const like = (part: object) => expect.objectContaining(part);
@@ -166,16 +164,13 @@ test('an open query does not hide other messages with the same name from the tim
   await agent.event('backup', Buffer.from('a'), false);
   await agent.query('backup', Buffer.from('b'), {});
 
-  await vi.waitFor(
-    async () => {
-      const { entries } = await json('/api/history?kind=event,query');
-      expect(entries).toMatchObject([
-        { kind: 'query', type: 'received', output: 'b' },
-        { kind: 'event', type: 'received', output: 'a' },
-      ]);
-    },
-    { timeout: 10_000 },
-  );
+  await vi.waitFor(async () => {
+    const { entries } = await json('/api/history?kind=event,query');
+    expect(entries).toMatchObject([
+      { kind: 'query', type: 'received', output: 'b' },
+      { kind: 'event', type: 'received', output: 'a' },
+    ]);
+  }, patient);
 });
 
 test("with 'disable_log_sharing', only the node itself shows its log", async () => {

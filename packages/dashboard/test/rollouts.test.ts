@@ -7,8 +7,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Change, historySchema, stateSchema } from '../src/api/schemas.js';
 import { follow, serve } from './served-agent.js';
 
-vi.setConfig({ testTimeout: 120_000 });
-
 const patient = { timeout: 60_000, interval: 100 };
 const plan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
 const use = fileURLToPath(new URL('fixtures/dial.ts', import.meta.url));

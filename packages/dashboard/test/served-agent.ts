@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -16,7 +17,7 @@ export const tokens: NonNullable<AgentOptions['tokens']> = [
 
 export function temporaryDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-http-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  onTestFinished(() => rm(dir, { recursive: true, maxRetries: 5 }));
   return dir;
 }
 

@@ -204,7 +204,7 @@ test('content that `update` returns outside of `content` is not dropped silently
   const invoked = invokeCommand(mistaken, ['top', '1'], { env: cluster.node('a').env() });
 
   await expect(invoked).rejects.toThrow("update returned the unknown key 'color'");
-}, 60_000);
+});
 
 test("a rollback is subject to the plugin's `admit`", async () => {
   const withdrawn = new Set<string>();
@@ -235,7 +235,7 @@ test("a rollback is subject to the plugin's `admit`", async () => {
 
   withdrawn.clear();
   expect(await run('rollback top 1 -no-wait')).toMatchObject({ code: 0 });
-}, 60_000);
+});
 
 test('a rollout to all members reports those that are down', async () => {
   await using cluster = await TestCluster.start(plainPlugin, {
@@ -254,7 +254,7 @@ test('a rollout to all members reports those that are down', async () => {
     code: 0,
     stderr: 'Not reached, and will be updated later if they have the plugin: b\n',
   });
-}, 60_000);
+});
 
 test('a paused rollout can be canceled or promoted through any agent, and blocks others', async () => {
   const ada = new TestOperator('ada');
@@ -310,4 +310,4 @@ test('a resource is not checked while its service has no release, and its rollou
   const result = await invokeCommand(defineRolloutCommand(plainKind), ['file', '1'], { env });
 
   expect(result.stdout).toContain('file 1 succeeded on 1 node');
-}, 60_000);
+});

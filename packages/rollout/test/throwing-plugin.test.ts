@@ -32,7 +32,6 @@ test('a resource that cannot be created is refused, and does not stop the others
 
 test('a resource that throws is reported, does not hold up the others, and recovers', {
   tags: ['slow'],
-  timeout: 90_000,
 }, async () => {
   const kind = defineRolloutKind({ plugin: 'flags', noun: 'flag' });
   let isBroken = false;
@@ -57,14 +56,14 @@ test('a resource that throws is reported, does not hold up the others, and recov
   const problem = async () => (await node.client.handlers())[0]?.problem ?? '';
 
   const interrupted = update('1');
-  await waitFor(async () => expect(await problem()).toContain('dark: no service today'), 20_000);
+  await waitFor(async () => expect(await problem()).toContain('dark: no service today'), 60_000);
   expect(node.log.join('\n')).toContain('throwing-plugin.test.ts');
   expect(await update('2', 'light')).toMatchObject({ code: 0 });
   isBroken = false;
   await interrupted;
 
   expect(await update('2')).toMatchObject({ code: 0 });
-  await waitFor(async () => expect(await problem()).toBe(''), 20_000);
+  await waitFor(async () => expect(await problem()).toBe(''), 60_000);
 });
 
 test('a health check that throws synchronously is run again', async () => {

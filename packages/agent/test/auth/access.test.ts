@@ -14,8 +14,6 @@ import { anyRequest } from '../plugins/inline-protocol.js';
 import { eventually } from '../running.js';
 import { type GuardedAgent, startGuarded } from './guarded-agent.js';
 
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 120_000 });
-
 let guarded: GuardedAgent;
 beforeAll(async () => {
   guarded = await startGuarded();

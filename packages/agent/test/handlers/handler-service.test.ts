@@ -47,4 +47,4 @@ test('a plugin queries its instance on another member, and no log or other handl
   await cluster.untilLogged("probe/who for 'probe': its sender 'a' does not match 'from'");
   expect(log.filter((line) => line.includes('Received event: query'))).toEqual([]);
   expect(cluster.lines()).toEqual([]);
-}, 60_000);
+});

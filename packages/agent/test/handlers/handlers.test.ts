@@ -139,13 +139,13 @@ describe('Serf-style scripts', () => {
 
   test('have no timeout unless one is set', async () => {
     const one = await start(() => ({
-      eventHandlers: ['user=echo waiting; sleep 60'],
+      eventHandlers: ['user=echo waiting; sleep 600'],
       eventHandlerTimeoutMs: 1_000,
     }));
 
     one.handlers.take(userEvent('u'));
 
-    const script = "script 'echo waiting; sleep 60'";
+    const script = "script 'echo waiting; sleep 600'";
     await one.logging(`[ERR] agent: Error invoking ${script}: timed out after 1s`);
     await one.logging(`[ERR] agent: Output of ${script}: waiting`);
     expect(one.handlers.states()).toMatchObject([{ timedOut: 1 }]);
@@ -182,9 +182,9 @@ describe('Serf-style scripts', () => {
 describe('an entry of `handlers:`', () => {
   test("is not delayed by other handlers' hung scripts", async () => {
     const one = await start((self) => ({
-      eventHandlers: ['*=sleep 61'],
+      eventHandlers: ['*=sleep 601'],
       handlers: [
-        { script: 'sleep 60', on: '*' },
+        { script: 'sleep 600', on: '*' },
         { script: self.say('ok'), on: ['user', '*'] },
       ],
     }));
@@ -193,8 +193,8 @@ describe('an entry of `handlers:`', () => {
 
     await eventually(() => one.handlers.states()[2]?.succeeded === 3);
     expect(one.handlers.states()).toMatchObject([
-      { name: 'sleep 61', running: 1, waiting: 2 },
-      { name: 'sleep 60', running: 1, waiting: 2 },
+      { name: 'sleep 601', running: 1, waiting: 2 },
+      { name: 'sleep 600', running: 1, waiting: 2 },
       { running: 0, waiting: 0, lastResult: 'succeeded' },
     ]);
   });
@@ -221,7 +221,7 @@ describe('an entry of `handlers:`', () => {
 
   test('kills a script and all its children at the timeout', async () => {
     const file = join(dir, 'grandchild');
-    const script = `sleep 60 & echo $! >${file}; wait`;
+    const script = `sleep 600 & echo $! >${file}; wait`;
     const one = await start(() => ({
       handlers: [{ name: 'n', script, on: 'user', timeout: '1s' }],
     }));
@@ -311,8 +311,8 @@ test('on shutdown, Serf-style scripts keep running and all others are killed', a
   const serfForm = join(dir, 'serfForm');
   const entry = join(dir, 'entry');
   const one = await start((self) => ({
-    eventHandlers: [`user=sleep 60 & echo $! >${serfForm}; wait`, `user=${self.say('later')}`],
-    handlers: [{ script: `sleep 60 & echo $! >${entry}; wait`, on: 'user', retry: {} }],
+    eventHandlers: [`user=sleep 600 & echo $! >${serfForm}; wait`, `user=${self.say('later')}`],
+    handlers: [{ script: `sleep 600 & echo $! >${entry}; wait`, on: 'user', retry: {} }],
   }));
   for (const name of ['a', 'b']) one.handlers.take(userEvent(name));
   const hasText = (file: string) => existsSync(file) && readFileSync(file, 'utf8') !== '';

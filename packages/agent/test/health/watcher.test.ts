@@ -68,12 +68,12 @@ test('the tag lists the services that are down', async () => {
 
 test('services that flap are reported, and stay down', async () => {
   const watcher = open();
-  const flapping = () => {
-    let count = Math.floor(Math.random() * 6);
+  const flapping = (phase: number) => {
+    let count = phase;
     return async () => (++count % 6 < 3 ? bad : {});
   };
   const names = Array.from({ length: 10 }, (_, index) => `service-${index}`);
-  watcher.watch(new Map(names.map((name) => [name, service(flapping())])));
+  watcher.watch(new Map(names.map((name, index) => [name, service(flapping(index))])));
 
   await vi.advanceTimersByTimeAsync(200_000);
 

@@ -8,8 +8,6 @@ import { httpProblems } from '../../src/http/check-settings.js';
 import type { Settings } from '../../src/main/config/agent-config.js';
 import { follow, serve, tokens } from './served-agent.js';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 test('serves metrics in the Prometheus format, and publishes events for OpenTelemetry', async () => {
   const published = vi.fn();
   subscribe('tserf:event', published);

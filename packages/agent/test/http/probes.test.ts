@@ -6,8 +6,6 @@ import { freePort } from '../../../../test/harness/ports.js';
 import { healthProblems } from '../../src/http/check-settings.js';
 import { serve, temporaryDir, tokens } from './served-agent.js';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 const ok = { status: 200, text: 'ok\n' };
 const alone = { status: 503, text: "not connected to any other member yet: see the agent's log\n" };
 const patiently = { timeout: 30_000 };

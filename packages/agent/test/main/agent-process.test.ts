@@ -2,13 +2,12 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
 import type { AgentFlags } from '../../src/main/config/flags.js';
 import { eventually, local } from '../running.js';
 
 // There are only a few tests here, because each starts a process that compiles from source.
-vi.setConfig({ testTimeout: 120_000 });
 
 const loader = fileURLToPath(new URL('../../../../tools/ts-in-workers.mjs', import.meta.url));
 const program = fileURLToPath(new URL('../fixtures/agent-process.ts', import.meta.url));

@@ -1,17 +1,16 @@
 // @module-tag slow
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { type AgentOptions, startAgent } from '../../src/main/start-agent.js';
 import { defineHandler, type HandlerContext, leaseProtocol, pause } from '../../src/plugin.js';
 import { registerPlugin } from '../../src/plugins/load-plugin.js';
 import { TestCluster, TestHandler } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const protocol = 1;
 const emptyShop = [{ name: 'shop', condition: 'empty', isDrained: true }] as const;
@@ -20,8 +19,9 @@ const holder = { id: 'x', coordinator: 'web', description: '', sinceMs: 0, isPre
 let dir: string;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-declared-'));
+  // Unlike `afterEach`, this runs after the hooks that stop the agents.
+  onTestFinished(() => rm(dir, { recursive: true, maxRetries: 5 }));
 });
-afterEach(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
 
 function entryWith(setup: (context: HandlerContext) => Promise<void>) {
   const { use, release } = registerPlugin(defineHandler({ name: 'app', setup }) as never);
@@ -88,7 +88,7 @@ test.each(['snapshot', 'join', 'peer'])(
     if (way === 'peer') await cluster.join([`127.0.0.1:${bind.port}`]);
 
     // This timeout is shorter than the 30 seconds until the next periodic push/pull.
-    await vi.waitFor(() => expect(seen).toContain('shop'), 10_000);
+    await vi.waitFor(() => expect(seen).toContain('shop'), 20_000);
     expect(seen).toEqual(['shop']);
   },
 );

@@ -9,8 +9,6 @@ import type { LogRecord } from '../../src/system/log/log-record.js';
 import { AgentStartError } from '../../src/system/start-error.js';
 import { eventually, silentListener } from '../running.js';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 const options = (node: string, more: Partial<AgentOptions> = {}): AgentOptions => ({
   node,
   bind: { host: '127.0.0.1', port: 0 },

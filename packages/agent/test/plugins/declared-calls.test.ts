@@ -11,7 +11,6 @@ import { servicesQuery, warningsQuery } from '../../src/health/protocol.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { timelineQuery } from '../../src/node/timeline-protocol.js';
 
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 const soon = { timeout: 30_000 };
 
 /**

@@ -121,7 +121,7 @@ test("`concurrency` sets a plugin's thread count, and a looping thread is killed
         requests: { events: () => events },
       };
     }`;
-  await configure({ busy }, { concurrency: 2, timeout: 5_000 });
+  await configure({ busy }, { concurrency: 2, timeout: 10_000 });
   const until = (holds: () => boolean) => eventually(holds, () => cluster.log.join('\n'));
   const state = () => cluster.handlers.states()[0];
   await until(() => cluster.log.filter((line) => line.endsWith('starts')).length === 2);
@@ -163,12 +163,10 @@ test('a failing setup is reported, and an invalid module is refused', async () =
 
   await cluster.logged("ERR agent: Error starting plugin 'late': the port is taken");
   // The thread reports its state a moment later.
-  await vi.waitFor(
-    () =>
-      expect(cluster.handlers.states()).toMatchObject([
-        { state: 'setup failed', problem: 'the port is taken' },
-      ]),
-    { timeout: 10_000 },
+  await vi.waitFor(() =>
+    expect(cluster.handlers.states()).toMatchObject([
+      { state: 'setup failed', problem: 'the port is taken' },
+    ]),
   );
   await expect(configure({ bad: 'on: ["usr"], onUser() {}' })).rejects.toMatchObject({
     name: 'PluginError',
@@ -213,12 +211,10 @@ test('a plugin in a thread saves its state, and reports an unreadable record', a
   await vi.waitFor(() => expect(cluster.log.join('\n')).toContain('STATE_UNREADABLE'), 120_000);
   expect(readFileSync(join(dir, 'good.json'), 'utf8')).toBe('{"version":1,"data":42}\n');
   expect(readFileSync(join(dir, 'bad.json'), 'utf8')).toBe('{"version":');
-  await vi.waitFor(
-    () =>
-      expect(cluster.handlers.plugins.warnings()).toMatchObject([
-        { name: 'state-file', message: expect.stringContaining('bad.json') },
-      ]),
-    10_000,
+  await vi.waitFor(() =>
+    expect(cluster.handlers.plugins.warnings()).toMatchObject([
+      { name: 'state-file', message: expect.stringContaining('bad.json') },
+    ]),
   );
 });
 

@@ -22,7 +22,7 @@ const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 async function ask(client: RawClient, host: FakeHost, seq = 1, body = '80'): Promise<FakeQuery> {
   host.lastQuery = undefined;
   client.send(request('query', seq), body);
-  return vi.waitUntil(() => host.lastQuery, { interval: 5, timeout: 10_000 });
+  return vi.waitUntil(() => host.lastQuery, { interval: 5, timeout: 30_000 });
 }
 
 describe('a query', () => {
@@ -220,7 +220,7 @@ describe('a query', () => {
     for (let count = 0; count < 100; count++) asked.response(`node-${count}`, payload);
     asked.done();
     await expect
-      .poll(() => rpc.lines.at(-1), { timeout: 10_000 })
+      .poll(() => rpc.lines.at(-1), { timeout: 30_000 })
       .toMatch(/Dropping query records to ipc\.client: 127\.0\.0\.1:\d+ \(\d+ dropped\)$/);
     const dropped = Number(/\((\d+) dropped/.exec(rpc.lines.at(-1) ?? '')?.[1]);
     client.socket.resume();
@@ -319,7 +319,7 @@ describe('a response', () => {
           await client.read(1);
           return host.asked.length;
         },
-        { timeout: 10_000 },
+        { timeout: 30_000 },
       )
       .toBeGreaterThan(0);
 

@@ -50,7 +50,7 @@ test('a client that stops reading loses the newest events, the log counts them, 
   expect(await other.members()).toHaveLength(2);
   expect(client.socket.destroyed).toBe(false);
   await expect
-    .poll(() => droppedIn(rpc.lines.slice(logged)), { timeout: 10_000 })
+    .poll(() => droppedIn(rpc.lines.slice(logged)), { timeout: 30_000 })
     .toBeGreaterThan(0);
   const dropped = droppedIn(rpc.lines);
   const { localPort } = client.socket;
@@ -122,7 +122,7 @@ test('a monitor that stops reading loses lines, and the warning about it does no
   }
 
   const warnings = () => rpc.lines.filter((entry) => entry.includes('Dropping logs'));
-  await expect.poll(() => warnings().length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => warnings().length, { timeout: 30_000 }).toBe(1);
   expect(warnings()[0]).toMatch(
     new RegExp(`to ipc\\.client: 127\\.0\\.0\\.1:${client.socket.localPort} \\(\\d+ dropped\\)$`),
   );

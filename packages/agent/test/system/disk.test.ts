@@ -23,7 +23,7 @@ function usageWithDf(script: string) {
 }
 
 test('a disk is not dead if the machine is slow to run anything', async () => {
-  expect(await usageWithDf('sleep 0.3')).toEqual({ used: 1_024, total: 4_096 });
+  expect(await usageWithDf('sleep 2')).toEqual({ used: 1_024, total: 4_096 });
 });
 
 test('a disk is dead if only its own reading hangs', async () => {

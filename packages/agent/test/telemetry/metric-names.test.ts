@@ -1,12 +1,10 @@
 import { createSocket } from 'node:dgram';
 import { hostname } from 'node:os';
 import { Client } from '@tserf/client';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { startAgent } from '../../src/main/start-agent.js';
 import { eventually } from '../running.js';
 import { serfMetrics, unknownToNode } from './serf-metrics.js';
-
-vi.setConfig({ testTimeout: 60_000 });
 
 /**
  * Collects the agents' metrics as `name type`, without the service and host name prefixes. Engine

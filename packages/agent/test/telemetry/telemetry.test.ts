@@ -1,12 +1,10 @@
 import { createSocket } from 'node:dgram';
 import { createServer, type Socket } from 'node:net';
 import { hostname } from 'node:os';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { Telemetry, type TelemetryParts } from '../../src/telemetry/telemetry.js';
 import { eventually } from '../running.js';
 import { supervise } from '../system/strict-supervise.js';
-
-vi.setConfig({ testTimeout: 60_000 });
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

@@ -79,7 +79,7 @@ test('config check -elsewhere exits with 2 when it could not check the options o
     stdout: `${file}: only partly checked\n`,
     stderr: expect.stringMatching(/:1:14: .* is not installed .*; its options were not checked\n$/),
   });
-}, 60_000);
+});
 
 describe('config show', () => {
   test("accepts the agent's flags, followed by files", async () => {

@@ -5,10 +5,6 @@ import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 afterEach(shutDownAll);
 
-// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
-// machine.
-vi.setConfig({ testTimeout: 60_000 });
-
 test('an event reaches every member exactly once, including its sender', async () => {
   const members = await startThree();
   const [a] = members;

@@ -7,10 +7,6 @@ import { addressOf, shutDownAll, soon, start, startThree, statuses } from './nod
 
 afterEach(shutDownAll);
 
-// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
-// machine.
-vi.setConfig({ testTimeout: 60_000 });
-
 const hasIpv6 = await new Promise<boolean>((resolve) => {
   const server = createServer();
   server.once('error', () => resolve(false));

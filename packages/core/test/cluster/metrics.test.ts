@@ -15,10 +15,6 @@ async function start(node: string, options: ClusterOptions['swim'] = {}): Promis
 
 const soon = { timeout: 15_000, interval: 10 };
 
-// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
-// machine.
-vi.setConfig({ testTimeout: 60_000 });
-
 /** Reads a node's metrics: counter totals, gauge values and sample counts. */
 async function read(cluster: Cluster): Promise<Record<string, number>> {
   const values = (await cluster.metrics()).map((metric) => {

@@ -13,14 +13,14 @@ let b: Cluster;
 let c: Cluster;
 beforeAll(async () => {
   [a, b, c] = await startThree((name) => ({ tags: { role: name === 'a' ? 'web' : 'cache' } }));
-}, 60_000);
+});
 afterAll(shutDownAll);
 
 /** Longer than the test timeout, so the test fails if a request only rejects by timing out. */
 const longTimeout = { timeoutMs: 600_000 };
 const never = () => new Promise(() => {});
 
-describe('a request', { timeout: 30_000 }, () => {
+describe('a request', () => {
   test("gets one member's response and is not emitted as an event", async () => {
     const seen = vi.fn();
     b.on('query', seen);
@@ -177,7 +177,7 @@ describe('a request', { timeout: 30_000 }, () => {
   });
 });
 
-describe('a targeted event', { timeout: 30_000 }, () => {
+describe('a targeted event', () => {
   test('reaches only the members that the patterns select, and names its sender', async () => {
     const received: string[] = [];
     for (const member of [a, b, c])
@@ -202,7 +202,7 @@ describe('a targeted event', { timeout: 30_000 }, () => {
   });
 });
 
-test('members agree on owners, and are notified when keys move', { timeout: 30_000 }, async () => {
+test('members agree on owners, and are notified when keys move', async () => {
   const tags = { role: 'cache' };
   const owner = a.ownerOf('user:42', { tags })?.name === 'b' ? b : c;
   const [, successor] = a.ownersOf('user:42', { tags, replicas: 2 });

@@ -8,7 +8,6 @@ import { logInto } from './log-lines.js';
 // These tests use real sockets and files. They run without a worker thread, so that nodes start
 // faster.
 
-vi.setConfig({ testTimeout: 60_000 });
 const soon = { timeout: 20_000, interval: 20 };
 
 let dir: string;

@@ -29,7 +29,7 @@ export interface Finding {
 
 /** Number of inputs fed to each instance. This is enough to fill a node's queues. */
 const sessionInputs = 1_000;
-/** The CPU time limit per input. Anything slower would block the engine for too long. */
+/** The CPU time limit per input on a fast machine. More would block the engine for too long. */
 const stallMs = 50;
 /**
  * The memory limit per input. The largest state on a stream is 40 MiB, and it is held in both
@@ -97,15 +97,27 @@ async function attempt(
   const before = cpuUsage();
   try {
     const effect = await take(input);
-    const { user, system } = cpuUsage(before);
-    const tookMs = (user + system) / 1_000;
-    if (tookMs > stallMs) return { effect, problem: `took ${Math.round(tookMs)} ms of CPU time` };
+    const tookMs = cpuMsSince(before);
+    if (tookMs > stallMs && tookMs > referenceWorkMs())
+      return { effect, problem: `took ${Math.round(tookMs)} ms of CPU time` };
     const bytes = getHeapStatistics().external_memory - heldBytes;
     const problem = bytes > memoryLimitBytes ? `allocated ${bytes} bytes` : undefined;
     return { effect, problem };
   } catch (error) {
     return { effect: '', problem: error instanceof Error ? `${error.stack}` : String(error) };
   }
+}
+
+/** Times fixed work of the order of `stallMs`, so that the limit grows on a slow machine. */
+function referenceWorkMs(): number {
+  const before = cpuUsage();
+  new Float64Array(500_000).map((_, index) => Math.sin(index)).sort();
+  return cpuMsSince(before);
+}
+
+function cpuMsSince(before: NodeJS.CpuUsage): number {
+  const { user, system } = cpuUsage(before);
+  return (user + system) / 1_000;
 }
 
 /**

@@ -6,6 +6,7 @@ import { DecodeError } from '../../src/wire/decode-error.js';
 import { MsgpackReader } from '../../src/wire/msgpack-reader.js';
 import { MsgpackWriter } from '../../src/wire/msgpack-writer.js';
 import { ObjectScanner } from '../../src/wire/object-scanner.js';
+import { cpuRatio } from '../cpu-time.js';
 import { fromHex, toHex } from './vectors.js';
 
 const maxBytes = 2 ** 20;
@@ -151,23 +152,24 @@ describe('an object scanner', () => {
     expect(scanner.next()).toHaveLength(1_000);
   });
 
-  test('takes time linear in the number of bytes', () => {
-    const steps = (bytes: number) => {
+  test('takes time linear in the number of bytes', async () => {
+    const scan = (bytes: number) => {
       const scanner = new ObjectScanner(2 ** 24);
       const object = new MsgpackWriter().arrayHeader(bytes).finish();
       scanner.push(object);
       scanner.next();
-      const started = process.cpuUsage().user;
       for (let byte = 0; byte < bytes; byte += 1) {
         scanner.push(Uint8Array.of(1));
         scanner.next();
       }
-      return process.cpuUsage().user - started;
     };
-    steps(50_000);
 
-    const small = Math.max(5_000, steps(50_000));
-    expect(steps(400_000)).toBeLessThan(small * 40);
+    const ratio = await cpuRatio(
+      () => scan(200_000),
+      () => Array.from({ length: 50 }, () => scan(4_000)),
+    );
+
+    expect(ratio).toBeLessThan(5);
   });
 
   test('needs little more memory than the bytes that have arrived', () => {

@@ -10,6 +10,7 @@ import {
   packetOverheadBytes,
   sealPacket,
 } from '../../src/wire/packet.js';
+import { cpuRatio } from '../cpu-time.js';
 import { encryptedSeal, plainSeal, toHex } from './vectors.js';
 
 const key = (byte: number, length = 32) => new Uint8Array(length).fill(byte);
@@ -155,17 +156,15 @@ describe('opening a packet', () => {
     expect(codeOf(() => openPacket(nested(9), plainSeal))).toBe('TOO_DEEP');
   });
 
-  test('W6: limits the expanded size of a packet, even with several compressed parts', () => {
+  test('W6: limits the expanded size of a packet, even with several compressed parts', async () => {
     const bomb = encodeCompressed(user(900_000));
-    const before = performance.now();
+    const open = (bombs: number) => () =>
+      openPacket(encodeCompound([user(3), ...new Array<Uint8Array>(bombs).fill(bomb)]), plainSeal);
 
-    const { parts, rejected } = openPacket(
-      encodeCompound([user(3), ...new Array<Uint8Array>(254).fill(bomb)].slice(0, 15)),
-      plainSeal,
-    );
+    const { parts, rejected } = open(100)();
 
     expect(parts).toHaveLength(2);
     expect(rejected.map(({ code }) => code)).toEqual(['TOO_LARGE']);
-    expect(performance.now() - before).toBeLessThan(2_000);
+    expect(await cpuRatio(open(100), open(2))).toBeLessThan(5);
   });
 });

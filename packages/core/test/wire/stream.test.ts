@@ -13,6 +13,7 @@ import {
   streamUserParts,
 } from '../../src/wire/stream.js';
 import { serfVersions } from '../../src/wire/versions.js';
+import { cpuRatio } from '../cpu-time.js';
 import { pushPullState } from './arbitrary-messages.js';
 import { encryptedSeal, fromHex, plainSeal, toHex } from './vectors.js';
 
@@ -188,7 +189,7 @@ test('a user message or frame above the limit is not sent', () => {
   expect(() => sealStream(tooLarge, encryptedSeal, 'dialed')).toThrow(RangeError);
 });
 
-test('a large push/pull takes the same time for chunks of any size', () => {
+test('a large push/pull takes the same time for chunks of any size', async () => {
   const node = (index: number): PushPullNode => ({
     name: `node-${index}`,
     address: fromHex('7f000001'),
@@ -203,14 +204,11 @@ test('a large push/pull takes the same time for chunks of any size', () => {
     nodes: Array.from({ length: 10_000 }, (_, index) => node(index)),
     userState: new Uint8Array(100_000),
   });
-  const cost = (size: number) => {
-    const started = process.cpuUsage().user;
+  const decodeIn = (size: number) => () => {
     expect(feed(new StreamDecoder(plainSeal, 'accepting'), bytes, size)).toMatchObject({
       type: 'pushPull',
     });
-    return process.cpuUsage().user - started;
   };
-  cost(65_536);
 
-  expect(cost(100)).toBeLessThan(10 * Math.max(20_000, cost(65_536)));
+  expect(await cpuRatio(decodeIn(100), decodeIn(65_536))).toBeLessThan(10);
 });

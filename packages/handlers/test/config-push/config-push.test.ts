@@ -91,7 +91,5 @@ test('a service is checked before the first push, if its file exists', async () 
     options: { root, unsigned: true, files },
   });
 
-  await expect
-    .poll(() => handler.services, { timeout: 10_000 })
-    .toMatchObject([{ name: 'cache', state: 'down' }]);
+  await expect.poll(() => handler.services).toMatchObject([{ name: 'cache', state: 'down' }]);
 });

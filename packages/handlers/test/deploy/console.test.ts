@@ -14,8 +14,6 @@ import { encodeFrame, FrameReader } from '../../src/deploy/console/frames.js';
 import { type ConsolePoll, consoleProtocol, pageBytes } from '../../src/deploy/console/protocol.js';
 import deploy from '../../src/deploy/index.js';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 const ada = new TestOperator('ada', { roles: ['run.*@tserf'] });
 const ci = new TestOperator('ci', { roles: ['deploy.*@tserf', 'logs.*@tserf', 'run.site@tserf'] });
 const soon = { timeout: 30_000 };

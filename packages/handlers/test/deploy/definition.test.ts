@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { cpuRatio } from '../../../core/test/cpu-time.js';
 import {
   combinationProblem,
   definitionDiff,
@@ -72,16 +73,19 @@ describe('a file', () => {
   });
 
   test.for([
-    ['blank lines', `run: a${'\n'.repeat(definitionLimitBytes - 20)} b`],
-    ['exclamation marks', `a: "${'!'.repeat(definitionLimitBytes - 20)} b"\nc: !x y`],
-    ['invalid jobs', `jobs: {${manyOf(13, (key) => `j${key}: {x: 1}`)}}`],
-    ['keys', `{${manyOf(5, (key) => `k${key}`)}}`],
-  ])('that is full of %s does not stall the agent', async ([, text = '']) => {
-    const before = process.cpuUsage();
+    ['blank lines', 4, `run: a${'\n'.repeat(definitionLimitBytes - 20)} b`],
+    ['exclamation marks', 4, `a: "${'!'.repeat(definitionLimitBytes - 20)} b"\nc: !x y`],
+    ['invalid jobs', 25, `jobs: {${manyOf(13, (key) => `j${key}: {x: 1}`)}}`],
+    ['keys', 25, `{${manyOf(5, (key) => `k${key}`)}}`],
+  ] as const)('that is full of %s does not stall the agent', async ([, maxRatio, text]) => {
+    const plainList = `a: [${manyOf(5, (key) => `k${key}`)}]`;
 
-    await Promise.allSettled([parse(text)]);
+    const ratio = await cpuRatio(
+      () => Promise.allSettled([parse(text)]),
+      () => Promise.allSettled([parse(plainList)]),
+    );
 
-    expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_500);
+    expect(ratio).toBeLessThan(maxRatio);
   });
 
   test.for(['//evil/', '/@evil', '/\\evil'])("the path %s stays on the app's port", (health) => {

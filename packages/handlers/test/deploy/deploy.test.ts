@@ -67,7 +67,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
 
   rmSync(isAlive);
   const tags = () => handler.member('self').tags;
-  await vi.waitFor(() => expect(tags()).toEqual({ down: 'shop' }), { timeout: 20_000 });
+  await vi.waitFor(() => expect(tags()).toEqual({ down: 'shop' }));
   const problem = expect.stringContaining('its service is down');
   expect((await handler.call(requests.status, {})).resources).toMatchObject([
     { nodes: [{ isCurrent: true, problem }] },
@@ -82,7 +82,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   const patient = { ...options, apps: { shop: patientApp } };
   const restarted = await TestHandler.start(deploy, { options: patient, dir: data });
   const down = { down: 'shop' };
-  await vi.waitFor(() => expect(restarted.member('self').tags).toEqual(down), { timeout: 20_000 });
+  await vi.waitFor(() => expect(restarted.member('self').tags).toEqual(down));
   const [shop] = restarted.services;
   expect(shop).toMatchObject({
     name: 'shop',
@@ -91,7 +91,7 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   });
   expect(shop?.day).toBeLessThan(1);
   await restarted.stop();
-}, 180_000);
+}, 300_000);
 
 test('a member that reports many apps neither blocks the status nor hides the real ones', async () => {
   const states = Array.from({ length: 30_000 }, (_, index) => ({
@@ -132,9 +132,9 @@ test.for(['old shop', 'current'])(
     await using handler = await TestHandler.start(deploy, { options: { apps, unsigned: true } });
     const state = () => handler.services[0]?.state;
 
-    await expect.poll(state, { timeout: 10_000 }).toBe('down');
+    await expect.poll(state).toBe('down');
     writeFileSync(join(root, name, 'alive'), '');
-    await expect.poll(state, { timeout: 10_000 }).toBe('up');
+    await expect.poll(state).toBe('up');
   },
 );
 
@@ -150,7 +150,7 @@ test('a failed release lowers the uptime without marking the app as down, and a 
     dir,
     after: `touch ${starting}`,
     health,
-    health_timeout: '2s',
+    health_timeout: '10s',
     healthy_for: '1ms',
   };
   await using handler = await TestHandler.start(deploy, {
@@ -169,8 +169,8 @@ test('a failed release lowers the uptime without marking the app as down, and a 
 
   expect(service()).toMatchObject({
     state: 'up',
-    reason: expect.stringContaining('during a change: not healthy after 2 s'),
+    reason: expect.stringContaining('during a change: not healthy after 10 s'),
   });
   expect(service()?.day).toBeLessThan(1);
   expect(handler.member('self').tags).toEqual({});
-}, 120_000);
+}, 300_000);

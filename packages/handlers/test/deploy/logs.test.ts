@@ -90,7 +90,7 @@ test('needs no signature with unsigned: true', async () => {
   const result = await invokeCommand(command, ['shop'], { env: cluster.node('a').env() });
 
   expect(result).toEqual({ code: 0, stdout: 'a | one\n', stderr: '' });
-}, 60_000);
+});
 
 test('a node drops new lines for a slow reader, and says how many', async () => {
   const count = 5_000;

@@ -23,7 +23,7 @@ test('multi-page output arrives intact, and a node without the plugin is reporte
   expect(stderr).toContain('b: refused: the plugin @tserf/handlers/exec is not running there');
   expect(stderr).toContain('Succeeded on 1 of 2 nodes');
   expect(code).toBe(1);
-}, 60_000);
+});
 
 test('standard input reaches every node that permits it, and only as it was signed', async () => {
   const ada = new TestOperator('ada');
@@ -61,7 +61,7 @@ test('standard input reaches every node that permits it, and only as it was sign
   });
   for (const { stderr } of [removed, added])
     expect(stderr).toContain('a, b, c: refused: standard input does not match the signed hash');
-}, 60_000);
+});
 
 describe('an open and silent standard input', () => {
   function silentIo() {

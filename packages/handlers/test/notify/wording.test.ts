@@ -1,6 +1,7 @@
 import { clusterStatus } from '@tserf/agent/plugin';
 import type { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';
+import { cpuRatio } from '../../../core/test/cpu-time.js';
 import { Alerter } from '../../src/notify/alerts/alerter.js';
 import { assess } from '../../src/notify/alerts/assessment.js';
 import { effectsOf } from '../../src/notify/alerts/incidents.js';
@@ -56,11 +57,14 @@ test('an alert also names the nodes that were already down', () => {
   ]);
 });
 
-test('the failure of thousands of nodes is one alert, and neither blocks the agent nor overflows the ledger', () => {
-  const startedUs = process.cpuUsage().user;
+test('the failure of thousands of nodes is one alert, and neither blocks the agent nor overflows the ledger', async () => {
   const { lines, ledger, rest } = alertAbout(webServers(10_000));
+  const ratio = await cpuRatio(
+    () => alertAbout(webServers(10_000)),
+    () => Array.from({ length: 50 }, () => alertAbout(webServers(200))),
+  );
 
-  expect(process.cpuUsage().user - startedUs).toBeLessThan(2_000_000);
+  expect(ratio).toBeLessThan(5);
   expect(lines).toEqual([expect.stringMatching(/; shop: 2 of 10002 serving$/)]);
   expect(rest).toEqual([]);
   expect(ledgerSchema.safeParse(ledger.toJSON()).success).toBe(true);

@@ -83,7 +83,7 @@ const minimums = {
 
 // To see what happens in one seed: npm run simulate -- --rollouts --story --from=SEED
 test('rollouts succeed and keep their invariants under faults', {
-  timeout: 300_000,
+  timeout: 600_000,
 }, async () => {
   const totals = new Map<string, number>();
   const isCovered = () =>

@@ -1,14 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { type DiscoveryParts, discover } from '../../../src/discovery/mdns/discovery.js';
 import { queryFor, readFoundHosts } from '../../../src/discovery/mdns/message.js';
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
 import { loopback } from '../../loopback.js';
 import { eventually } from '../../running.js';
 import { supervise } from '../../system/strict-supervise.js';
-
-vi.setConfig({ testTimeout: 60_000 });
 
 const running: { stop(): void }[] = [];
 afterEach(() => {

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 import { readLayers } from '../../../src/main/config/read-layers.js';
 import {
@@ -10,10 +10,6 @@ import {
   resolveConfig,
 } from '../../../src/main/config/resolve-config.js';
 import { showConfig } from '../../../src/main/config/show-config.js';
-
-// `config check` loads plugins in threads, which take a while to start from source on a busy
-// machine.
-vi.setConfig({ testTimeout: 120_000 });
 
 const plugin = `import { z } from '${import.meta.resolve('zod')}';
 export default { name: 'ship', onMembers() {}, options: z.strictObject({

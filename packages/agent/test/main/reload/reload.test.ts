@@ -3,12 +3,10 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { freePort } from '../../../../../test/harness/ports.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
 import { eventually, local, RunningAgent, silentListener } from '../../running.js';
-
-vi.setConfig({ testTimeout: 60_000 });
 
 let dir: string;
 let file: string;

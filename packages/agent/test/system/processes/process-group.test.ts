@@ -13,7 +13,7 @@ vi.mock('node:fs/promises', async (original) => ({
 
 /** Starts a process group that ignores SIGTERM. */
 async function startGroup() {
-  const child = spawn('sh', ['-c', 'trap "" TERM; echo; exec sleep 100'], { detached: true });
+  const child = spawn('sh', ['-c', 'trap "" TERM; echo; exec sleep 600'], { detached: true });
   onTestFinished(() => void child.kill('SIGKILL'));
   const exited = once(child, 'exit');
   await once(child.stdout, 'data');

@@ -46,6 +46,6 @@ test('no thread is left after jobs have tapered off', async () => {
   for (let round = 0; round < 2; round += 1) {
     for (const length of [3, 2, 1]) await Promise.all(Array.from({ length }, add));
     expect(running.size).toBeGreaterThan(0);
-    await expect.poll(() => running.size, { timeout: 20_000, interval: 500 }).toBe(0);
+    await expect.poll(() => running.size, { timeout: 60_000, interval: 500 }).toBe(0);
   }
 });

@@ -150,7 +150,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
 
   test('background processes left in the group are killed, not awaited', async () => {
     const file = join(dir, `grandchild-${kind}`);
-    const script = `(echo $$ >/dev/null; exec sleep 60) & echo $! >${file}; echo fg`;
+    const script = `(echo $$ >/dev/null; exec sleep 600) & echo $! >${file}; echo fg`;
 
     expect(await run(script, limited)).toMatchObject({
       end: { type: 'exited', code: 0 },
@@ -164,7 +164,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     'an abort kills the whole group, including processes that ignore SIGTERM (waitsForOutput: %s)',
     async (waitsForOutput) => {
       const file = join(dir, `group-${kind}-${waitsForOutput}`);
-      const script = `trap '' TERM; sleep 60 & echo waiting; echo $! >${file}; sleep 60; sleep 60`;
+      const script = `trap '' TERM; sleep 600 & echo waiting; echo $! >${file}; sleep 600; sleep 600`;
       const aborter = new AbortController();
       const result = run(script, { hasOwnGroup: true, waitsForOutput }, aborter.signal);
       await eventually(() => existsSync(file) && readFileSync(file, 'utf8') !== '');

@@ -9,8 +9,6 @@ import { AgentStartError } from '../../../src/system/start-error.js';
 import { Syslog } from '../../../src/system/syslog/syslog.js';
 import { eventually } from '../../running.js';
 
-vi.setConfig({ testTimeout: 60_000 });
-
 /** On macOS, records go to the system log instead of a socket. */
 const isMac = process.platform === 'darwin';
 

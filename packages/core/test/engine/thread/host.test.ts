@@ -39,30 +39,26 @@ test('a thread that crashes is reported with its cause', async () => {
 
   expect(ended.mock.calls[0]?.[0]).toBeInstanceOf(TypeError);
   await host.stop();
-}, 60_000);
+});
 
 test.each([
   ['a thread', workerHost],
   ['the same thread', inlineHost],
-])(
-  'an engine in %s reports an internal error and stops',
-  async (_where, makeHost) => {
-    const notices: EngineNotice[] = [];
-    const ended = vi.fn();
-    const host = makeHost({ notices: (batch) => notices.push(...batch), ended });
+])('an engine in %s reports an internal error and stops', async (_where, makeHost) => {
+  const notices: EngineNotice[] = [];
+  const ended = vi.fn();
+  const host = makeHost({ notices: (batch) => notices.push(...batch), ended });
 
-    // Option validation would reject this value, so passing it directly causes an internal error.
-    host.send({ type: 'start', options: { ...options, allowedNetworks: undefined as never } });
-    await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
+  // Option validation would reject this value, so passing it directly causes an internal error.
+  host.send({ type: 'start', options: { ...options, allowedNetworks: undefined as never } });
+  await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
-    expect(notices.at(-1)).toMatchObject({
-      type: 'died',
-      stack: expect.stringContaining('TypeError'),
-    });
-    await host.stop();
-  },
-  15_000,
-);
+  expect(notices.at(-1)).toMatchObject({
+    type: 'died',
+    stack: expect.stringContaining('TypeError'),
+  });
+  await host.stop();
+});
 
 test('a busy application is sent only a limited number of batches until it acknowledges them', async () => {
   const batches: (readonly EngineNotice[])[] = [];

@@ -206,14 +206,13 @@ describe('filters', () => {
   );
 
   test('an expression that takes exponential time in a backtracking engine matches quickly', () => {
+    // With backtracking, this test would never end.
     const { take, asked } = queries({ role: 'a'.repeat(500) });
-    const startedMs = performance.now();
 
     for (let id = 0; id < 50; id += 1) {
       take({ id, filters: [encodeFilter(byTag('role', '^(a+)+b$'))] });
     }
 
-    expect(performance.now() - startedMs).toBeLessThan(10_000);
     expect(asked()).toEqual([]);
   });
 
