@@ -8,11 +8,11 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { buildRelease, powerOn } from '../harness/debian-servers.ts';
 import { docker } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
-import { followFirstDeploy, followRealAppSetup, webServers } from './real-app-site.ts';
+import { followAppSetup, followFirstDeploy, webServers } from './notes-site.ts';
 import { type Machine, Site, stepsOf } from './site.ts';
 
 /*
- * Breaks the cluster of docs/guides/real-app.md in several ways, and counts the messages that its
+ * Breaks the cluster of docs/guides/haproxy-and-nginx.md in several ways, and counts the messages that its
  * four agents send to one webhook.
  */
 
@@ -44,7 +44,7 @@ beforeAll(async () => {
   await buildRelease(`${process.arch}.deb`);
   site = new Site();
   await followFirstDeploy(site);
-  await followRealAppSetup(site);
+  await followAppSetup(site);
 
   const gateway = site.address('balancer').replace(/\d+$/, '1');
   await once(webhook.listen(0, gateway), 'listening');
@@ -53,7 +53,7 @@ beforeAll(async () => {
   site.replacements.set('ntfy: { topic: TOPIC }', options.join('\n      '));
   for (const machine of agents) {
     await site.run(machine, `echo 'shutdown_grace: ${shutdownGraceMs}ms' > /etc/tserf/grace.yaml`);
-    for (const step of stepsOf('docs/guides/first-deploy.md', 'All machines: alerts'))
+    for (const step of stepsOf('docs/guides/haproxy-and-nginx.md', 'All machines: alerts'))
       await site.follow(machine, step);
   }
   await untilHealthy();

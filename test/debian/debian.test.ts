@@ -238,9 +238,9 @@ test('purge leaves the cluster and deletes all files', async () => {
   expect(inside(other, 'find / -xdev -name "*tserf*" -not -path "/root/*"')).toBe('');
 });
 
-/** The machines of docs/guides/first-deploy.md. */
+/** The machines of docs/guides/haproxy-and-nginx.md. */
 const addresses = { balancer: 5, 'web-1': 11, 'web-2': 12, 'web-3': 13 };
-const network = `first-deploy-${process.pid}`;
+const network = `haproxy-and-nginx-${process.pid}`;
 const machine = (name: keyof typeof addresses) => `${name}-${process.pid}`;
 const webServers = [machine('web-1'), machine('web-2'), machine('web-3')];
 const balancer = machine('balancer');
@@ -275,7 +275,9 @@ test('the guide works from empty servers through a deploy, a broken release and 
   inside(balancer, 'systemctl stop nginx');
 
   let printed = '';
-  for (const { heading, language, line, text } of blocksOf('docs/guides/first-deploy.md')) {
+  for (const { heading, language, line, text } of blocksOf('docs/guides/haproxy-and-nginx.md')) {
+    // haproxy.test.ts follows the rest of the page.
+    if (heading === 'An app behind HAProxy') break;
     if (language === '') {
       for (const expected of text.trim().split('\n'))
         expect(words(printed)).toContain(words(expected));
@@ -286,7 +288,7 @@ test('the guide works from empty servers through a deploy, a broken release and 
       try {
         printed = inside(name, `set -e\n${command}`);
       } catch (error) {
-        throw new Error(`docs/guides/first-deploy.md:${line} on ${name}: ${error}`, {
+        throw new Error(`docs/guides/haproxy-and-nginx.md:${line} on ${name}: ${error}`, {
           cause: error,
         });
       }

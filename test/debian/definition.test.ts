@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildRelease, install } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
-import { keepInvitation } from './real-app-site.ts';
+import { keepInvitation } from './notes-site.ts';
 import { Site, stepsOf } from './site.ts';
 
 /* An app that is defined by its tserf.yaml. web-1 runs all of it, and web-2 only its worker. */
@@ -46,7 +46,7 @@ beforeAll(async () => {
   site = new Site();
   await site.add('web-1', 'web-2');
   await Promise.all([sh(install), site.run('web-2', install)]);
-  for (const step of stepsOf('docs/guides/first-deploy.md', 'Create the cluster'))
+  for (const step of stepsOf('docs/guides/haproxy-and-nginx.md', 'Create the cluster'))
     keepInvitation(site, await site.follow('web-1', step));
   await sh(
     accepting('{ shop: { port: 8000 }, shop-staging: { port: 8001, env: { CURRENCY: XTS } } }'),

@@ -29,7 +29,7 @@ export class RecipeServer {
     await this.site.add('web-1');
     await this.run(install);
     await this.run(`printf 'offline=true\\naudit=false\\ncache=/opt/npm\\n' > /etc/npmrc`);
-    for (const step of stepsOf('docs/guides/first-deploy.md', 'Create the cluster'))
+    for (const step of stepsOf('docs/guides/haproxy-and-nginx.md', 'Create the cluster'))
       await this.site.follow('web-1', step);
     await eventually(() => this.run('tserf members'), { withinMs: 60_000 });
     for (const step of stepsOf(page, 'Prepare the servers')) await this.site.follow('web-1', step);

@@ -8,7 +8,16 @@ import { blocksOf, root } from '../harness/pages.ts';
 import { Running } from '../harness/processes.ts';
 
 /** The machines in the guides, with the last octet of their addresses. */
-const hosts = { balancer: 5, db: 6, ci: 7, 'web-1': 11, 'web-2': 12, 'web-3': 13, 'web-4': 14 };
+const hosts = {
+  balancer: 5,
+  db: 6,
+  ci: 7,
+  laptop: 8,
+  'web-1': 11,
+  'web-2': 12,
+  'web-3': 13,
+  'web-4': 14,
+};
 
 export type Machine = keyof typeof hosts;
 
@@ -46,8 +55,11 @@ export class Site {
   readonly #network = `guides-${process.pid}`;
   readonly #prefix = createNetwork(this.#network);
   readonly #platform: Platform;
+  readonly #proxy: Machine;
 
-  constructor(platform = guidePlatform()) {
+  /** @param proxy The machine that `siteName` resolves to. */
+  constructor(platform = guidePlatform(), proxy: Machine = 'balancer') {
+    this.#proxy = proxy;
     this.#platform = platform;
     this.replacements.set('10.0.0.', this.#prefix);
   }
@@ -67,7 +79,7 @@ export class Site {
         `--hostname=${machine}`,
         `--network=${this.#network}`,
         `--ip=${this.address(machine)}`,
-        `--add-host=${siteName}:${this.address('balancer')}`,
+        `--add-host=${siteName}:${this.address(this.#proxy)}`,
         `--volume=${wheels}:/opt/wheels:ro`,
         `--volume=${join(root, 'examples')}:/opt/examples:ro`,
         ...this.#platform.volumes.map((volume) => `--volume=${volume}:ro`),
@@ -149,7 +161,7 @@ export function downloadWheels(requirements: string, pythonVersion: string): voi
   execFileSync('python3', ['-m', 'pip', 'download', ...options, `--requirement=${requirements}`]);
 }
 
-function guidePlatform(): Platform {
+export function guidePlatform(): Platform {
   downloadWheels(join(root, 'examples/notes/requirements.txt'), '3.11');
   return { image: buildGuideImage(), volumes: [] };
 }

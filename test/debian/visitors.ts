@@ -1,5 +1,6 @@
 import { request } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import { siteName } from './site.ts';
 
 const everyMs = 50;
@@ -17,7 +18,7 @@ export class Visitors {
   /** The responses to `GET /`, oldest first. */
   readonly pages: string[] = [];
   readonly #address: string;
-  readonly #ca: string;
+  readonly #trust: SecureContext;
   readonly #pending = new Map<{ isExcused: boolean }, Promise<unknown>>();
   readonly #finished: Promise<void>;
   #isDown = false;
@@ -26,7 +27,7 @@ export class Visitors {
   /** @param ca The CA certificate in PEM format. */
   constructor(address: string, ca: string) {
     this.#address = address;
-    this.#ca = ca;
+    this.#trust = createSecureContext({ ca });
     this.#finished = this.#run();
   }
 
@@ -79,7 +80,7 @@ export class Visitors {
     const options = {
       host: this.#address,
       servername: siteName,
-      ca: this.#ca,
+      secureContext: this.#trust,
       method,
       path,
       headers: { host: siteName, 'content-type': 'application/x-www-form-urlencoded' },

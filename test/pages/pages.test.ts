@@ -27,6 +27,7 @@ const readings: readonly Reading[] = [
     page: 'README.md',
     skip: {
       'npm start': 'installs and builds this repository, which the test setup has done',
+      'tserf setup': 'needs a server; tested in test/debian/one-server.test.ts',
     },
     prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
   },
@@ -207,8 +208,8 @@ const testedElsewhere = {
   'docs/guides/install.md': 'test/debian/debian.test.ts and test/packages/install.test.ts',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
   'docs/reference/platforms.md': 'needs other systems',
-  'docs/guides/first-deploy.md': 'test/debian/debian.test.ts',
-  'docs/guides/real-app.md': 'test/debian/real-app.test.ts',
+  'docs/guides/haproxy-and-nginx.md': 'test/debian/debian.test.ts and haproxy.test.ts',
+  'docs/guides/one-server.md': 'test/debian/one-server.test.ts',
   'docs/guides/recipes.md': 'test/debian/recipes.test.ts',
   'docs/guides/laptop-and-ci.md': 'test/real/ssh.test.ts',
   'docs/guides/aws.md': 'test/aws/page.test.ts',

@@ -146,12 +146,12 @@ test('HAProxy health-checks its servers, and skips one that is down although its
   expect(await get(ports.haproxy)).not.toBe('web-5');
 });
 
-test('with the configuration of the first-deploy guide, a reload of HAProxy loses no request', async () => {
+test('with the configuration of the HAProxy guide, a reload of HAProxy loses no request', async () => {
   const port = await freePort();
   const dir = mkdtempSync(join(baseDir, 'guide-'));
   const fileOfGuide = (name: string) => {
     const pattern = new RegExp(`/${name} <<'END'\n(.*?)^END$`, 'ms');
-    const [content = ''] = blocksOf('docs/guides/first-deploy.md').flatMap(
+    const [content = ''] = blocksOf('docs/guides/haproxy-and-nginx.md').flatMap(
       ({ text }) => pattern.exec(text)?.[1] ?? [],
     );
     return content.replaceAll(/\/run\/haproxy|\/var\/lib\/tserf/g, dir);

@@ -94,7 +94,7 @@ describe('a file', () => {
     expect(new URL(options.health?.http ?? '').host).toBe('127.0.0.1:8100');
   });
 
-  test.for(['reference/app-definition', 'plugins/deploy', 'guides/real-app'])(
+  test.for(['reference/app-definition', 'plugins/deploy', 'guides/one-server'])(
     'in %s.md is valid',
     async (page) => {
       const text = readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8');

@@ -5,23 +5,26 @@ import { eventually } from '../harness/eventually.ts';
 import {
   confirmRecipients,
   enterDatabaseUrl,
+  followAppSetup,
   followFirstDeploy,
-  followRealAppSetup,
   followSection,
+  guideSteps,
   keepInvitation,
-  realAppSteps,
+  passwordSteps,
   webServers,
-} from './real-app-site.ts';
-import { type Machine, Site, type Step, siteName } from './site.ts';
+} from './notes-site.ts';
+import { type Machine, Site, type Step, siteName, stepsOf } from './site.ts';
 import { Visitors } from './visitors.ts';
 
 /*
- * Follows docs/guides/real-app.md while visitors use the app. Each test builds on the previous one.
+ * Follows docs/guides/haproxy-and-nginx.md, and then the tutorial's changes, while visitors use
+ * the app. Each test builds on the previous one.
  */
 
 vi.setConfig({ testTimeout: 900_000 });
 
 const allWebServers: readonly Machine[] = [...webServers, 'web-4'];
+const tutorialStep = (heading: string) => stepsOf('docs/guides/one-server.md', heading)[0] as Step;
 const patiently = { withinMs: 300_000, everyMs: 1_000 };
 
 let site: Site;
@@ -31,7 +34,8 @@ beforeAll(async () => {
   await buildRelease(`${process.arch}.deb`);
   site = new Site();
   await followFirstDeploy(site);
-  const ca = await followRealAppSetup(site);
+  const ca = await followAppSetup(site);
+  await site.run('balancer', 'curl -fsS -T /etc/hostname 10.0.0.11:8000/uploads/first');
   visitors = new Visitors(site.address('balancer'), ca);
 }, 1_800_000);
 
@@ -57,13 +61,10 @@ test('removing the shop leaves the app alone', async () => {
 
 test('CI deploys a release with a migration, which runs on one server', async () => {
   await setUpCi();
-  const [, deploy] = realAppSteps('Deploy from CI') as [Step, Step];
 
-  const output = await site.follow('ci', {
-    ...deploy,
-    commands: `. ./secrets\n${deploy.commands}`,
-  });
+  const output = await site.run('ci', asCi(tutorialStep('Deploy a change').commands));
 
+  expect(output).toContain('notes 1.1 succeeded on 3 nodes');
   expect(output.match(/Migrated on web-\d/g)).toHaveLength(1);
   expect(await sql('select version_num from alembic_version')).toBe('2');
   await untilServing('1.1', webServers);
@@ -81,7 +82,7 @@ test('the CI key can do nothing else', async () => {
 });
 
 test('a broken release reaches no visitor', async () => {
-  const [step] = realAppSteps('A broken release') as [Step];
+  const step = tutorialStep('A broken release');
 
   const failure = await site.run('ci', asCi(step.commands)).then(() => 'succeeded', String);
 
@@ -92,7 +93,9 @@ test('a broken release reaches no visitor', async () => {
 });
 
 test('a rollback keeps the schema and the uploads', async () => {
-  await followSection(site, 'A rollback');
+  expect(await site.run('balancer', tutorialStep('A rollback').commands)).toContain(
+    'Hello from notes 1.0',
+  );
 
   await untilServing('1.0', webServers);
   expect(await sql('select version_num from alembic_version')).toBe('2');
@@ -101,8 +104,11 @@ test('a rollback keeps the schema and the uploads', async () => {
 
 test('a new password restarts each server once', async () => {
   const before = await countStarts();
+  const [create, set, drop] = passwordSteps();
 
-  await followSection(site, 'A new password', [enterDatabaseUrl(2)]);
+  await site.follow('db', create);
+  await site.follow('balancer', set, [enterDatabaseUrl(2)]);
+  await site.follow('db', drop);
 
   expect(await countStarts()).toEqual(before.map((count) => count + 1));
   const logins = "select distinct usename from pg_stat_activity where usename <> 'postgres'";
@@ -111,24 +117,30 @@ test('a new password restarts each server once', async () => {
 
 test('a new server gets the release from before the migration, and no other server restarts', async () => {
   const before = await countStarts();
-  const [join, grant] = realAppSteps('A new server') as [Step, Step];
+  const [, accept] = guideSteps('An app behind HAProxy') as [Step, Step];
   await site.add('web-4');
   keepInvitation(site, await site.run('balancer', 'tserf init'));
 
-  await site.follow('web-4', join);
-  for (const step of realAppSteps('The app')) await site.follow('web-4', step);
+  await site.run(
+    'web-4',
+    `apt-get install -y ./tserf-x64.deb
+    echo INVITATION | tserf init -join
+    echo 'tags: { role: web }' > /etc/tserf/web.yaml
+    systemctl restart tserf`,
+  );
+  await site.follow('web-4', accept);
   await eventually(async () => {
     const status = await site.run('balancer', 'tserf deploy status notes || true');
     expect(status).toMatch(/web-4.*tserf secret grant notes/);
   }, patiently);
-  await site.follow('balancer', grant, [confirmRecipients]);
+  await site.run('balancer', 'tserf secret grant notes', [confirmRecipients]);
 
   await untilServing('1.0', allWebServers);
   expect(await countStarts()).toEqual(before);
 });
 
 test('the logs contain the requests from all servers', async () => {
-  const output = await followSection(site, 'Logs');
+  const output = await site.run('balancer', 'tserf logs notes');
 
   for (const server of allWebServers) expect(output).toMatch(new RegExp(`${server}.*GET /`));
 });
@@ -164,11 +176,18 @@ test('every confirmed note and the upload still exist', async () => {
   expect(await site.run('balancer', 'curl -fsS 10.0.0.11:8000/uploads/first')).toBe('balancer');
 });
 
-/** Runs the step on the balancer, and performs the manual steps that the guide describes. */
+/** Gives CI a key and a token, as docs/guides/laptop-and-ci.md describes. */
 async function setUpCi(): Promise<void> {
-  const [allow] = realAppSteps('Deploy from CI') as [Step];
   await site.run('balancer', 'apt-get install -y openssh-server');
-  const output = await site.follow('balancer', allow);
+  const output = await site.run(
+    'balancer',
+    `ssh-keygen -q -t ed25519 -N '' -f ci
+    tserf operators add -role=deploy.notes ci@example.com ci.pub
+    useradd --create-home ci
+    install -d ~ci/.ssh
+    echo "restrict,command=\\"tserf relay\\" $(cat ci.pub)" > ~ci/.ssh/authorized_keys
+    tserf token new -permissions=read,plugin:deploy ci`,
+  );
   const entry = output.slice(output.indexOf('tokens:'));
   await site.run('balancer', `echo '${entry}' > /etc/tserf/ci.yaml; systemctl reload tserf`);
 
@@ -187,11 +206,11 @@ async function setUpCi(): Promise<void> {
 
 /** Wraps commands so that they run with the CI job's environment variables. */
 function asCi(commands: string): string {
-  return `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName}\n${commands}`;
+  return `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName} TSERF_TRUST_DOMAIN=production\n${commands}`;
 }
 
 async function reboot(machine: Machine): Promise<void> {
-  const [step] = realAppSteps('Reboot') as [Step];
+  const [step] = guideSteps('Reboot') as [Step];
   // Use systemd-run, so that the shutdown doesn't kill this command before the command has exited.
   await site.run(machine, `systemd-run ${step.commands.replace(/^#.*\n/, '')}`);
   await powerOn(site.container(machine));

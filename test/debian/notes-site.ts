@@ -2,11 +2,13 @@ import { eventually } from '../harness/eventually.ts';
 import { type Answer, type Machine, type Site, type Step, stepsOf } from './site.ts';
 
 /*
- * Sets up the cluster from docs/guides/first-deploy.md and docs/guides/real-app.md, using the
- * commands on those pages.
+ * Sets up the cluster from docs/guides/haproxy-and-nginx.md, using the
+ * commands on that page.
  */
 
 export const webServers: readonly Machine[] = ['web-1', 'web-2', 'web-3'];
+
+export const caddyCa = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
 
 export const confirmRecipients: Answer = [/\[y\/N\]/, 'yes'];
 
@@ -19,7 +21,7 @@ export const enterDatabaseUrl = (login: 1 | 2): Answer => [
 export async function followFirstDeploy(site: Site): Promise<void> {
   const follow = async (heading: string, machines: readonly Machine[]) => {
     let outputs: string[] = [];
-    for (const step of stepsOf('docs/guides/first-deploy.md', heading))
+    for (const step of stepsOf('docs/guides/haproxy-and-nginx.md', heading))
       outputs = await Promise.all(machines.map((machine) => site.run(machine, step.commands)));
     return outputs.join('\n');
   };
@@ -35,40 +37,43 @@ export async function followFirstDeploy(site: Site): Promise<void> {
  * Continues after `followFirstDeploy`, until the balancer serves notes 1.0 over HTTPS. Resolves to
  * the certificate of Caddy's CA.
  */
-export async function followRealAppSetup(site: Site): Promise<string> {
+export async function followAppSetup(site: Site): Promise<string> {
   await site.add('db');
-  await Promise.all([followSection(site, 'The database'), followSection(site, 'The app')]);
-  await followSection(site, 'The password', [confirmRecipients, enterDatabaseUrl(1)]);
-  await followSection(site, 'The first release');
+  const steps = guideSteps('An app behind HAProxy');
+  const [database, accept, secret, deploy] = steps as [Step, Step, Step, Step];
+  const [url] = await Promise.all([
+    site.follow('db', database),
+    ...webServers.map((machine) => site.follow(machine, accept)),
+  ]);
+  site.replacements.set('PASSWORD_1', /notes_1:(\w+)@/.exec(url)?.[1] ?? '');
+  await site.follow('balancer', secret, [confirmRecipients, enterDatabaseUrl(1)]);
+  await site.follow('balancer', deploy);
 
   site.replacements.set('\treverse_proxy', '\ttls internal\n\treverse_proxy');
-  const [setUp, visit] = realAppSteps('HTTPS') as [Step, Step];
+  const [setUp, visit] = guideSteps('HTTPS') as [Step, Step];
   await site.follow('balancer', setUp);
-  const certificate = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
-  const trust = `cp ${certificate} /usr/local/share/ca-certificates; update-ca-certificates`;
+  const trust = `cp ${caddyCa} /usr/local/share/ca-certificates; update-ca-certificates`;
   await eventually(() => site.run('balancer', trust), { withinMs: 60_000, everyMs: 1_000 });
   await eventually(() => site.follow('balancer', visit), { withinMs: 60_000, everyMs: 1_000 });
-  return site.run('balancer', `cat ${certificate}`);
+  return site.run('balancer', `cat ${caddyCa}`);
 }
 
-export function realAppSteps(heading: string): Step[] {
-  return stepsOf('docs/guides/real-app.md', heading);
+export function passwordSteps(): [create: Step, set: Step, drop: Step] {
+  return stepsOf('docs/guides/secrets.md', 'Change a database password') as [Step, Step, Step];
+}
+
+export function guideSteps(heading: string): Step[] {
+  return stepsOf('docs/guides/haproxy-and-nginx.md', heading);
 }
 
 /**
- * Runs a section of docs/guides/real-app.md. The first line of each step names the machines to run
+ * Runs a section of docs/guides/haproxy-and-nginx.md. The first line of each step names the machines to run
  * it on. Resolves to the combined output.
  */
-export async function followSection(
-  site: Site,
-  heading: string,
-  answers?: readonly Answer[],
-): Promise<string> {
+export async function followSection(site: Site, heading: string): Promise<string> {
   const outputs: string[] = [];
-  for (const step of realAppSteps(heading)) {
-    const following = machinesOf(step).map((machine) =>
-      site.follow(machine, step, machine === 'balancer' ? answers : []),
-    );
+  for (const step of guideSteps(heading)) {
+    const following = machinesOf(step).map((machine) => site.follow(machine, step));
     outputs.push(...(await Promise.all(following)));
   }
   return outputs.join('\n');
@@ -82,6 +87,5 @@ export function keepInvitation(site: Site, output: string): void {
 function machinesOf({ commands }: Step): readonly Machine[] {
   if (commands.startsWith('# On each web server\n')) return webServers;
   if (commands.startsWith('# On the balancer\n')) return ['balancer'];
-  if (commands.startsWith('# On db\n')) return ['db'];
   throw new Error(`the first line names no known machine:\n${commands}`);
 }
