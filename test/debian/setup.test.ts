@@ -15,7 +15,7 @@ import { killAll, Running } from '../harness/processes.ts';
  * without a password, and Bob with one. The tests build on each other.
  */
 
-const hosts = ['web-1', 'web-2', 'web-3'] as const;
+const hosts = ['web-1', 'web-2', 'web-3', 'test-1', 'test-2'] as const;
 const laptop = mkdtempSync(join(tmpdir(), 'tserf-laptop-'));
 const env = {
   PATH: `${laptop}/bin:${root}/node_modules/.bin:${process.env['PATH']}`,
@@ -211,4 +211,25 @@ test("the agent's links don't make root write elsewhere", async () => {
   await tserf(line);
   expect(on('web-3', "stat -c '%U %a' /etc/tserf/hooks/job")).toBe('tserf 750');
   expect(await tserf(line)).toContain('no changes');
+});
+
+test('one command creates a cluster of several new servers', async () => {
+  const line =
+    'setup ssh://root@test-1 ssh://ada@test-2 -config=server -trust-domain=test -operator=key.pub';
+
+  expect(await tserf(line)).toContain('test-2 is healthy, in a cluster of 2 members');
+  expect((await tserf('members')).match(/test-\d .* alive/g)).toHaveLength(2);
+  expect((await tserf(line)).match(/no changes/g)).toHaveLength(2);
+});
+
+test('-bind and -operator can only repeat what is in effect', async () => {
+  const line = 'setup ssh://root@test-1 -config=server';
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', `${laptop}/other`]);
+  write('server/rack.yaml', 'tags: { rack: c }');
+  const before = stateOf('test-1');
+
+  expect(await tserf(`${line} -bind=127.0.0.1`, 1)).toContain('-bind cannot move a member');
+  expect(await tserf(`${line} -operator=other.pub`, 1)).toContain('tserf operators add');
+  expect(stateOf('test-1')).toBe(before);
+  await tserf(`${line} -bind=${on('test-1', 'hostname -i')} -operator=key.pub`);
 });

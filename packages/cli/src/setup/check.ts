@@ -6,6 +6,7 @@ import { configurationFor, readSourceFiles } from './configuration.js';
 import { connectedCluster } from './connection.js';
 import { clusterNameOf, type SetupContext } from './flags.js';
 import {
+  operatorProblems,
   packageKind,
   planCluster,
   planServers,
@@ -47,6 +48,10 @@ export async function checkSetup(
       'a new cluster needs your SSH key, which signs deploys: create one with "ssh-keygen -t ed25519", or pass -operator=KEY.pub';
     throw new CommandError([text, ...problems].join('\n'));
   }
+  if (cluster !== undefined && flags.operator.length > 0)
+    refuse(operatorProblems(cluster, operators));
+  if (flags.bind !== undefined)
+    for (const server of servers) await refuseOtherBind(session, server, flags.bind);
 
   const packages = await findPackages(context, session, servers);
   const plans = planServers(servers, cluster, { packages, isSelfManaged: flags['self-managed'] });
@@ -56,10 +61,6 @@ export async function checkSetup(
   }
   const { address } = cluster.member;
   const isGrowing = plans.some(({ membership }) => membership === 'join');
-  if (flags.operator.length > 0)
-    session.print('Note: -operator applies only to a new cluster. Use "tserf operators add".');
-  if (flags.bind !== undefined && !isGrowing)
-    session.print('Note: -bind applies only to a new server. Edit its /etc/tserf/agent.yaml.');
   const invitation = isGrowing ? await session.invitationFrom(address) : undefined;
   return { name: cluster.name, address, invitation, plans };
 }
@@ -94,6 +95,16 @@ async function inspectServers(
       `Not for these servers: ${[...unusedHosts].map((host) => `hosts/${host}`).join(', ')}`,
     );
   return servers;
+}
+
+/** A member keeps its address, so `-bind` may only repeat it. */
+async function refuseOtherBind(session: Session, { address, facts }: Server, bind: string) {
+  if (facts.membership === 'none') return;
+  const { current, wanted } = await session.resolveBind(address, bind);
+  if (current !== wanted)
+    refuse([
+      `${address}: it is bound to ${current}, and -bind cannot move a member to ${wanted} (omit it, or edit the server's /etc/tserf/agent.yaml)`,
+    ]);
 }
 
 async function findPackages(context: SetupContext, session: Session, servers: readonly Server[]) {

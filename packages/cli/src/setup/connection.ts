@@ -37,7 +37,7 @@ export async function connectedCluster(
   const address =
     given ?? ((name ?? remembered?.name) === remembered?.name ? remembered?.address : undefined);
   if (!address) {
-    await refuseIfLocalMember(context);
+    if (given === undefined) await refuseIfLocalMember(context);
     return undefined;
   }
   if (!isSshAddress(address))
@@ -94,11 +94,18 @@ export async function rememberCluster(
 
 /** On a member, the user probably wants to join its cluster. */
 async function refuseIfLocalMember(context: SetupContext): Promise<void> {
+  const target = targetOf(context, undefined);
+  if (!(await hasLocalAgent(target, context.connect))) return;
   const stats = await context
-    .connect(targetOf(context, undefined))
+    .connect(target)
     .then((client) => client.stats().finally(() => client.close()))
-    .catch(() => undefined);
-  const local = stats?.['signing']?.['trust_domain'];
+    .catch((cause) => {
+      throw new CommandError(
+        `cannot ask the agent on this machine for its cluster: ${failureText(cause)}\nNo server was changed. Join a cluster with -rpc-addr=ssh://USER@MEMBER, or ignore this agent with -rpc-addr="".`,
+        { cause },
+      );
+    });
+  const local = stats['signing']?.['trust_domain'];
   if (local === undefined || (clusterNameOf(context) ?? local) !== local) return;
   throw new CommandError(
     `this machine is a member of '${local}': join that cluster with -rpc-addr=ssh://USER@MEMBER, or name a new one with -trust-domain`,

@@ -31,8 +31,9 @@ export interface Membership {
   readonly name: string;
   /** Hashes of the gossip keys, which tell apart two clusters with the same name. */
   readonly keyHashes: readonly string[];
-  /** The contents of the operators file. */
+  /** The contents of `operators` and `revoked_keys`. */
   readonly operators: string;
+  readonly revokedKeys: string;
   /** The names of the live members. Empty if the agent doesn't respond. */
   readonly nodes: readonly string[];
 }
@@ -53,6 +54,7 @@ export function factsOf(messages: Messages): Facts {
     name: readJson(z.string(), one('cluster')) ?? one('cluster'),
     keyHashes: all('key'),
     operators: decoded('operators'),
+    revokedKeys: decoded('revoked'),
     nodes: readJson(membersSchema, decoded('members'))?.members.map(({ name }) => name) ?? [],
   };
   const otherwise = messages.has('configured') ? 'unknown' : 'none';

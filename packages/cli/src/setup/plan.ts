@@ -1,6 +1,9 @@
 // Decides what `tserf setup` does. Everything here is pure.
 import { CommandError } from '@tserf/command';
 import type { SshAddress } from '@tserf/command/ssh';
+import { errorText } from '@tserf/core/internal';
+import { fingerprintOf, readKeyLine } from '@tserf/signing';
+import { type Grant, grantsOf } from '../init/grants.js';
 import type { ConfigFile } from '../setup-server/protocol.js';
 import { type Configuration, digestOf } from './configuration.js';
 import type { Facts, Membership } from './facts.js';
@@ -108,6 +111,30 @@ export function planServers(
     };
   });
   return plans.sort((a, b) => Number(a.needsPeer) - Number(b.needsPeer));
+}
+
+/**
+ * An existing cluster keeps its operators, so `-operator` may only repeat them.
+ *
+ * @param wanted The name of each key that is to have all roles.
+ */
+export function operatorProblems(cluster: Cluster, wanted: ReadonlyMap<string, string>): string[] {
+  let grants: Grant[];
+  try {
+    grants = grantsOf(cluster);
+  } catch (error) {
+    return [`${cluster.member.address}: cannot read its operators: ${errorText(error)}`];
+  }
+  const withAllRoles = grants
+    .filter(({ isAuthority, isRevoked }) => !isAuthority && !isRevoked)
+    .filter(({ roles }) => roles.includes('*@tserf') && !roles.some((role) => role.startsWith('!')))
+    .map(({ key }) => key);
+  return [...wanted].flatMap(([line, name]) => {
+    const key = fingerprintOf(readKeyLine(line));
+    return withAllRoles.includes(key)
+      ? []
+      : `${name} (${key}) does not have all roles in '${cluster.name}', and -operator cannot change an existing cluster (omit it, or use "tserf operators add")`;
+  });
 }
 
 /** Returns the kind of package that a server can install, such as `x64.deb`. */

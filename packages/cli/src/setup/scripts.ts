@@ -44,6 +44,7 @@ for key in $(agent grep -Eo '[A-Za-z0-9+/=]{24,}' /var/lib/tserf/keyring); do
   say key "$(echo "$key" | sha256sum)"
 done
 say operators "$(agent base64 -w 0 operators)"
+say revoked "$(agent base64 -w 0 revoked_keys)"
 say members "$(agent tserf members -status=alive -format=json -rpc-addr=/run/tserf/rpc.sock | base64 -w 0)"
 [ ! -e ${selfManagedFile} ] || [ ! -e ${selfManagedDropIn} ] || say self-managed yes
 for name in $(cat ${records.files}); do
@@ -97,6 +98,15 @@ fi
 /** Reads a `Request` from standard input, and sends a `Report`. */
 export const configureScript = `${lock}
 /usr/lib/tserf/node /usr/lib/tserf/node_modules/tserf/dist/bundle/configure-server.js 9<&-
+`;
+
+/** Sends a member's `bind` setting and the one in the argument, both as its agent resolves them. */
+export const bindScript = `report() {
+  settings=$(timeout 30 runuser -u tserf -- tserf config show -format=json "$2")
+  say "$1" "$(printf %s "$settings" | tr -d '\\n')"
+}
+report current /etc/tserf
+report wanted "-bind=$1"
 `;
 
 /** Sends a member's invitation, and its warnings about operators that were edited by hand. */

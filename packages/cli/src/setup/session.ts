@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { z } from '@tserf/agent/plugin';
 import { CommandError, failureText, printLine, showValue } from '@tserf/command';
 import type { SshAddress } from '@tserf/command/ssh';
 import { readJson } from '@tserf/core/internal';
@@ -8,7 +9,15 @@ import { type Facts, factsOf } from './facts.js';
 import { type SetupContext, systemPackagesOf } from './flags.js';
 import type { ServerPlan } from './plan.js';
 import { Remote } from './remote.js';
-import { configureScript, inspectScript, installScript, inviteScript } from './scripts.js';
+import {
+  bindScript,
+  configureScript,
+  inspectScript,
+  installScript,
+  inviteScript,
+} from './scripts.js';
+
+const shownConfigSchema = z.object({ settings: z.object({ bind: z.string() }) });
 
 /** The operations of one command on its servers. Each rejects with a `CommandError`. */
 export class Session {
@@ -38,6 +47,24 @@ export class Session {
       throw new CommandError(`cannot get an invitation from ${member}: ${failureText(cause)}`, {
         cause,
       });
+    }
+  }
+
+  /** Returns the address that a member is configured with, and the one that `bind` means there. */
+  async resolveBind(
+    member: SshAddress,
+    bind: string,
+  ): Promise<{ current: string; wanted: string }> {
+    try {
+      const messages = await this.#run(member, bindScript, [bind]);
+      const read = (key: string) => {
+        const shown = readJson(shownConfigSchema, messages.get(key)?.[0] ?? '');
+        if (shown === undefined) throw new CommandError('cannot read its configuration');
+        return shown.settings.bind;
+      };
+      return { current: read('current'), wanted: read('wanted') };
+    } catch (cause) {
+      throw new CommandError(`cannot check -bind on ${member}: ${failureText(cause)}`, { cause });
     }
   }
 

@@ -2,8 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { digestOf } from '../../src/setup/configuration.js';
 import { factsOf } from '../../src/setup/facts.js';
 import {
+  type Cluster,
   type ClusterWishes,
   clusterOf,
+  operatorProblems,
   planCluster,
   planServers,
   type Server,
@@ -109,6 +111,30 @@ test.each<[Said, string]>([
   [{ libc: 'glibc 2.17' }, 'has glibc 2.17'],
 ])('%j is unsupported', (said, reason) => {
   expect(fresh('a', said).facts.unsupported).toContain(reason);
+});
+
+describe('-operator for an existing cluster', () => {
+  const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJLOgscBNsIWUNWpYL2txMLYBPRpBZKcBNV8VXBuM+6r';
+  const admin = `ada namespaces="*@tserf" ${key}`;
+  const problems = (operators: string, revoked = '') =>
+    operatorProblems(
+      clusterOf(member('a', { operators: btoa(operators), revoked: btoa(revoked) })) as Cluster,
+      new Map([[key, 'ada']]),
+    );
+
+  test('may repeat a key that has all roles', () => {
+    expect(problems(admin)).toEqual([]);
+  });
+
+  test.each([
+    ['commented out', `# ${admin}`, ''],
+    ['limited', admin.replace('*', 'exec'), ''],
+    ['revoked', admin, key],
+  ])('is refused if the key is %s', (_, operators, revoked) => {
+    expect(problems(operators, revoked)).toEqual([
+      expect.stringContaining('does not have all roles'),
+    ]);
+  });
 });
 
 describe('the summary', () => {
