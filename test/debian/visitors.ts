@@ -6,6 +6,9 @@ import { siteName } from './site.ts';
 const everyMs = 50;
 const timeoutMs = 60_000;
 
+/** Without a limit, requests would pile up on a busy machine until they time out. */
+const pendingLimit = 4;
+
 /**
  * Uses the `notes` app over HTTPS until stopped. Two out of five requests add a note. Requests are
  * never retried.
@@ -61,6 +64,7 @@ export class Visitors {
         .finally(() => this.#pending.delete(visit));
       this.#pending.set(visit, finished);
       await sleep(everyMs);
+      if (this.#pending.size >= pendingLimit) await Promise.race(this.#pending.values());
     }
     await this.settle();
   }
