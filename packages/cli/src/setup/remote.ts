@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createInterface } from 'node:readline';
 import { CommandError, type Io, printLine } from '@tserf/command';
 import { type SshAddress, sshArguments } from '@tserf/command/ssh';
 import { errorText, shellWord } from '@tserf/core/internal';
@@ -24,12 +23,12 @@ const shownLines = 15;
 /** Without these, a server that drops packets would hold up the command for minutes, or forever. */
 const timeouts = ['-oConnectTimeout=30', '-oServerAliveInterval=15'];
 
-/** Every script starts with this. */
+/** Every script starts with this. A value may come from the agent, and must not start a message. */
 const prelude = `set -eu
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
 umask 022
 cd /
-say() { printf '%s\\n' "${messagePrefix}$*"; }
+say() { printf '%s\\n' "${messagePrefix}$(printf %s "$*" | tr '\\n' ' ')"; }
 echo
 say root yes
 `;
@@ -93,12 +92,7 @@ export class Remote {
 
     const messages = new Map<string, string[]>();
     const others: string[] = [];
-    let outputBytes = 0;
-    ssh.stdout.on('data', (chunk: Buffer) => {
-      outputBytes += chunk.length;
-      if (outputBytes > outputLimitBytes) ssh.kill();
-    });
-    createInterface({ input: ssh.stdout }).on('line', (line) => {
+    const readLine = (line: string) => {
       if (line.startsWith(messagePrefix)) {
         const [key = '', ...rest] = line.slice(messagePrefix.length).split(' ');
         const values = messages.get(key) ?? [];
@@ -106,7 +100,18 @@ export class Remote {
         messages.set(key, values);
         if (key === 'progress') onProgress?.(rest.join(' '));
       } else if (line !== '') others.push(line);
+    };
+    let outputBytes = 0;
+    let unfinished = '';
+    ssh.stdout.setEncoding('utf8').on('data', (chunk: string) => {
+      outputBytes += Buffer.byteLength(chunk);
+      if (outputBytes > outputLimitBytes) ssh.kill();
+      // `readline` also splits at characters that `say` lets through.
+      const lines = (unfinished + chunk).split('\n');
+      unfinished = lines.pop() ?? '';
+      for (const line of lines) readLine(line);
     });
+    ssh.stdout.on('end', () => readLine(unfinished));
     const [code, signal] = await once(ssh, 'close').catch((cause) => {
       throw new CommandError(`cannot run ssh: ${errorText(cause)} (install the OpenSSH client)`, {
         cause,

@@ -32,8 +32,8 @@ login=$(printenv SUDO_USER || echo root)
 [ -e ${records.unfinished} ] || ! systemctl is-active tserf || say running yes
 [ -d /etc/tserf ] || exit 0
 
-# The agent may have planted links in its directories.
-agent() { timeout 30 runuser -u tserf -- "$@"; }
+# The agent may have planted links in its directories, and could pass off an error as a message.
+agent() { timeout 30 runuser -u tserf -- "$@" 2>/dev/null 9<&-; }
 cd /etc/tserf
 say cluster "$(agent sed -n 's/^trust_domain: *//p' agent.yaml)"
 for name in *.yaml *.yml *.json; do
