@@ -7,6 +7,7 @@ import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { noHolderText } from '../protocol/content.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
+import { isTentative } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
@@ -391,7 +392,9 @@ export class Rollout {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);
     }
-    this.#noteDowntime(nodes);
+    this.#noteDowntime(
+      nodes.filter(({ impact }) => action.type !== 'prepare' || !isTentative(impact)),
+    );
     // Persist before notifying the nodes, so that a restarted coordinator knows which of them may
     // be out of service.
     if (action.type !== 'prepare') await this.#save();

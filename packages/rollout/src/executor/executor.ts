@@ -19,7 +19,7 @@ import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { type Attempt, ChangeJournal } from './journal.js';
 import { migrate, recoveredOutcome } from './migrate.js';
-import { foreseeImpact } from './overlap.js';
+import { foreseeImpact, type WaitingStep } from './overlap.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
 import { type ChangeContext, ResourceChanger } from './resource-changer.js';
 
@@ -242,12 +242,15 @@ export class Executor {
   }
 
   /** Predicts what applying a spec, or going back from it, would do to the service. */
-  async impactOf(spec: Spec, { isGoingBack = false } = {}): Promise<Impact> {
+  async impactOf(
+    spec: Spec,
+    { isGoingBack, waiting }: { isGoingBack?: boolean; waiting?: WaitingStep | undefined } = {},
+  ): Promise<Impact> {
     const owner = this.#restartedOwner(spec);
-    if (owner !== undefined) return foreseeImpact(this.#host, owner.name, owner.installed);
+    if (owner !== undefined) return foreseeImpact(this.#host, owner.name, owner.installed, waiting);
     const back = this.actual?.id === spec.id ? this.#journal.before : this.actual;
     const forward = spec.isRestart ? this.installed : spec;
-    return foreseeImpact(this.#host, this.name, isGoingBack ? back : forward);
+    return foreseeImpact(this.#host, this.name, isGoingBack ? back : forward, waiting);
   }
 
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
@@ -496,12 +499,9 @@ export class Executor {
       attempt: task.attempt,
       mustOverlap: task.mustOverlap ?? false,
       drain: task.drain,
-      signal: task.aborter.signal,
+      ...stepOf(task),
       sources: task.sources ?? [],
       isReconciling: task.attempt?.step === undefined,
-      enter(phase) {
-        task.phase = clipReason(phase);
-      },
       setSwitching: async (isSwitching) => {
         if (!isSwitching) await this.condition.update();
         this.integrity.beginChange();
@@ -515,7 +515,8 @@ export class Executor {
    * Logs a task's outcome, updates the backoff, and records the outcome for the coordinator to
    * poll.
    */
-  async #settle({ spec, attempt }: Task, error: StepError | undefined): Promise<void> {
+  async #settle(task: Task, error: StepError | undefined): Promise<void> {
+    const { spec, attempt } = task;
     const { log } = this.#host;
     const admission = this.#admission;
     const step = attempt?.specId === admission?.spec.id ? attempt?.step : undefined;
@@ -533,15 +534,16 @@ export class Executor {
       if (spec !== undefined) await this.#parts.verifier.record(spec, 'failed', error.message);
     }
     if (step === undefined || admission === undefined) return;
-    const outcome = outcomeOf(error, await this.#aftermath(admission.spec, step));
+    const waiting = error === undefined ? stepOf(task) : undefined;
+    const outcome = outcomeOf(error, await this.#aftermath(admission.spec, step, waiting));
     // A later admission has taken over the file.
     if (this.#admission === admission) await admission.record(step, outcome);
   }
 
   /** Never rejects, because the step must get its outcome. */
-  async #aftermath(spec: Spec, step: StepName): Promise<Aftermath> {
+  async #aftermath(spec: Spec, step: StepName, waiting?: WaitingStep): Promise<Aftermath> {
     if (step === 'migrate') return {};
-    if (step === 'prepare') return { impact: await this.impactOf(spec) };
+    if (step === 'prepare') return { impact: await this.impactOf(spec, { waiting }) };
     const affected = this.#affectedBy(spec);
     const resource = this.#host.resource(affected.name);
     const doubtOf = (error: unknown) => `cannot tell whether the traffic moved: ${reasonOf(error)}`;
@@ -600,6 +602,15 @@ export class Executor {
       this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
+}
+
+function stepOf(task: Task): WaitingStep {
+  return {
+    signal: task.aborter.signal,
+    enter(phase) {
+      task.phase = clipReason(phase);
+    },
+  };
 }
 
 async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {

@@ -13,18 +13,41 @@ import type { PendingChange } from './journal.js';
 type OverlapPlan =
   | { readonly ports: NonNullable<PendingChange['ports']> }
   /** There is no obstacle to name if the resource can never overlap, or has no visitors. */
-  | { readonly ports?: undefined; readonly obstacle?: string };
+  | { readonly ports?: undefined; readonly obstacle?: string; readonly isTentative?: boolean };
+
+/** A step that has the time to wait for its load balancers. */
+export type WaitingStep = Pick<EngineStep, 'enter' | 'signal'>;
 
 const pollMs = 100;
 
-/** How long the load balancers have to move to another port. */
+/** How long the load balancers have to confirm a port. */
 const moveLimitMs = 15_000;
 
 /** For this long after its start, an agent may not have heard of its load balancers. */
 const discoveryMs = 30_000;
 
-/** Decides whether a version would start beside the running one. Takes at most 1.5 s. */
+/**
+ * Decides whether a version would start beside the running one. Takes at most 1.5 s, unless it has a
+ * step. It then waits for a load balancer that is starting or busy, until the step is aborted.
+ */
 export async function planOverlap(
+  host: RolloutHost,
+  resource: ManagedResource,
+  spec: Spec | undefined,
+  step?: WaitingStep,
+): Promise<OverlapPlan> {
+  const untilMs = host.nowMs() + moveLimitMs;
+  for (;;) {
+    const plan = await planNow(host, resource, spec);
+    if (plan.ports !== undefined || !plan.isTentative) return plan;
+    if (step === undefined || step.signal.aborted || host.signal.aborted) return plan;
+    if (host.nowMs() >= untilMs) return { ...plan, isTentative: false };
+    step.enter('waiting for the load balancer');
+    await host.pause(pollMs);
+  }
+}
+
+async function planNow(
   host: RolloutHost,
   resource: ManagedResource,
   spec: Spec | undefined,
@@ -35,14 +58,16 @@ export async function planOverlap(
   const [routing, plan] = await Promise.all([host.routing(service), overlap.plan(spec)]);
   if (routing.isUnused) return {};
   const obstacle = routingObstacle(routing);
-  if (obstacle !== undefined) return { obstacle };
+  const isUnconfirmed = routing.port?.state === 'unknown' || routing.port?.state === 'moving';
+  if (obstacle !== undefined) return { obstacle, isTentative: isUnconfirmed && 'port' in plan };
   if ('obstacle' in plan) return plan;
   return from === undefined ? {} : { ports: { from, to: plan.port } };
 }
 
 export function impactOf({ drainMs }: ManagedResource, plan: OverlapPlan): Impact {
   if (plan.ports !== undefined) return { type: 'overlap' };
-  if (plan.obstacle !== undefined) return { type: 'restart', obstacle: clipReason(plan.obstacle) };
+  if (plan.obstacle !== undefined)
+    return { type: 'restart', obstacle: clipReason(plan.obstacle), isTentative: plan.isTentative };
   return { type: drainMs === undefined ? 'unknown' : 'restart' };
 }
 
@@ -51,10 +76,12 @@ export async function foreseeImpact(
   host: RolloutHost,
   name: string,
   spec: Spec | undefined,
+  step?: WaitingStep,
 ): Promise<Impact> {
   try {
     const resource = host.resource(name);
-    if (resource !== undefined) return impactOf(resource, await planOverlap(host, resource, spec));
+    if (resource !== undefined)
+      return impactOf(resource, await planOverlap(host, resource, spec, step));
   } catch (error) {
     // The change itself will run into the same error, and report it.
     host.log.debug(`${name}: cannot plan the change: ${reasonOf(error)}`);

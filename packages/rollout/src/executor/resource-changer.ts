@@ -152,8 +152,12 @@ export class ResourceChanger {
 
   /** Lets the versions overlap if they can. */
   async #planned(pending: PendingChange, change: ChangeContext): Promise<PendingChange> {
-    const plan = await planOverlap(this.#host, change.resource, pending.spec);
+    // Any other step belongs to a rollout that already expects a restart.
+    const waiting = change.mustOverlap || change.isReconciling ? change : undefined;
+    const plan = await planOverlap(this.#host, change.resource, pending.spec, waiting);
     if (plan.ports !== undefined) return { ...pending, phase: 'spare', ports: plan.ports };
+    // A step that was declined would be sent again.
+    if (change.signal.aborted) throw new HaltedError('untouched');
     if (change.mustOverlap) throw new DeclinedError(impactOf(change.resource, plan));
     return pending;
   }

@@ -13,6 +13,7 @@ async function overlapping(size: number) {
   const app = web[0].service();
   const executor = () => web[0].agent?.engines.get('deploy')?.parts.executors.find('shop');
   const phases = {
+    plan: () => executor()?.phase === 'waiting for the load balancer',
     spare: () => app.spare !== undefined,
     activate: () => app.spare?.isFit,
     move: () => executor()?.phase === 'moving the traffic',
@@ -118,6 +119,49 @@ describe('the only node', () => {
     await expectNoOutage();
     expect((await rollout).end?.reason).toContain('the traffic did not move');
     expect(app).toMatchObject({ spare: undefined, installed: { deploy: '1' } });
+  });
+
+  test.for(['admit', 'prepare', 'apply'])(
+    'waits for a balancer that is briefly silent at %s',
+    async (moment) => {
+      const { world, clock, begin, pool, expectNoOutage } = await overlapping(1);
+      world.network.drops = ({ name, input }) => {
+        if ((input['step'] ?? name) !== moment) return false;
+        world.network.drops = () => false;
+        pool.become('silent');
+        clock.after(10 * second, () => pool.become('following'));
+        return false;
+      };
+
+      const rollout = begin('shop', '2');
+
+      await expectNoOutage();
+      const { end, downtime } = await rollout;
+      expect([end?.result, downtime, pool.moves]).toEqual(['succeeded', undefined, ['2']]);
+    },
+  );
+
+  test('announces a restart if its balancer stays silent', async () => {
+    const { deploy, pool, app } = await overlapping(1);
+    pool.become('silent');
+
+    expect((await deploy('2')).downtime).toContain('because proxy on lb is silent');
+    expect(app.started).toEqual(['1', '2']);
+  });
+
+  test('is left untouched by a cancel while it waits for its balancer', async () => {
+    const { world, client, latest, pool, app, reach } = await overlapping(1);
+    world.network.drops = (query) => {
+      if (isApply(query)) pool.become('silent');
+      return false;
+    };
+    const rollout = await world.finish(client.update('shop', '2'));
+    await reach('plan');
+
+    void client.operator.control('cancel', 'shop', rollout);
+
+    await world.until(() => latest()?.end, 10 * second);
+    expect([latest()?.end?.result, app.started]).toEqual(['canceled', ['1']]);
   });
 
   test('runs both versions while its balancer is silent, even across a restart', async () => {
