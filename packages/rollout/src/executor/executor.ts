@@ -286,8 +286,9 @@ export class Executor {
     if (running !== undefined) await orTimeout(this.#host, pollWaitMs, running.finished);
     const task = this.#taskOf(rollout, step);
     if (task !== undefined) {
-      const isWatched = this.#affectedBy(task.spec).#changer.watching === 'steady';
-      return { status: 'running', phase: task.phase, isWatched };
+      const { watching, spare } = this.#affectedBy(task.spec).#changer;
+      const phase = spare.phase ?? task.phase;
+      return { status: 'running', phase, isWatched: watching === 'steady' };
     }
     const admission = this.#admission?.spec.id === rollout ? this.#admission : undefined;
     return (

@@ -93,6 +93,8 @@ export async function foreseeImpact(
 export class Spare {
   /** Why the spare is still running after a change. */
   problem: string | undefined;
+  /** Set while the spare drains and stops, which holds up the next change. */
+  phase: string | undefined;
   readonly #host: RolloutHost;
   readonly #createdMs: number;
   /** When the spare last got a new request. Undefined if it may still get some. */
@@ -162,6 +164,7 @@ export class Spare {
     } catch (error) {
       this.problem = `cannot stop its spare instance: ${reasonOf(error)}`;
     }
+    this.phase = undefined;
   }
 
   /** Says why the spare may still get new requests, if it may. */
@@ -188,6 +191,7 @@ export class Spare {
     if (overlap?.spare === undefined) return undefined;
     const leftover = await this.leftover(resource);
     if (leftover !== undefined) return leftover;
+    this.phase = 'waiting for the previous process to stop';
     const usedMs = this.#lastUsedMs;
     const leftMs = typeof usedMs === 'number' ? usedMs + drainMs - host.nowMs() : 0;
     if (leftMs > 0) await pauseStep(host, leftMs, host.signal);

@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { minute, second } from './world/clock.js';
-import { runningCluster } from './world/cluster.js';
+import { runningCluster, setWaits } from './world/cluster.js';
 import type { Query } from './world/network.js';
 import type { Pool } from './world/pool.js';
 
@@ -162,6 +162,17 @@ describe('the only node', () => {
 
     await world.until(() => latest()?.end, 10 * second);
     expect([latest()?.end?.result, app.started]).toEqual(['canceled', ['1']]);
+  });
+
+  test('says so while the previous process holds up the next change', async () => {
+    const { clock, web, deploy, begin, latest } = await overlapping(1);
+    setWaits(web, { drainMs: minute });
+    await deploy('2');
+
+    void begin('shop', '3');
+    await clock.run(20 * second);
+
+    expect(latest()?.nodes[0]?.phase).toBe('waiting for the previous process to stop');
   });
 
   test('runs both versions while its balancer is silent, even across a restart', async () => {
