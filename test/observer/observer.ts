@@ -5,6 +5,7 @@ import { argumentsOf, balancerNode, type Episode, isRollout } from './episode.ts
 import { desiredOn, isSound, type Model, modelAfter, modelOf } from './model.ts';
 import { Recorder } from './recorder.ts';
 import type { Site } from './site.ts';
+import { storyOf } from './story.ts';
 import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
 import { provingOutageMs, settledForMs, settlingLimitMs } from './timing.ts';
 
@@ -34,7 +35,8 @@ export class Observer {
     await this.#site.start();
     this.#recorder.start();
     await this.play({ command: { type: 'deploy', version: 'v0' } });
-    if (!isSound(modelOf(this.timeline))) throw new Error('the first deploy failed');
+    if (!isSound(modelOf(this.timeline)))
+      throw new Error(`the first deploy failed:\n${storyOf(this.timeline)}`);
   }
 
   /** Plays an episode, and returns all violations so far. */

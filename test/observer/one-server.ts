@@ -49,12 +49,13 @@ export class OneServer implements Site {
   async start(): Promise<void> {
     await buildRelease(`${process.arch}.deb`);
     await this.#machines.add(server);
+    const shop = { ...appTiming, health: { http: '/', every: healthInterval } };
     const config = {
       rpc_addr: '0.0.0.0:7373',
       rpc_anonymous: 'all',
       operators: '/opt/operators',
       handlers: [
-        { use: '@tserf/handlers/deploy', with: { apps: { shop: appTiming } } },
+        { use: '@tserf/handlers/deploy', with: { apps: { shop } } },
         { use: '@tserf/handlers/caddy', with: { sites: { [`http://${domain}`]: 'shop' } } },
       ],
     };
@@ -95,7 +96,6 @@ export class OneServer implements Site {
     const app = `/usr/lib/tserf/node shop.mjs ${server} ${this.#host} $PORT`;
     const definition = {
       run: `sleep ${bootSeconds} && test ! -e ${appFault} && ${app}`,
-      health: { http: '/', every: healthInterval },
     };
     writeFileSync(join(dir, 'tserf.yaml'), JSON.stringify(definition));
     return dir;

@@ -7,10 +7,7 @@ import { storyOf } from './story.ts';
 export function testScripts(layout: string): void {
   const { createSite, scripts } = layoutNamed(layout);
   for (const [name, episodes] of Object.entries(scripts))
-    test(`${layout}: tserf tells the truth when ${name}`, { timeout: 900_000 }, async ({
-      expect,
-      onTestFinished,
-    }) => {
+    test(`${layout}: tserf tells the truth when ${name}`, async ({ expect, onTestFinished }) => {
       const observer = new Observer(createSite());
       const { timeline } = observer;
       onTestFinished(() => observer.close());
