@@ -1,4 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
@@ -399,7 +400,9 @@ export class TestHandler {
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);
     this.#allowExit();
-    if (this.#tempDir !== undefined) rmSync(this.#tempDir, { recursive: true, force: true });
+    if (this.#tempDir === undefined) return;
+    // Retry, because a state file may still be being saved.
+    await rm(this.#tempDir, { recursive: true, force: true, maxRetries: 5 });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
