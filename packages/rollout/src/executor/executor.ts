@@ -11,7 +11,6 @@ import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, type Aftermath, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
-import { Drain } from './balancer-waits.js';
 import { DeclinedError, HaltedError } from './change-errors.js';
 import { failingCompanion } from './companions.js';
 import { Condition, type ConditionParts } from './condition.js';
@@ -22,6 +21,7 @@ import { migrate, recoveredOutcome } from './migrate.js';
 import { foreseeImpact, type WaitingStep } from './overlap.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
 import { type ChangeContext, ResourceChanger } from './resource-changer.js';
+import { stepOf, type Task, TaskRunner } from './task-runner.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
 const pollWaitMs = 500;
@@ -32,28 +32,6 @@ export interface ExecutorParts extends ConditionParts {
   open(resource: string): Executor;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
   publish(): Promise<void>;
-}
-
-interface TaskOptions {
-  readonly spec?: Spec | undefined;
-  readonly attempt?: Attempt | undefined;
-  /**
-   * Whether the task only prepares a version. Such a task changes nothing that is in use, so it can
-   * be aborted.
-   */
-  readonly isPreparing?: boolean;
-  readonly sources?: readonly string[];
-  readonly mustOverlap?: boolean | undefined;
-}
-
-interface Task extends TaskOptions {
-  /** Whether the service had no release before the task. */
-  readonly awaitsRelease: boolean;
-  readonly drain: Drain;
-  phase: string | undefined;
-  readonly aborter: AbortController;
-  /** Resolves to whether the task succeeded. */
-  readonly finished: Promise<boolean>;
 }
 
 /**
@@ -71,11 +49,8 @@ export class Executor {
   readonly #host: RolloutHost;
   readonly #journal: ChangeJournal;
   readonly #changer: ResourceChanger;
+  readonly #tasks: TaskRunner;
   #admission: Admission | undefined;
-  #task: Task | undefined;
-  #isTidying = false;
-  /** Resolves when the most recent task has finished, including its cleanup. */
-  #last: Promise<void> = Promise.resolve();
 
   constructor(name: string, parts: ExecutorParts) {
     this.name = name;
@@ -89,6 +64,16 @@ export class Executor {
       this.condition.activity === 'idle' ? this.actual : undefined,
     );
     this.condition = new Condition(name, parts, this.#journal, this.#changer, this.integrity);
+    this.#tasks = new TaskRunner(name, {
+      host: parts.host,
+      journal: this.#journal,
+      changer: this.#changer,
+      condition: this.condition,
+      integrity: this.integrity,
+      publish: () => parts.publish(),
+      settle: (task, error) => this.#settle(task, error),
+      prune: () => this.#prune(),
+    });
   }
 
   /**
@@ -98,7 +83,7 @@ export class Executor {
   start(): void {
     this.#recoverMigration();
     this.#resume();
-    void this.#last.then(() => this.integrity.open());
+    void this.#tasks.last.then(() => this.integrity.open());
   }
 
   /**
@@ -119,7 +104,7 @@ export class Executor {
     const spec = [...this.specs, this.#admission?.spec, this.desired].find(
       (each) => each?.id === attempt?.specId,
     );
-    void this.#run({ spec, attempt }, async (change) => {
+    void this.#tasks.run({ spec, attempt }, async (change) => {
       await this.#changer.resume(change);
       if (spec !== undefined && attempt?.step !== 'undo')
         await this.#parts.verifier.record(spec, 'succeeded');
@@ -129,12 +114,7 @@ export class Executor {
 
   /** Stops a spare instance that a change has left running, unless the executor is busy. */
   tidyUp(): void {
-    if (this.isRunning || this.#isTidying) return;
-    this.#isTidying = true;
-    this.#last = this.#last.then(async () => {
-      await this.#stopSpare();
-      this.#isTidying = false;
-    });
+    this.#tasks.tidyUp();
   }
 
   /**
@@ -173,16 +153,16 @@ export class Executor {
   }
 
   get isRunning(): boolean {
-    return this.#task !== undefined;
+    return this.#tasks.current !== undefined;
   }
 
   get isMigrating(): boolean {
-    return this.#task?.attempt?.step === 'migrate';
+    return this.#tasks.current?.attempt?.step === 'migrate';
   }
 
   /** What the running task is doing. */
   get phase(): string | undefined {
-    return this.#task && (this.#task.phase ?? 'changing');
+    return this.#tasks.current && (this.#tasks.current.phase ?? 'changing');
   }
 
   /**
@@ -216,7 +196,8 @@ export class Executor {
   async admit(spec: Spec): Promise<void> {
     this.#abortPreparation();
     // The earlier rollout has lost its lease, so no one can cancel it anymore.
-    if (!spec.isRestart && !isSame(spec, this.#task?.spec)) this.#haltTask('halt-unless-serving');
+    if (!spec.isRestart && !isSame(spec, this.#tasks.current?.spec))
+      this.#haltTask('halt-unless-serving');
     const file = this.#parts.files.admissions.file(this.name);
     this.#admission = new Admission(this.#host, file, spec);
     await this.#admission.save();
@@ -227,7 +208,7 @@ export class Executor {
    * runs to completion.
    */
   async finishRollout(): Promise<void> {
-    if (this.#task?.attempt?.step !== undefined) this.#abortPreparation();
+    if (this.#tasks.current?.attempt?.step !== undefined) this.#abortPreparation();
     await this.#admission?.finish();
   }
 
@@ -263,7 +244,7 @@ export class Executor {
     if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
     this.#admission?.declined.delete(step);
-    void this.#run({ spec, attempt, isPreparing, sources, mustOverlap }, (change) => {
+    void this.#tasks.run({ spec, attempt, isPreparing, sources, mustOverlap }, (change) => {
       if (owner === undefined) return this.#perform(step, spec, change, failure);
       // A change that resumes after a crash must not count as the whole step, because the owner
       // has not been restarted by then.
@@ -305,7 +286,9 @@ export class Executor {
    */
   reconcile(spec: Spec, step: 'prepare' | 'apply', { mustOverlap = false } = {}): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
-    return this.#run({ ...options, mustOverlap }, (change) => this.#perform(step, spec, change));
+    return this.#tasks.run({ ...options, mustOverlap }, (change) =>
+      this.#perform(step, spec, change),
+    );
   }
 
   /**
@@ -314,7 +297,7 @@ export class Executor {
    */
   async refresh(actual: Spec, { mustOverlap = false } = {}): Promise<StepError | undefined> {
     let error: StepError | undefined;
-    await this.#run({ mustOverlap }, (change) =>
+    await this.#tasks.run({ mustOverlap }, (change) =>
       this.#changer.apply(actual, change).catch((cause) => {
         error = stepError(cause);
         throw error;
@@ -330,14 +313,14 @@ export class Executor {
 
   /** Undoes an installed version that was never committed. The executor must be idle. */
   discard(): Promise<boolean> {
-    return this.#run({}, (change) => this.#changer.discard(change));
+    return this.#tasks.run({}, (change) => this.#changer.discard(change));
   }
 
   /**
    * Stops managing the resource, leaving the installed version in place. The executor must be idle.
    */
   forget(spec: Spec): Promise<boolean> {
-    return this.#run({}, async () => {
+    return this.#tasks.run({}, async () => {
       this.#admission = undefined;
       await this.#journal.forget();
       await this.#parts.verifier.record(spec, 'succeeded', 'forget');
@@ -350,7 +333,7 @@ export class Executor {
    */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.stateProblem !== undefined) throw new StepError(this.stateProblem);
-    await this.#runOrThrow(async (change) => {
+    await this.#tasks.runOrThrow(async (change) => {
       this.#admission = undefined;
       this.condition.isRemoving = true;
       await this.#parts.publish();
@@ -360,18 +343,18 @@ export class Executor {
 
   /** Call this after aborting the host's signal. Resolves once the executor is idle. */
   async stop(): Promise<void> {
-    await this.#last;
+    await this.#tasks.last;
     await this.integrity.close();
   }
 
   /** Lets a step of an auxiliary resource restart the installed version, if any. */
   #asOwner({ enter, signal, mustOverlap }: ChangeContext, failure: string | undefined): Owner {
     const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
-      while (this.isRunning && !this.#host.signal.aborted) await this.#last;
+      while (this.isRunning && !this.#host.signal.aborted) await this.#tasks.last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
-      await this.#runOrThrow((change) =>
+      await this.#tasks.runOrThrow((change) =>
         work(installed, { ...change, enter, signal, mustOverlap, isReconciling: false }),
       );
     };
@@ -383,17 +366,6 @@ export class Executor {
         }),
       failure: () => lateFailure(this.#host, this.name, failure),
     };
-  }
-
-  async #runOrThrow(work: (change: ChangeContext) => Promise<void>): Promise<void> {
-    let failure: unknown = new StepError('the plugin was stopped');
-    const isDone = await this.#run({}, (change) =>
-      work(change).catch((error) => {
-        failure = error;
-        throw error;
-      }),
-    );
-    if (!isDone) throw failure;
   }
 
   async #perform(
@@ -437,79 +409,6 @@ export class Executor {
         await this.#changer.undo(change);
         return verifier.record(spec, 'failed', 'undone, because the rollout did not succeed');
     }
-  }
-
-  #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const { awaitsRelease, availability } = this.condition;
-    const drain = new Drain(this.#host, availability);
-    const aborter = new AbortController();
-    const finished = this.#last.then(() => this.#execute(task, work));
-    const task: Task = { ...options, awaitsRelease, drain, phase: undefined, aborter, finished };
-    this.#task = task;
-    if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
-    // Make the next task wait for the cleanup too, because operations on a resource must not
-    // overlap.
-    this.#last = finished.then(async (isDone) => {
-      if (isDone) await this.#prune();
-      await this.#stopSpare();
-    });
-    return finished;
-  }
-
-  /** Runs a task. Never rejects. */
-  async #execute(task: Task, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const host = this.#host;
-    const before = this.actual;
-    const stop = () => task.aborter.abort();
-    host.signal.addEventListener('abort', stop);
-    let error: StepError | undefined;
-    try {
-      host.signal.throwIfAborted();
-      await this.#parts.publish();
-      await work(this.#contextOf(task));
-    } catch (cause) {
-      error = stepError(cause);
-    }
-    host.signal.removeEventListener('abort', stop);
-    // The plugin is stopping. It will resume the change when it next starts, and the node stays
-    // drained until then.
-    if (host.signal.aborted) return false;
-
-    if (!isSame(before, this.actual))
-      host.log.info(`${this.name}: changed to ${this.actual?.version ?? 'no version'}`);
-    // A resource's getters may throw. The task must end anyway, because later tasks wait for it,
-    // and reconciliation publishes the state again.
-    const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
-    await this.condition.update().catch(log);
-    this.condition.activity = 'idle';
-    this.condition.isRemoving = false;
-    await this.#parts.publish().catch(log);
-    this.#changer.downtime.clear();
-    const isDropped = task.isPreparing && task.aborter.signal.aborted;
-    if (!isDropped) await this.#settle(task, error).catch(log);
-    this.#task = undefined;
-    return error === undefined && !isDropped;
-  }
-
-  #contextOf(task: Task): ChangeContext {
-    const resource = this.#host.resource(this.name);
-    if (resource === undefined) throw new StepError(this.#host.whyMissing(this.name));
-    return {
-      resource,
-      awaitsRelease: task.awaitsRelease,
-      attempt: task.attempt,
-      mustOverlap: task.mustOverlap ?? false,
-      drain: task.drain,
-      ...stepOf(task),
-      sources: task.sources ?? [],
-      isReconciling: task.attempt?.step === undefined,
-      setSwitching: async (isSwitching) => {
-        if (!isSwitching) await this.condition.update();
-        this.integrity.beginChange();
-        this.condition.activity = isSwitching ? 'switching' : 'changing';
-        await this.#parts.publish();
-      },
-    };
   }
 
   /**
@@ -560,8 +459,8 @@ export class Executor {
   }
 
   #taskOf(rollout: string, step: StepName): Task | undefined {
-    const attempt = this.#task?.attempt;
-    return attempt?.specId === rollout && attempt.step === step ? this.#task : undefined;
+    const attempt = this.#tasks.current?.attempt;
+    return attempt?.specId === rollout && attempt.step === step ? this.#tasks.current : undefined;
   }
 
   #restartedOwner(spec: Spec | undefined): Executor | undefined {
@@ -575,20 +474,14 @@ export class Executor {
   }
 
   #haltTask(type: HaltType): void {
-    const task = this.#task;
+    const task = this.#tasks.current;
     if (task?.attempt?.step !== 'apply') return;
     const { isCostlyToHalt } = this.#affectedBy(task.spec).#changer;
     if (type === 'halt' || !isCostlyToHalt) task.aborter.abort();
   }
 
   #abortPreparation(): void {
-    if (this.#task?.isPreparing) this.#task.aborter.abort();
-  }
-
-  async #stopSpare(): Promise<void> {
-    const { pending, problem } = this.#journal;
-    if (this.#host.signal.aborted || (pending ?? problem) !== undefined) return;
-    await this.#changer.spare.stopIfUnused(this.#host.resource(this.name));
+    if (this.#tasks.current?.isPreparing) this.#tasks.current.aborter.abort();
   }
 
   async #prune(): Promise<void> {
@@ -603,15 +496,6 @@ export class Executor {
       this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
-}
-
-function stepOf(task: Task): WaitingStep {
-  return {
-    signal: task.aborter.signal,
-    enter(phase) {
-      task.phase = clipReason(phase);
-    },
-  };
 }
 
 async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {

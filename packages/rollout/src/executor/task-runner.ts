@@ -1,0 +1,185 @@
+import { reasonOf } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
+import { clipReason } from '../protocol/limits.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+import { StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+import { Drain } from './balancer-waits.js';
+import type { Condition } from './condition.js';
+import type { Integrity } from './integrity.js';
+import type { Attempt, ChangeJournal } from './journal.js';
+import type { WaitingStep } from './overlap.js';
+import type { ChangeContext, ResourceChanger } from './resource-changer.js';
+
+interface TaskOptions {
+  readonly spec?: Spec | undefined;
+  readonly attempt?: Attempt | undefined;
+  /**
+   * Whether the task only prepares a version. Such a task changes nothing that is in use, so it can
+   * be aborted.
+   */
+  readonly isPreparing?: boolean;
+  readonly sources?: readonly string[];
+  readonly mustOverlap?: boolean | undefined;
+}
+
+export interface Task extends TaskOptions {
+  /** Whether the service had no release before the task. */
+  readonly awaitsRelease: boolean;
+  readonly drain: Drain;
+  phase: string | undefined;
+  readonly aborter: AbortController;
+  /** Resolves to whether the task succeeded. */
+  readonly finished: Promise<boolean>;
+}
+
+interface RunnerParts {
+  readonly host: RolloutHost;
+  readonly journal: ChangeJournal;
+  readonly changer: ResourceChanger;
+  readonly condition: Condition;
+  readonly integrity: Integrity;
+  /** Tells the cluster the state of the service. */
+  publish(): Promise<void>;
+  /** Records the outcome of a task, which is still the current one. */
+  settle(task: Task, error: StepError | undefined): Promise<void>;
+  /** Deletes old versions after a task has succeeded. Never rejects. */
+  prune(): Promise<void>;
+}
+
+/** Runs the tasks of one resource in turn, and publishes its state before and after each. */
+export class TaskRunner {
+  readonly #name: string;
+  readonly #parts: RunnerParts;
+  #current: Task | undefined;
+  #isTidying = false;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(name: string, parts: RunnerParts) {
+    this.#name = name;
+    this.#parts = parts;
+  }
+
+  get current(): Task | undefined {
+    return this.#current;
+  }
+
+  /** Resolves when the most recent task has finished, including its cleanup. */
+  get last(): Promise<void> {
+    return this.#last;
+  }
+
+  /** Starts a task after the cleanup of the previous one. Resolves to whether it succeeded. */
+  run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
+    const { host, condition } = this.#parts;
+    const { awaitsRelease, availability } = condition;
+    const drain = new Drain(host, availability);
+    const aborter = new AbortController();
+    const finished = this.#last.then(() => this.#execute(task, work));
+    const task: Task = { ...options, awaitsRelease, drain, phase: undefined, aborter, finished };
+    this.#current = task;
+    if (!task.isPreparing && task.attempt?.step !== 'migrate') condition.activity = 'changing';
+    // Make the next task wait for the cleanup too, because operations on a resource must not
+    // overlap.
+    this.#last = finished.then(async (isDone) => {
+      if (isDone) await this.#parts.prune();
+      await this.#stopSpare();
+    });
+    return finished;
+  }
+
+  /** Runs a task that belongs to no rollout, and rejects with its error. */
+  async runOrThrow(work: (change: ChangeContext) => Promise<void>): Promise<void> {
+    let failure: unknown = new StepError('the plugin was stopped');
+    const isDone = await this.run({}, (change) =>
+      work(change).catch((error) => {
+        failure = error;
+        throw error;
+      }),
+    );
+    if (!isDone) throw failure;
+  }
+
+  /** Stops a spare instance that a change has left running, unless a task is running. */
+  tidyUp(): void {
+    if (this.#current !== undefined || this.#isTidying) return;
+    this.#isTidying = true;
+    this.#last = this.#last.then(async () => {
+      await this.#stopSpare();
+      this.#isTidying = false;
+    });
+  }
+
+  /** Runs a task. Never rejects. */
+  async #execute(task: Task, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
+    const { host, journal, changer, condition } = this.#parts;
+    const before = journal.actual;
+    const stop = () => task.aborter.abort();
+    host.signal.addEventListener('abort', stop);
+    let error: StepError | undefined;
+    try {
+      host.signal.throwIfAborted();
+      await this.#parts.publish();
+      await work(this.#contextOf(task));
+    } catch (cause) {
+      error = stepError(cause);
+    }
+    host.signal.removeEventListener('abort', stop);
+    // The plugin is stopping. It will resume the change when it next starts, and the node stays
+    // drained until then.
+    if (host.signal.aborted) return false;
+
+    if (!isSame(before, journal.actual))
+      host.log.info(`${this.#name}: changed to ${journal.actual?.version ?? 'no version'}`);
+    // A resource's getters may throw. The task must end anyway, because later tasks wait for it,
+    // and reconciliation publishes the state again.
+    const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
+    await condition.update().catch(log);
+    condition.activity = 'idle';
+    condition.isRemoving = false;
+    await this.#parts.publish().catch(log);
+    changer.downtime.clear();
+    const isDropped = task.isPreparing && task.aborter.signal.aborted;
+    if (!isDropped) await this.#parts.settle(task, error).catch(log);
+    this.#current = undefined;
+    return error === undefined && !isDropped;
+  }
+
+  #contextOf(task: Task): ChangeContext {
+    const { host, condition, integrity } = this.#parts;
+    const resource = host.resource(this.#name);
+    if (resource === undefined) throw new StepError(host.whyMissing(this.#name));
+    return {
+      resource,
+      awaitsRelease: task.awaitsRelease,
+      attempt: task.attempt,
+      mustOverlap: task.mustOverlap ?? false,
+      drain: task.drain,
+      ...stepOf(task),
+      sources: task.sources ?? [],
+      isReconciling: task.attempt?.step === undefined,
+      setSwitching: async (isSwitching) => {
+        if (!isSwitching) await condition.update();
+        integrity.beginChange();
+        condition.activity = isSwitching ? 'switching' : 'changing';
+        await this.#parts.publish();
+      },
+    };
+  }
+
+  async #stopSpare(): Promise<void> {
+    const { host, journal, changer } = this.#parts;
+    const { pending, problem } = journal;
+    if (host.signal.aborted || (pending ?? problem) !== undefined) return;
+    await changer.spare.stopIfUnused(host.resource(this.#name));
+  }
+}
+
+export function stepOf(task: Task): WaitingStep {
+  return {
+    signal: task.aborter.signal,
+    enter(phase) {
+      task.phase = clipReason(phase);
+    },
+  };
+}
