@@ -120,6 +120,25 @@ test('the end of maintenance says why the node has not caught up', async () => {
   });
 });
 
+test('maintenance says when the node keeps its visitors, because no other has the app', async () => {
+  const app = defineHandler({
+    name: 'app',
+    async setup({ services }) {
+      await services.declare([
+        { name: 'shop', condition: 'ready', isDrained: false, version: '1' },
+      ]);
+      return {};
+    },
+  });
+  await using cluster = await TestCluster.start(app, { nodes: ['web-1', 'web-2'] });
+  const env = cluster.node('web-2').env();
+  const drain = async (node: string) =>
+    (await invokeCommand(maintenance, [node, '-allow-downtime'], { env })).stdout;
+
+  expect(await drain('web-1')).not.toContain('visitors');
+  expect(await drain('web-2')).toContain('shop may still get visitors there');
+});
+
 test('maintenance expires automatically, and needs no signature without operators', async () => {
   await using cluster = await start(['solo']);
   const solo = cluster.node('solo');

@@ -19,7 +19,7 @@ import {
 } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
-import { awaitServices, whyBehind } from '../maintenance/services.js';
+import { appsWithoutSubstitute, awaitServices, whyBehind } from '../maintenance/services.js';
 import { submitIntent } from '../maintenance/submit.js';
 
 const start = defineAgentCommand({
@@ -66,6 +66,7 @@ const start = defineAgentCommand({
     const isOffline = delivery.isDrained === undefined;
     const isDrained = delivery.isDrained === true && (await waitForDrain(client, node, true));
     if (isDrained) await pause(propagationMs);
+    const kept = isDrained ? await appsWithoutSubstitute(client, node) : [];
     const until = isoTime(delivery.atMs + durationMs) ?? null;
     const liveState = isDrained ? 'It is drained' : 'It is NOT drained';
     const state = isOffline ? 'It is offline, and will be drained when it returns' : liveState;
@@ -73,9 +74,13 @@ const start = defineAgentCommand({
       isComplete: isOffline || isDrained,
       lines: [
         `${showValue(node)} is in maintenance for ${showDuration(durationMs)}, until ${until?.replace(/\.\d+/, '')}. ${state}.`,
+        ...kept.map(
+          (app) =>
+            `${app} may still get visitors there: no other node serves it, and a load balancer keeps its last server.`,
+        ),
         `To end it early: tserf maintenance end ${showValue(node)}`,
       ],
-      json: { node, until, live: !isOffline, drained: isDrained },
+      json: { node, until, live: !isOffline, drained: isDrained, without_substitute: kept },
     });
   },
 });

@@ -1,4 +1,10 @@
-import { isDrained, mayBeDown, readInventory, warningsQuery } from '@tserf/agent/plugin';
+import {
+  isDrained,
+  mayBeDown,
+  readInventory,
+  readStatus,
+  warningsQuery,
+} from '@tserf/agent/plugin';
 import { type Io, printLine, type RpcClient, showValue } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 
@@ -41,6 +47,15 @@ export async function whyBehind(client: RpcClient, node: string): Promise<string
     if (reply.status === 'ok')
       return reply.output.filter(({ name }) => name === 'behind').map(({ message }) => message);
   return [];
+}
+
+/** Returns the apps of a node in maintenance that no other node serves. */
+export async function appsWithoutSubstitute(client: RpcClient, node: string): Promise<string[]> {
+  const { status } = await readStatus(client);
+  return status.services
+    .filter(({ serving }) => serving === 0)
+    .filter(({ nodes }) => nodes.some((each) => each.node === node && each.version !== undefined))
+    .map(({ name }) => name);
 }
 
 async function servicesOf(client: RpcClient, node: string): Promise<Services> {
