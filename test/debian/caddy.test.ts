@@ -81,6 +81,24 @@ test("an app can reach neither the admin endpoint nor the plugin's files", async
   await expect(asApp('ls /var/lib/tserf-caddy')).rejects.toThrow('Permission denied');
 });
 
+test('another app that takes the port of a stopped one loses its visitors', async () => {
+  const port = await sh('ls /var/lib/tserf-caddy/pool-shop/1 | cut -d: -f2');
+  const unit = await sh('basename /etc/systemd/system/tserf-app-run-web*@shop.service');
+  await sh(`useradd --system tserf-app-blog
+    systemctl stop ${unit}
+    systemd-run --unit=intruder --uid=tserf-app-blog /usr/lib/tserf/node \\
+      -e "http.createServer((_, page) => page.end('stolen')).listen(${port})"`);
+  try {
+    await until(`curl -sS 127.0.0.1:${port}; ${visit} || true`, /^stolen.*503/);
+    await until('tserf status || true', 'no node serves shop');
+  } finally {
+    await sh(`systemctl stop intruder; systemctl start ${unit}`);
+  }
+
+  await until(visit, 'release 2');
+  await until('tserf status', 'up on web-1');
+});
+
 test("Caddy's reason for refusing a site is shown", async () => {
   await sh(`sed -i.good 's/: shop }/: { service: shop, directives: nonsense } }/' /etc/tserf/apps.yaml
     tserf reload`);

@@ -4,6 +4,7 @@ import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import type { PoolContents, ServerUse } from '../shared/pool/pool-report.js';
 import type { Caddy } from './caddy.js';
+import { type LocalPorts, localHost } from './local-ports.js';
 import { Markers, serverLimit } from './markers.js';
 import { Reachability } from './reachability.js';
 
@@ -15,18 +16,26 @@ export class CaddyPool implements PoolTarget {
   readonly markers: Markers;
   sites: () => readonly PoolSite[] = () => [];
   readonly #caddy: Caddy;
+  readonly #localPorts: LocalPorts;
   readonly #members: () => readonly SerfMember[];
   readonly #reachability = new Reachability();
   readonly #exclusively = createMutex();
+  #given: readonly BackEnd[] = [];
   #wanted: readonly BackEnd[] = [];
   #used: readonly BackEnd[] = [];
 
-  constructor(service: string, caddy: Caddy, members: () => readonly SerfMember[]) {
+  constructor(
+    service: string,
+    caddy: Caddy,
+    localPorts: LocalPorts,
+    members: () => readonly SerfMember[],
+  ) {
     // The name of a pool has at most 64 characters.
     this.name = `caddy-${service}`.slice(-64);
     this.service = service;
     this.markers = new Markers(caddy.dir, service);
     this.#caddy = caddy;
+    this.#localPorts = localPorts;
     this.#members = members;
   }
 
@@ -37,8 +46,11 @@ export class CaddyPool implements PoolTarget {
 
   async apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     if (!this.#caddy.hasDir) return false;
-    const taken = this.#takenAddresses();
-    const isFree = (backEnd: BackEnd) => !taken.has(addressOf(backEnd));
+    this.#given = backEnds;
+    // The app may have got its port back just now.
+    if (backEnds.some((each) => this.#intruderAt(addressOf(each)))) await this.#localPorts.update();
+    const isTaken = this.#takenFilter();
+    const isFree = (backEnd: BackEnd) => !isTaken(addressOf(backEnd));
     const wanted = backEnds.filter(isFree).slice(0, serverLimit);
     const candidates = [...wanted, ...this.#used.filter(isFree)];
     await this.#reachability.check(candidates, signal);
@@ -70,6 +82,11 @@ export class CaddyPool implements PoolTarget {
       const reason = this.#reachability.problemOf(addressOf(wanted));
       if (old !== undefined) servers.set(addressOf(old), { state: 'used', reason });
     }
+    for (const address of this.#given.map(addressOf)) {
+      const app = this.#intruderAt(address);
+      if (app !== undefined)
+        servers.set(address, { state: 'rejected', reason: `the app ${app} has taken ${address}` });
+    }
     const isFull = this.#wanted.length === serverLimit;
     const whyFull = isFull ? `a site can have at most ${serverLimit} servers` : undefined;
     return { state: 'up', servers, whyFull };
@@ -79,8 +96,8 @@ export class CaddyPool implements PoolTarget {
   dropTakenPorts(): Promise<void> {
     return this.#exclusively(async () => {
       const marked = await this.markers.read();
-      const taken = this.#takenAddresses();
-      const kept = marked.filter((address) => !taken.has(address));
+      const isTaken = this.#takenFilter();
+      const kept = marked.filter((address) => !isTaken(address));
       if (kept.length < marked.length) await this.markers.write(kept);
     });
   }
@@ -88,17 +105,24 @@ export class CaddyPool implements PoolTarget {
   /** Whether the service runs somewhere, but its markers have yet to be written. */
   async isUnfilled(): Promise<boolean> {
     const isRunning = this.#members().some(({ tags }) => publishedPorts(tags).has(this.service));
-    return isRunning && (await this.markers.read()).length === 0;
+    return (await this.markers.read()).length === 0 && isRunning;
   }
 
-  #takenAddresses(): ReadonlySet<string> {
+  /** Returns a predicate for whether another app publishes an address, or listens on it. */
+  #takenFilter(): (address: string) => boolean {
     const live = this.#members().filter(({ status }) => status === 'alive');
-    return new Set(
+    const published = new Set(
       live.flatMap(({ address, tags }) => {
         const ports = publishedPorts(tags);
         const others = [...ports.values()].filter((port) => port !== ports.get(this.service));
         return others.map((port) => joinHostPort(address, port));
       }),
     );
+    return (address) => published.has(address) || this.#intruderAt(address) !== undefined;
+  }
+
+  #intruderAt(address: string): string | undefined {
+    const [host, port] = address.split(':');
+    return host === localHost ? this.#localPorts.intruderOn(Number(port), this.service) : undefined;
   }
 }

@@ -12,6 +12,7 @@ import type { SerfMember } from '@tserf/core';
 import { keepPool } from '../shared/pool/pool-keeper.js';
 import { Caddy } from './caddy.js';
 import { CaddyPool } from './caddy-pool.js';
+import { LocalPorts, localHost } from './local-ports.js';
 import { keepOnlyMarkers } from './markers.js';
 import { type CaddyOptions, optionsSchema, sitesOf } from './options.js';
 import { watchSite } from './site-watch.js';
@@ -59,15 +60,23 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       },
     });
     const services = new Set(sitesOf(context.options).map(({ service }) => service));
-    const pools = [...services].map((name) => new CaddyPool(name, caddy, () => membersOf(context)));
+    const localPorts = new LocalPorts();
+    await localPorts.update();
+    const pools = [...services].map(
+      (name) => new CaddyPool(name, caddy, localPorts, () => membersOf(context)),
+    );
     const loading = keepLoaded(contextOf(caddy), caddy, pools);
+    const guarding = context.supervise('checking the ports', async () => {
+      await localPorts.update();
+      if (caddy.hasDir) for (const pool of pools) await pool.dropTakenPorts();
+    });
     const keepers = await Promise.all(pools.map((pool) => keepServers(contextOf(pool), pool)));
     return {
       onMembers() {
         for (const keeper of keepers) keeper.onMembers();
       },
       async stop() {
-        await Promise.all([loading, ...keepers.map((keeper) => keeper.stop())]);
+        await Promise.all([loading, guarding, ...keepers.map((keeper) => keeper.stop())]);
       },
     };
   },
@@ -85,8 +94,9 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
   async function load(signal: AbortSignal): Promise<void> {
     await caddy.createDir(signal);
     for (const pool of pools) {
-      await pool.dropTakenPorts();
-      if (performance.now() < fillByMs && (await pool.isUnfilled())) return;
+      // Reading the markers also updates their capacity.
+      const isUnfilled = await pool.isUnfilled();
+      if (isUnfilled && performance.now() < fillByMs) return;
     }
     if (await caddy.load(sitesFile(sites), signal))
       context.log.info(`reloaded Caddy with ${plural(sites.length, 'site')}`);
@@ -112,7 +122,6 @@ function sitesFor({ options }: Context, pool: CaddyPool) {
   return sitesOf(options).filter(({ service }) => service === pool.service);
 }
 
-/** Caddy reaches this node's own apps on loopback, so they need not listen anywhere else. */
 function membersOf({ members, self }: Context): SerfMember[] {
-  return members().map((it) => (it.name === self.name ? { ...it, address: '127.0.0.1' } : it));
+  return members().map((it) => (it.name === self.name ? { ...it, address: localHost } : it));
 }

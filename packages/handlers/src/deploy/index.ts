@@ -1,11 +1,11 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
+import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
 import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
-import { listenersOn } from './app/listeners.js';
 import { appNameSchema, nameSchema } from './app/names.js';
 import { optionsSchema } from './app/options.js';
 import { assignPorts } from './app/ports.js';

@@ -1,8 +1,8 @@
 import { type Check, withSignal } from '@tserf/agent/plugin';
 import { type ResourceHealth, runStepCommand, type StepContext, StepError } from '@tserf/rollout';
+import { listenersOn } from '../../shared/listeners.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
-import { listenersOn } from '../app/listeners.js';
 import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';

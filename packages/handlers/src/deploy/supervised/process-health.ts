@@ -1,7 +1,7 @@
 import { type Check, checkSchema, reasonOf } from '@tserf/agent/plugin';
 import { healthOf, lastLines, type ResourceHealth, StepError } from '@tserf/rollout';
+import { listenersOn } from '../../shared/listeners.js';
 import { pathOn } from '../app/health-path.js';
-import { listenersOn } from '../app/listeners.js';
 import { mainProcessOf } from '../app/names.js';
 import type { RunningSettings, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';

@@ -1,0 +1,46 @@
+import { createMutex } from '@tserf/agent/plugin';
+import { allListeners, appUserPrefix, type Listener } from '../shared/listeners.js';
+
+/** Caddy reaches this node's own apps here, so they need not listen anywhere else. */
+export const localHost = '127.0.0.1';
+
+/** The addresses that accept connections to `localHost`. Linux prefers the later ones. */
+const matchingAddresses = [
+  '00000000000000000000000000000000', // ::
+  '0000000000000000FFFF000000000000', // ::ffff:0.0.0.0
+  '00000000', // 0.0.0.0
+  '0000000000000000FFFF00000100007F', // ::ffff:127.0.0.1
+  '0100007F', // 127.0.0.1
+];
+
+/**
+ * Knows which app listens on each of this node's ports. Apps share the network, so one of them can
+ * take the port of another that has stopped.
+ */
+export class LocalPorts {
+  readonly #read: () => Promise<readonly Listener[]>;
+  readonly #exclusively = createMutex();
+  /** An entry stays until someone else listens there, or an app could hide between two updates. */
+  readonly #apps = new Map<number, string>();
+
+  constructor(read: () => Promise<readonly Listener[]> = allListeners) {
+    this.#read = read;
+  }
+
+  /** Returns the app that was last seen on a port, unless that is the expected one. */
+  intruderOn(port: number, expected: string): string | undefined {
+    const app = this.#apps.get(port);
+    return app === expected ? undefined : app;
+  }
+
+  update(): Promise<void> {
+    const rankOf = ({ address }: Listener) => matchingAddresses.indexOf(address);
+    return this.#exclusively(async () => {
+      const listeners = (await this.#read()).filter((listener) => rankOf(listener) >= 0);
+      for (const { port, user } of listeners.sort((one, other) => rankOf(one) - rankOf(other))) {
+        if (user.startsWith(appUserPrefix)) this.#apps.set(port, user.slice(appUserPrefix.length));
+        else this.#apps.delete(port);
+      }
+    });
+  }
+}
