@@ -20,4 +20,4 @@ create database notes owner notes;
 create user notes_1 password '$password' in role notes;
 alter user notes_1 set role notes;
 END
-echo "postgresql+psycopg://notes_1:$password@${1:-127.0.0.1}/notes"
+echo "postgresql://notes_1:$password@${1:-127.0.0.1}/notes"

@@ -38,6 +38,8 @@ beforeAll(async () => {
     `${siteName}: notes`,
     `${siteName}: { service: notes, directives: tls internal }`,
   );
+  for (const [index, server] of servers.entries())
+    site.replacements.set(`203.0.113.${11+index}`, site.address(server));
   await site.add('laptop');
   await site.run(
     'laptop',
@@ -129,7 +131,7 @@ test('a rollback keeps the schema and the uploads', async () => {
 
 test("the database's password changes on a single server", async () => {
   const [create, set, drop] = passwordSteps();
-  const url = 'postgresql+psycopg://notes_2:PASSWORD_2@10.0.0.11/notes';
+  const url = 'postgresql://notes_2:PASSWORD_2@10.0.0.11/notes';
 
   await site.follow('web-1', create);
   await follow(set, [[/DATABASE_URL.*: /, url]]);
@@ -147,7 +149,8 @@ test('two more servers get the app, and nothing restarts on the first', async ()
   const before = await site.run('web-1', state);
 
   await follow(step('A second and a third server'));
-  await follow(step('A second and a third server', 1), [confirmRecipients]);
+  const prompt = await follow(step('A second and a third server', 1), [confirmRecipients]);
+  expect(prompt).toMatch(/known host .* web-2.*known host .* web-3/s);
 
   await eventually(() => expectServing('1.0', servers), patiently);
   await eventually(() => run('tserf deploy status notes'), patiently);
@@ -170,9 +173,6 @@ test('every note was saved exactly once', async () => {
 /** Starts a server as a hosting provider delivers it: with sshd and the laptop's key. */
 async function addServer(server: Machine): Promise<void> {
   await site.add(server);
-  const entry = blocksOf(page).find(({ language }) => language === 'ssh-config')?.text;
-  const own = entry?.replace('web-1', server).replace('203.0.113.11', site.address(server));
-  await site.run('laptop', `echo '${own}' >> .ssh/config`);
   // The server is offline, so "apt-get update" would only wait for timeouts.
   await site.run(
     server,

@@ -3,7 +3,7 @@ import { isSshAddress, parseSshAddress } from '@tserf/command/ssh';
 import { joinHostPort, plural } from '@tserf/core/internal';
 import { grantsOf, grantText } from '../init/grants.js';
 import { checkSetup, type Setup } from '../setup/check.js';
-import { rememberCluster } from '../setup/connection.js';
+import { rememberCluster, rememberNewServer } from '../setup/connection.js';
 import { type SetupContext, setupFlags, systemPackagesOf } from '../setup/flags.js';
 import { changesText, grantsText, portsText } from '../setup/plan-text.js';
 import { Session } from '../setup/session.js';
@@ -70,6 +70,8 @@ async function execute(context: SetupContext, session: Session, setup: Setup): P
   for (const [index, plan] of plans.entries()) {
     const { server, membership } = plan;
     session.print('', `${server.address} (${index + 1} of ${plans.length})`);
+    // This comes first, because the server may be a member when an interrupted run is repeated.
+    for (const warning of rememberNewServer(context, name, server)) session.print(`  Warning: ${warning}`);
     const report = await session
       .apply(plan, membership === 'keep' ? undefined : invitation)
       .catch((cause) => {

@@ -14,10 +14,11 @@ import {
   isSshAddress,
   type RememberedCluster,
   readRememberedCluster,
+  rememberServer,
 } from '@tserf/command/ssh';
-import { systemErrorText } from '@tserf/core/internal';
+import { errorText, systemErrorText } from '@tserf/core/internal';
 import { clusterNameOf, type SetupContext } from './flags.js';
-import { type Cluster, clusterOf, type Server } from './plan.js';
+import { type Cluster, clusterOf, nodeNameOf, type Server } from './plan.js';
 import type { Session } from './session.js';
 
 /**
@@ -90,6 +91,21 @@ export async function rememberCluster(
   if (target.address !== undefined && target.address !== address)
     lines.push(`Note: commands prefer ${target.address} from your environment. ${remedy}`);
   return lines;
+}
+
+/**
+ * Remembers the address of a server that is about to become a member, so that its host key can
+ * vouch for the node. A member has no say in this. Returns warnings.
+ */
+export function rememberNewServer({ io }: SetupContext, cluster: string, server: Server): string[] {
+  if (server.facts.membership !== 'none') return [];
+  const node = nodeNameOf(server);
+  try {
+    rememberServer(io.env, { cluster, node, address: server.address });
+    return [];
+  } catch (error) {
+    return [`cannot remember the address of '${node}': ${errorText(error)}`];
+  }
 }
 
 /** On a member, the user probably wants to join its cluster. */

@@ -45,8 +45,8 @@ const architectures = new Map([
 
 const membersSchema = z.object({ members: z.array(z.object({ name: z.string() })) });
 
-/** Interprets the messages of `inspectScript`. */
-export function factsOf(messages: Messages): Facts {
+/** Interprets the messages of `inspectScript`, which was asked about `requestedPackages`. */
+export function factsOf(messages: Messages, requestedPackages: readonly string[]): Facts {
   const all = (key: string) => messages.get(key) ?? [];
   const one = (key: string) => all(key)[0] ?? '';
   const decoded = (key: string) => Buffer.from(one(key), 'base64').toString();
@@ -65,7 +65,7 @@ export function factsOf(messages: Messages): Facts {
     arch: architectures.get(one('system')) ?? '',
     format: (['deb', 'rpm'] as const).find((format) => format === one('format')),
     packageHash: all('package')[0],
-    missingPackages: all('missing'),
+    missingPackages: requestedPackages.filter((name) => all('missing').includes(name)),
     outsider: all('outsider')[0],
     isRunning: messages.has('running'),
     isSelfManaged: messages.has('self-managed'),

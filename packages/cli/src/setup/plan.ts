@@ -137,6 +137,11 @@ export function operatorProblems(cluster: Cluster, wanted: ReadonlyMap<string, s
   });
 }
 
+/** Returns the name that a new server will have in the cluster. */
+export function nodeNameOf({ facts, configuration }: Server): string {
+  return configuration?.nodeName ?? facts.hostname;
+}
+
 /** Returns the kind of package that a server can install, such as `x64.deb`. */
 export function packageKind({ arch, format }: Facts): string | undefined {
   return format && `${arch}.${format}`;
@@ -181,8 +186,6 @@ function identityProblem(server: Server, servers: readonly Server[], cluster: Cl
   if (!others.includes(name) && !(isNew && cluster?.nodes.includes(name))) return undefined;
   return `another node is also named '${name}' (change the server's hostname, or set node_name in its hosts/ directory of -config)`;
 }
-
-const nodeNameOf = ({ facts, configuration }: Server) => configuration?.nodeName ?? facts.hostname;
 
 function packageProblem(facts: Facts, available: ServerPackage | undefined) {
   const isInstalled = facts.packageHash !== undefined;

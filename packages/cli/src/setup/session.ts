@@ -35,7 +35,8 @@ export class Session {
 
   async inspect(address: SshAddress): Promise<Facts> {
     this.print(`Checking ${address}`);
-    const facts = factsOf(await this.#run(address, inspectScript, systemPackagesOf(this.#context)));
+    const packages = systemPackagesOf(this.#context);
+const facts = factsOf(await this.#run(address, inspectScript, packages), packages);
     if (facts.unsupported) throw new CommandError(`unsupported system: ${facts.unsupported}`);
     return facts;
   }

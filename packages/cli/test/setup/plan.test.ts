@@ -22,7 +22,7 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };
   const all = Object.entries({ ...system, format: 'deb', hostname: host, machine: host, ...said });
   const messages = all.map(([key, value]) => [key, [value].flat()] as const);
-  const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)));
+  const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)), ['caddy', 'git']);
   return { address: `ssh://${host}`, facts, configuration: { files, nodeName: undefined } };
 }
 
@@ -50,6 +50,11 @@ function plan(servers: Server[], wishes: Partial<ClusterWishes> = {}, isSelfMana
 
 const connected = clusterOf(member('a'));
 const joins = 'install tserf-x64.deb; join the cluster; write shop.yaml';
+
+test('a server cannot add to the requested packages', () => {
+  const server = member('a', { missing: ['caddy', 'openssh-server-', '--purge'] });
+  expect(plan([server])).toEqual(['a: install caddy']);
+});
 
 test('the first server creates the cluster, and the others join it', () => {
   expect(plan([fresh('a'), fresh('b')])).toEqual([

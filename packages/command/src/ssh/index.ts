@@ -1,5 +1,5 @@
 // `@tserf/command/ssh`: both ends of `-rpc-addr=ssh://…`, for `tserf relay`, `tserf dashboard` and
-// `tserf setup`. Other commands get SSH support through `withAgent`.
+// `tserf setup`, and the addresses that setup remembers. Other commands connect through `withAgent`.
 export { isSshAddress, parseSshAddress, type SshAddress } from './address.js';
 export { greetingLine } from './greeting.js';
 export { forwardHttp, serveHttpRelay } from './http-relay.js';
@@ -9,3 +9,4 @@ export {
   type RememberedCluster,
   readRememberedCluster,
 } from './remembered-cluster.js';
+export { readRememberedServers, rememberServer, serversFile } from './remembered-servers.js';

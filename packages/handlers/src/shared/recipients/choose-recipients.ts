@@ -14,6 +14,7 @@ import {
   showValue,
   text,
 } from '@tserf/command';
+import { serversFile } from '@tserf/command/ssh';
 import type { ClaimedKeys } from '../secrets/claims.js';
 import { recipientsLimit } from '../secrets/encryption.js';
 import { checkHost } from './known-hosts.js';
@@ -150,13 +151,14 @@ async function checkHosts(
     await readFile(file).catch((error) => {
       throw new CommandError(`cannot read the known hosts file: ${errorText(error)}`);
     });
+  const addressFiles = ['~/.ssh/config', serversFile(io.env) ?? []].flat().join(' or ');
   const hosts = [];
   for (const { node, key, proof } of claims) {
     const { host, isSigned } = await checkHost({ cluster, node, key, proof }, file, io);
     if (isSigned === false)
       throw new CommandError(
         showValue(
-          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. Otherwise, use -new-recipients=skip.`,
+          `THE KEY OF ${node} IS NOT SIGNED BY THE KNOWN HOST ${host}, or its host key is revoked. Another member may be using its name. If the host key has changed, update ${file || 'known_hosts'}, run "tserf init" on the node, and restart its agent. If the node has moved, correct its address in ${addressFiles}. Otherwise, use -new-recipients=skip.`,
         ),
       );
     hosts.push(isSigned ? host : undefined);

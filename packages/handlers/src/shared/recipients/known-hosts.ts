@@ -3,23 +3,38 @@ import { isAbsolute } from 'node:path';
 import { expandHome } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
+import { parseSshAddress, readRememberedServers } from '@tserf/command/ssh';
 import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/signing';
 import type { ClaimedKeys } from '../secrets/claims.js';
 import { keyNamespace, keyStatement } from '../secrets/host-proof.js';
 
+type Claim = ClaimedKeys['claims'][number] & { readonly cluster: string };
+
+interface Verdict {
+  /** The name of the known host. */
+  readonly host?: string;
+  /** Omitted if the result is inconclusive. */
+  readonly isSigned?: boolean;
+}
+
 /**
- * Checks whether a node's key was signed by the host that `ssh NODE` would trust. Returns the name
- * of that known host, and omits `isSigned` if the result is inconclusive. `file` overrides the
- * known hosts files that `ssh` uses.
+ * Checks whether a node's key was signed by the host that `ssh NODE` would trust or, if there is
+ * none, by the host at which the user has set up the node. `file` overrides the known hosts files
+ * that `ssh` uses.
  */
-export async function checkHost(
-  { cluster, node, key, proof }: ClaimedKeys['claims'][number] & { readonly cluster: string },
-  file: string | undefined,
-  { env }: Pick<Io, 'env'>,
-): Promise<{ readonly host?: string; readonly isSigned?: boolean }> {
+export async function checkHost(claim: Claim, file: string | undefined, { env }: Pick<Io, 'env'>): Promise<Verdict> {
+  const { cluster, node, proof } = claim;
   // The name is untrusted, and must not be an option, a pattern, or USER@HOST.
   if (proof.length === 0 || !/^[a-z\d][\w.-]{0,252}$/i.test(node)) return {};
-  const config = await outputOf('ssh', ['-G', node], env);
+  const byName = await checkDestination(claim, [node], file, env);
+  if (byName.isSigned !== undefined) return byName;
+  const server = readRememberedServers(env, cluster).find((each) => each.node === node);
+  if (server === undefined) return {};
+  return checkDestination(claim, parseSshAddress(server.address).destination, file, env);
+}
+
+async function checkDestination({ cluster, node, key, proof }: Claim, destination: readonly string[], file: string | undefined, env: Io['env']): Promise<Verdict> {
+  const config = await outputOf('ssh', ['-G', ...destination], env);
   const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
   const [alias, name, port] = ['hostkeyalias', 'hostname', 'port'].map(setting);
   if (name === undefined) return {};

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { rememberServer } from '@tserf/command/ssh';
 import { recordIo } from '@tserf/command/testing';
 import { keyStatement, signAsHost } from '@tserf/handlers/shared/secrets';
 import { afterAll, beforeEach, expect, test } from 'vitest';
@@ -33,7 +34,7 @@ const config = join(dir, 'config');
 const file = join(dir, 'known_hosts');
 const ssh = `#!/bin/sh\nPATH=\${PATH#*:} exec ssh -F ${config} "$@"`;
 writeFileSync(join(dir, 'ssh'), ssh, { mode: 0o755 });
-const env = { PATH: `${dir}:${process.env['PATH']}` };
+const env = { PATH: `${dir}:${process.env['PATH']}`, XDG_CONFIG_HOME: dir };
 const configure = (text: string) => writeFileSync(config, `UserKnownHostsFile ${file}\n${text}`);
 const know = (...lines: readonly string[]) => writeFileSync(file, `${lines.join('\n')}\n`);
 const check = async (parts: readonly string[], changes = {}) =>
@@ -41,6 +42,7 @@ const check = async (parts: readonly string[], changes = {}) =>
 
 beforeEach(() => {
   configure('');
+  rmSync(join(dir, 'tserf'), { recursive: true, force: true });
   know(`db-1 ${db.line}`, `web-1 ${web.line}`);
 });
 
@@ -58,6 +60,26 @@ test('a host is looked up the same way as in ssh', async () => {
   expect(await check(proof)).toBe(true);
   configure('Host db-1\nHostName 10.0.0.7\nPort 2222\nHostKeyAlias alias');
   expect(await check(proof)).toBe(false);
+});
+
+test('a node that ssh does not know by name is looked up where it was set up, per cluster', async () => {
+  const known = [`[10.0.0.7]:2222 ${db.line}`, `10.0.0.8 ${web.line}`];
+  know(...known);
+  rememberServer(env, { cluster: 'test', node: 'db-1', address: 'ssh://10.0.0.8' });
+  rememberServer(env, { cluster: 'prod', node: 'web-1', address: 'ssh://10.0.0.8' });
+  expect(await check(await signed('web'))).toBeUndefined();
+
+  rememberServer(env, { cluster: 'prod', node: 'db-1', address: 'ssh://root@10.0.0.7:2222' });
+  expect(await check(proof)).toBe(true);
+  expect(await check(await signed('web'))).toBe(false);
+
+  know(...known, `@revoked * ${db.line}`);
+  expect(await check(proof)).toBe(false);
+});
+
+test('a server that was set up under the name of a known host cannot sign for it', async () => {
+  rememberServer(env, { cluster: 'prod', node: 'db-1', address: 'ssh://web-1' });
+  expect(await check(await signed('web'))).toBe(false);
 });
 
 test('a signature from another machine, or for another node, cluster or key, is invalid', async () => {
