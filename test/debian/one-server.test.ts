@@ -39,7 +39,7 @@ beforeAll(async () => {
     `${siteName}: { service: notes, directives: tls internal }`,
   );
   for (const [index, server] of servers.entries())
-    site.replacements.set(`203.0.113.${11+index}`, site.address(server));
+    site.replacements.set(`203.0.113.${11 + index}`, site.address(server));
   await site.add('laptop');
   await site.run(
     'laptop',

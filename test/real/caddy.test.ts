@@ -46,7 +46,7 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   /** Starts an app that answers with its name, and echoes on upgraded connections. */
   async function serve(name: string, host = '127.0.0.1'): Promise<number> {
     const server = createServer((request, response) => {
-      response.statusCode = name === 'broken' ? 500 : 200;
+      response.statusCode = { broken: 500, refusing: 400 }[name] ?? 200;
       request.resume().on('end', () => response.end(name));
     }).on('upgrade', (_request, socket) => {
       socket.write('HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
@@ -160,7 +160,10 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   test('says when a site answers with errors', nightly, async () => {
     await publish(await serve('broken'));
     await untilStatus(/shop needs attention[\s\S]*shop.localhost:\d+ is down on web-1: status 500/);
+    await publish(await serve('refusing'));
+    await untilStatus(/up on web-1 +\/ has status 400/);
     await publish(await serve('v6'));
+    await untilServedBy('v6');
     await untilStatus(/shop +up on web-1/);
   });
 

@@ -71,7 +71,8 @@ async function execute(context: SetupContext, session: Session, setup: Setup): P
     const { server, membership } = plan;
     session.print('', `${server.address} (${index + 1} of ${plans.length})`);
     // This comes first, because the server may be a member when an interrupted run is repeated.
-    for (const warning of rememberNewServer(context, name, server)) session.print(`  Warning: ${warning}`);
+    for (const warning of rememberNewServer(context, name, server))
+      session.print(`  Warning: ${warning}`);
     const report = await session
       .apply(plan, membership === 'keep' ? undefined : invitation)
       .catch((cause) => {

@@ -1,3 +1,4 @@
+import type { PoolSite } from '@tserf/agent/plugin';
 import type { HandlerRecord, MemberRecord } from '@tserf/client';
 
 /** What a running agent says about its node. */
@@ -8,6 +9,15 @@ export interface AgentState {
   readonly handlers: readonly Pick<HandlerRecord, 'name' | 'state' | 'problem' | 'plugin'>[];
   /** The state of each of this node's services. */
   readonly services: ReadonlyMap<string, string>;
+  /** The sites of this node's load balancers, by URL. */
+  readonly sites: ReadonlyMap<string, SiteState>;
+}
+
+export interface SiteState {
+  readonly service: string;
+  /** `dangling` if no node has the service, and `unlisted` if the status doesn't cover it. */
+  readonly state: PoolSite['state'] | 'dangling' | 'unlisted';
+  readonly reason?: string | undefined;
 }
 
 /**
@@ -19,8 +29,8 @@ const failedHandlerStates = ['starting', 'setup failed', 'thread exited'];
 const failedServiceStates = ['starting', 'unknown', 'down'];
 
 /**
- * Returns why an agent is not healthy after a change, or undefined if it is. A service that was
- * already failing `before` doesn't count against the change.
+ * Returns why an agent is not healthy after a change, or undefined if it is. A service or site
+ * that was already failing `before` doesn't count against the change.
  */
 export function healthProblem(now: AgentState, before: AgentState | undefined): string | undefined {
   for (const { name, state, problem } of now.handlers)
@@ -29,7 +39,20 @@ export function healthProblem(now: AgentState, before: AgentState | undefined): 
   for (const [name, state] of now.services)
     if (before?.services.get(name) === 'serving' && failedServiceStates.includes(state))
       return `${name} was serving, and is now ${state}`;
+  for (const [url, { state, reason }] of now.sites)
+    if (before?.sites.get(url)?.state === 'up' && state !== 'up' && state !== 'unlisted')
+      return `${url} was up, and no longer is: ${reason ?? state}`;
   return before !== undefined && peerProblem(before) === undefined ? peerProblem(now) : undefined;
+}
+
+/** Says so if a working site now names a service that no node has. Waiting would not fix that. */
+export function misroutedSite(now: AgentState, before: AgentState | undefined): string | undefined {
+  for (const [url, { service, state }] of now.sites) {
+    const previous = before?.sites.get(url);
+    if (state === 'dangling' && previous?.state === 'up' && previous.service !== service)
+      return `${url} would go to '${service}' instead of '${previous.service}', but no node has '${service}'`;
+  }
+  return undefined;
 }
 
 /** Returns what to do if the agent is alone. */

@@ -1,7 +1,7 @@
-import { readStatus } from '@tserf/agent/plugin';
+import { publishedPorts, readInventory, readStatus } from '@tserf/agent/plugin';
 import { CommandError, connectToAgent, failureText, type RpcClient } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
-import type { AgentState } from './agent-health.js';
+import type { AgentState, SiteState } from './agent-health.js';
 import { attempt, run } from './programs.js';
 
 const target = {
@@ -22,10 +22,23 @@ export function readAgent(): Promise<AgentState | string> {
     const node = (await client.stats())['agent']?.['name'] ?? '';
     const handlers = await client.handlers();
     const members = (await client.members()).filter(({ status }) => status === 'alive');
-    const services = (await readStatus(client)).status.services.flatMap(({ name, nodes }) =>
+    const own = (await readInventory(client)).find(({ name }) => name === node);
+    const { status } = await readStatus(client);
+    const services = status.services.flatMap(({ name, nodes }) =>
       nodes.filter((each) => each.node === node).map(({ state }) => [name, state] as const),
     );
-    return { node, members, handlers, services: new Map(services) };
+    const siteState = (url: string, service: string): SiteState => {
+      const summary = status.services.find(({ name }) => name === service);
+      if (summary !== undefined) {
+        const site = summary.sites?.find((each) => each.url === url && each.balancer === node);
+        return { service, state: site?.state ?? 'unknown', reason: site?.reason };
+      }
+      return members.some(({ tags }) => publishedPorts(tags).has(service))
+        ? { service, state: 'unlisted' }
+        : { service, state: 'dangling', reason: `no node has '${service}'` };
+    };
+    const sites = own?.sites?.map(({ url, service }) => [url, siteState(url, service)] as const);
+    return { node, members, handlers, services: new Map(services), sites: new Map(sites) };
   });
 }
 

@@ -4,9 +4,9 @@ import { findServiceUser, type ServiceUser } from '@tserf/agent/installation';
 import { replaceFile, z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { systemConfigDir } from '@tserf/command/signing';
-import { errorText, readJson } from '@tserf/core/internal';
+import { errorText, pause, readJson } from '@tserf/core/internal';
 import { asUser } from '../init/service-user.js';
-import { type AgentState, healthProblem, peerProblem } from './agent-health.js';
+import { type AgentState, healthProblem, misroutedSite, peerProblem } from './agent-health.js';
 import { readAgent, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';
 import { asAgent, attempt, packagedTserf, run } from './programs.js';
@@ -14,6 +14,9 @@ import { isSettingsFile, type Report, type Request, records } from './protocol.j
 import { agentExecutable, allowSelfManagement, selfManagedConfig } from './self-managed.js';
 
 type Say = (progress: string) => void;
+
+/** After a reload, the status may show a balancer's previous sites for up to six seconds. */
+const staleSitesMs = 7_000;
 
 /** Applies a request to this server, which has the package, and waits for a healthy agent. */
 export async function configure(request: Request, say: Say): Promise<Report> {
@@ -55,7 +58,10 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
     else restartAgent();
-    return waitForAgent((now) => healthProblem(now, before), timeoutMs);
+    if (before !== undefined && before.sites.size > 0) {
+      say('checking the sites');
+      await pause(staleSitesMs);
+    }
   };
 
   const inverse = await inverseOf({ write, remove }, user);
@@ -69,7 +75,14 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     checkConfiguration();
     if (becomesSelfManaged) await allowSelfManagement(user);
     hasAgentSeenIt = true;
-    const { node } = await activate();
+    await activate();
+    const { node, sites } = await waitForAgent((now) => {
+      const mistake = misroutedSite(now, before);
+      if (mistake !== undefined) throw new CommandError(mistake);
+      return healthProblem(now, before);
+    }, timeoutMs);
+    for (const url of before?.sites.keys() ?? [])
+      if (!sites.has(url)) say(`${url} is no longer one of its sites`);
     // This signs the key for secrets, which belongs to the node's name.
     if (wasUnfinished || node !== before?.node) run([packagedTserf, 'init']);
   } catch (cause) {
@@ -78,7 +91,10 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     try {
       await changeFiles(inverse, user);
       await recordFiles(recorded);
-      if (hasAgentSeenIt) await activate();
+      if (hasAgentSeenIt) {
+        await activate();
+        await waitForAgent((now) => healthProblem(now, before), timeoutMs);
+      }
     } catch (error) {
       const text = `${errorText(cause)}\nReturning to the previous configuration failed too: ${errorText(error)}`;
       throw new CommandError(text, { cause });

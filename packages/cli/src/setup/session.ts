@@ -36,7 +36,7 @@ export class Session {
   async inspect(address: SshAddress): Promise<Facts> {
     this.print(`Checking ${address}`);
     const packages = systemPackagesOf(this.#context);
-const facts = factsOf(await this.#run(address, inspectScript, packages), packages);
+    const facts = factsOf(await this.#run(address, inspectScript, packages), packages);
     if (facts.unsupported) throw new CommandError(`unsupported system: ${facts.unsupported}`);
     return facts;
   }

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { type AgentState, healthProblem } from '../../src/setup-server/agent-health.js';
+import {
+  type AgentState,
+  healthProblem,
+  misroutedSite,
+  type SiteState,
+} from '../../src/setup-server/agent-health.js';
 
 function agent({ handler = 'idle', shop = 'serving', members = ['a', 'b'] } = {}): AgentState {
   return {
@@ -7,6 +12,7 @@ function agent({ handler = 'idle', shop = 'serving', members = ['a', 'b'] } = {}
     members: members.map((name) => ({ name, address: '10.0.0.5', port: 7946 })),
     handlers: [{ name: 'dns', plugin: 'dns', state: handler, problem: undefined }],
     services: new Map([['shop', shop]]),
+    sites: new Map(),
   };
 }
 
@@ -22,4 +28,31 @@ test('a change is not blamed for what was wrong before, or for a problem that a 
   const before = { shop: 'down', members: ['a'] };
 
   expect(healthProblem(agent({ ...before, handler: 'problem' }), agent(before))).toBeUndefined();
+});
+
+function withSite(state: SiteState['state'], service = 'shop'): AgentState {
+  return { ...agent(), sites: new Map([['https://shop.example.com', { service, state }]]) };
+}
+
+test.each(['down', 'unknown', 'dangling'] as const)(
+  'a site that is %s counts against a change only if it was up',
+  (state) => {
+    expect(healthProblem(withSite(state), withSite('up'))).toContain('shop.example.com was up');
+    expect(healthProblem(withSite(state), withSite('down'))).toBeUndefined();
+    expect(healthProblem(withSite(state), agent())).toBeUndefined();
+  },
+);
+
+test('a site may be removed, or move to a service outside the status', () => {
+  for (const now of [agent(), withSite('unlisted', 'embedded')])
+    expect(healthProblem(now, withSite('up'))).toBeUndefined();
+});
+
+test("a typo in a working site's service is not worth waiting for", () => {
+  expect(misroutedSite(withSite('dangling', 'shpo'), withSite('up'))).toContain(
+    "no node has 'shpo'",
+  );
+  expect(misroutedSite(withSite('dangling', 'shpo'), agent())).toBeUndefined();
+  expect(misroutedSite(withSite('dangling'), withSite('up'))).toBeUndefined();
+  expect(misroutedSite(withSite('unknown', 'blog'), withSite('up'))).toBeUndefined();
 });

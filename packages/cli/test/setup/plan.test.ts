@@ -22,7 +22,10 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };
   const all = Object.entries({ ...system, format: 'deb', hostname: host, machine: host, ...said });
   const messages = all.map(([key, value]) => [key, [value].flat()] as const);
-  const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)), ['caddy', 'git']);
+  const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)), [
+    'caddy',
+    'git',
+  ]);
   return { address: `ssh://${host}`, facts, configuration: { files, nodeName: undefined } };
 }
 

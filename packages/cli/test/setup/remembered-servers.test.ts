@@ -14,11 +14,19 @@ const file = join(dir, 'cluster-servers');
 const env: NodeJS.ProcessEnv = { TSERF_CLUSTER_FILE: join(dir, 'cluster') };
 const context = { io: { ...recordIo().io, env } } as SetupContext;
 
-function server(address: SshAddress, hostname: string, said: Record<string, string[]> = {}): Server {
-  return { address, facts: factsOf(new Map(Object.entries({ hostname: [hostname], ...said })), []) };
+function server(
+  address: SshAddress,
+  hostname: string,
+  said: Record<string, string[]> = {},
+): Server {
+  return {
+    address,
+    facts: factsOf(new Map(Object.entries({ hostname: [hostname], ...said })), []),
+  };
 }
 
-const remember = (each: Server, cluster = 'prod') => rememberNewServer(context, cluster, each).join();
+const remember = (each: Server, cluster = 'prod') =>
+  rememberNewServer(context, cluster, each).join();
 const remembered = (cluster = 'prod') =>
   readRememberedServers(env, cluster).map(({ node, address }) => `${node} ${address}`);
 const first = 'a ssh://root@10.0.0.1';

@@ -84,6 +84,9 @@ async function visit(
     signal,
   });
   response.close();
+  // Django answers like this for a domain that is not in its ALLOWED_HOSTS.
+  if (response.status === 400)
+    return { ...verdict, hint: `${check} has status 400 (does ${service} accept this domain?)` };
   if (response.status < 500) return verdict;
   return { ...verdict, state: 'down', reason: `status ${response.status}` };
 }

@@ -24,7 +24,7 @@ const credentialsFile =
 const privateEnvFile = /(^|\/)\.env((\.\w+)?\.local)?$/;
 
 /** These often hold only ordinary settings, so their contents decide. */
-const settingsFile = /(\.env|(^|\/)\.(env[.~_-][^/]*|envrc|npmrc|pypirc))$/;
+const settingsFile = /(\.env|(^|\/)\.(env[.~_-][^/]*|envrc|npmrc|pypirc|kamal\/secrets[^/]*))$/;
 const sampleFile = /\b(example|sample|template|dist|defaults?|test(ing)?)\b[^/]*$/;
 
 /** Matches an assignment whose value is neither empty nor taken from another variable. */

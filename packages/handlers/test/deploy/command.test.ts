@@ -78,6 +78,7 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     ['.env.production', 'contains credentials', 'DB=postgres://shop:hunter2@db/shop'],
     ['prod.env', 'contains credentials', 'A=1\r\nAPI_TOKEN="hunter2"'],
     ['.npmrc', 'contains credentials', '//registry.npmjs.org/:_authToken=hunter2'],
+    ['.kamal/secrets', 'contains credentials', 'SECRET_KEY=hunter2'],
     ['keyring', 'contains a gossip key', `["${'hunter2'.padEnd(43, 'A')}="]`],
     ['agent.yaml', 'contains a gossip key', `encrypt_key: ${'hunter2'.padEnd(43, 'A')}=`],
     ['config/master.key', 'contains credentials', 'hunter2'],

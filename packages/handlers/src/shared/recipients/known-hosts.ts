@@ -22,7 +22,11 @@ interface Verdict {
  * none, by the host at which the user has set up the node. `file` overrides the known hosts files
  * that `ssh` uses.
  */
-export async function checkHost(claim: Claim, file: string | undefined, { env }: Pick<Io, 'env'>): Promise<Verdict> {
+export async function checkHost(
+  claim: Claim,
+  file: string | undefined,
+  { env }: Pick<Io, 'env'>,
+): Promise<Verdict> {
   const { cluster, node, proof } = claim;
   // The name is untrusted, and must not be an option, a pattern, or USER@HOST.
   if (proof.length === 0 || !/^[a-z\d][\w.-]{0,252}$/i.test(node)) return {};
@@ -33,7 +37,12 @@ export async function checkHost(claim: Claim, file: string | undefined, { env }:
   return checkDestination(claim, parseSshAddress(server.address).destination, file, env);
 }
 
-async function checkDestination({ cluster, node, key, proof }: Claim, destination: readonly string[], file: string | undefined, env: Io['env']): Promise<Verdict> {
+async function checkDestination(
+  { cluster, node, key, proof }: Claim,
+  destination: readonly string[],
+  file: string | undefined,
+  env: Io['env'],
+): Promise<Verdict> {
   const config = await outputOf('ssh', ['-G', ...destination], env);
   const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
   const [alias, name, port] = ['hostkeyalias', 'hostname', 'port'].map(setting);
