@@ -45,6 +45,17 @@ export function healthProblem(now: AgentState, before: AgentState | undefined): 
   return before !== undefined && peerProblem(before) === undefined ? peerProblem(now) : undefined;
 }
 
+/** Whether the agent may have yet to find out what works. */
+export function isStarting({ handlers, services, sites }: AgentState): boolean {
+  // A site stays unknown for as long as its service doesn't serve.
+  const mayServe = (service: string) => (services.get(service) ?? 'serving') === 'serving';
+  return (
+    handlers.some(({ state }) => state === 'starting') ||
+    [...services.values()].some((state) => state === 'starting' || state === 'unknown') ||
+    [...sites.values()].some(({ state, service }) => state === 'unknown' && mayServe(service))
+  );
+}
+
 /** Says so if a working site now names a service that no node has. Waiting would not fix that. */
 export function misroutedSite(now: AgentState, before: AgentState | undefined): string | undefined {
   for (const [url, { service, state }] of now.sites) {

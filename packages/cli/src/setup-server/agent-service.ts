@@ -1,7 +1,7 @@
 import { publishedPorts, readInventory, readStatus } from '@tserf/agent/plugin';
 import { CommandError, connectToAgent, failureText, type RpcClient } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
-import type { AgentState, SiteState } from './agent-health.js';
+import { type AgentState, isStarting, type SiteState } from './agent-health.js';
 import { attempt, run } from './programs.js';
 
 const target = {
@@ -12,12 +12,29 @@ const target = {
 };
 
 const pollMs = 250;
+const startLimitMs = 20_000;
 
 /** A node leaves before these change, or the others would report its old identity as failed. */
 const identitySettings = ['node_name', 'bind', 'advertise', 'interface'];
 
+/**
+ * Resolves to the state that a change is compared with, if the agent responds. A new package may
+ * just have restarted it.
+ */
+export async function readBaseline(): Promise<AgentState | undefined> {
+  const deadlineMs = performance.now() + startLimitMs;
+  for (;;) {
+    const state = await readAgent();
+    const isLate = performance.now() > deadlineMs;
+    if (typeof state === 'string') {
+      if (isLate || !isActive()) return undefined;
+    } else if (isLate || !isStarting(state)) return state;
+    await pause(pollMs);
+  }
+}
+
 /** Resolves to the agent's state, or to the reason why it doesn't respond. */
-export function readAgent(): Promise<AgentState | string> {
+function readAgent(): Promise<AgentState | string> {
   return askAgent(async (client) => {
     const node = (await client.stats())['agent']?.['name'] ?? '';
     const handlers = await client.handlers();
@@ -73,8 +90,7 @@ export async function waitForAgent(
     const state = await readAgent();
     const isLate = performance.now() > deadlineMs;
     if (typeof state === 'string') {
-      if (!attempt(['systemctl', 'is-active', 'tserf']).isOk)
-        throw new CommandError(`the agent has exited:\n${journal()}`);
+      if (!isActive()) throw new CommandError(`the agent has exited:\n${journal()}`);
       if (isLate) throw new CommandError(`the agent does not respond: ${state}\n${journal()}`);
     } else {
       const problem = problemOf(state);
@@ -84,6 +100,8 @@ export async function waitForAgent(
     await pause(pollMs);
   }
 }
+
+const isActive = () => attempt(['systemctl', 'is-active', 'tserf']).isOk;
 
 function journal(): string {
   return attempt(['journalctl', '--unit=tserf', '--lines=8', '--output=cat']).stdout.trim();

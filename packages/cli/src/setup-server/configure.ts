@@ -7,7 +7,7 @@ import { systemConfigDir } from '@tserf/command/signing';
 import { errorText, pause, readJson } from '@tserf/core/internal';
 import { asUser } from '../init/service-user.js';
 import { type AgentState, healthProblem, misroutedSite, peerProblem } from './agent-health.js';
-import { readAgent, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
+import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';
 import { asAgent, attempt, packagedTserf, run } from './programs.js';
 import { isSettingsFile, type Report, type Request, records } from './protocol.js';
@@ -53,8 +53,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   const wasUnfinished = existsSync(records.unfinished);
   // A reload doesn't load a plugin's code again.
   const mustRestart = wasUnfinished || becomesSelfManaged || !names.every(isSettingsFile);
-  const found = await readAgent();
-  const before = typeof found === 'string' ? undefined : found;
+  const before = await readBaseline();
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
     else restartAgent();

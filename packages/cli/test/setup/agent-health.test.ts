@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import {
   type AgentState,
   healthProblem,
+  isStarting,
   misroutedSite,
   type SiteState,
 } from '../../src/setup-server/agent-health.js';
@@ -55,4 +56,15 @@ test("a typo in a working site's service is not worth waiting for", () => {
   expect(misroutedSite(withSite('dangling', 'shpo'), agent())).toBeUndefined();
   expect(misroutedSite(withSite('dangling'), withSite('up'))).toBeUndefined();
   expect(misroutedSite(withSite('unknown', 'blog'), withSite('up'))).toBeUndefined();
+});
+
+test('an agent is starting until it has checked its services and their sites', () => {
+  for (const state of [
+    agent({ handler: 'starting' }),
+    agent({ shop: 'unknown' }),
+    withSite('unknown'),
+  ])
+    expect(isStarting(state)).toBe(true);
+  expect(isStarting(withSite('up'))).toBe(false);
+  expect(isStarting({ ...withSite('unknown'), services: new Map([['shop', 'down']]) })).toBe(false);
 });
