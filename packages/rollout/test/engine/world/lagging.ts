@@ -68,7 +68,8 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
   const { machine, name } = service;
   const { agent, plugins } = machine;
   if (agent === undefined || isLeased(service)) return;
-  const warns = (key: string) => agent.warnings.get(key)?.some((text) => text.startsWith(name));
+  const warns = (key: string, subject = '') =>
+    agent.warnings.get(key)?.some((text) => text.startsWith(name) && text.includes(subject));
   for (const plugin of plugins) {
     const isWarning = warns(`${plugin} behind`);
     const hasVersion = service.installed[plugin] !== undefined;
@@ -80,7 +81,8 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
   }
   if (executorOf(service, 'deploy')?.actual === undefined) return;
   const isPending = service.settings !== service.appliedSettings;
-  if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift')))
+  // A spare instance that a silent balancer keeps running is drift too.
+  if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift', 'settings')))
     yield 'the warning about pending settings is wrong';
   // The status takes time to compute, so only one node's is checked.
   if (service !== peers[0]) return;
