@@ -45,7 +45,7 @@ beforeAll(async () => {
 afterAll(() => site.remove());
 
 test('the first deploy is served over HTTPS once Caddy is installed', async () => {
-  await until('tserf handlers || true', 'apt install caddy');
+  await until('tserf status || true', 'apt install caddy');
   await sh('apt-get install -y caddy');
   await until(`${visit} || true`, '503');
 
@@ -102,7 +102,7 @@ test('another app that takes the port of a stopped one loses its visitors', asyn
 test("Caddy's reason for refusing a site is shown", async () => {
   await sh(`sed -i.good 's/: shop }/: { service: shop, directives: nonsense } }/' /etc/tserf/apps.yaml
     tserf reload`);
-  await until('tserf handlers || true', 'unrecognized directive: nonsense');
+  await until('tserf status || true', 'unrecognized directive: nonsense');
   await sh('mv /etc/tserf/apps.yaml.good /etc/tserf/apps.yaml; tserf reload');
   await until('tserf status', 'up on web-1');
 });

@@ -129,6 +129,17 @@ test('a rollback keeps the schema and the uploads', async () => {
   expect(await run(`curl -fsS ${upload}`)).toBe('laptop');
 });
 
+test('a directive that Caddy refuses fails the setup, and is undone', async () => {
+  const { commands } = step('Set up the server');
+  await run("cp -r server typo && sed -i 's/tls internal/nonsense/' typo/hosts/*/sites.yaml");
+
+  await expect(run(commands.replace('-config=server', '-config=typo'))).rejects.toThrow(
+    /unrecognized directive: nonsense.*keeps its previous configuration/s,
+  );
+
+  await expectServing('1.0');
+});
+
 test("the database's password changes on a single server", async () => {
   const [create, set, drop] = passwordSteps();
   const url = 'postgresql://notes_2:PASSWORD_2@10.0.0.11/notes';

@@ -11,6 +11,8 @@ export interface AgentState {
   readonly services: ReadonlyMap<string, string>;
   /** The sites of this node's load balancers, by URL. */
   readonly sites: ReadonlyMap<string, SiteState>;
+  /** Why a load balancer doesn't serve the sites as they are configured. */
+  readonly sitesRefusal?: string | undefined;
 }
 
 export interface SiteState {
@@ -56,8 +58,9 @@ export function isStarting({ handlers, services, sites }: AgentState): boolean {
   );
 }
 
-/** Says so if a working site now names a service that no node has. Waiting would not fix that. */
-export function misroutedSite(now: AgentState, before: AgentState | undefined): string | undefined {
+/** Finds a mistake in the sites that waiting would not fix. */
+export function siteMistake(now: AgentState, before: AgentState | undefined): string | undefined {
+  if (now.sitesRefusal !== undefined) return now.sitesRefusal;
   for (const [url, { service, state }] of now.sites) {
     const previous = before?.sites.get(url);
     if (state === 'dangling' && previous?.state === 'up' && previous.service !== service)

@@ -1,4 +1,4 @@
-import { publishedPorts, readInventory, readStatus } from '@tserf/agent/plugin';
+import { publishedPorts, readInventory, readStatus, warningsQuery } from '@tserf/agent/plugin';
 import { CommandError, connectToAgent, failureText, type RpcClient } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 import { type AgentState, isStarting, type SiteState } from './agent-health.js';
@@ -55,8 +55,22 @@ function readAgent(): Promise<AgentState | string> {
         : { service, state: 'dangling', reason: `no node has '${service}'` };
     };
     const sites = own?.sites?.map(({ url, service }) => [url, siteState(url, service)] as const);
-    return { node, members, handlers, services: new Map(services), sites: new Map(sites) };
+    return {
+      node,
+      members,
+      handlers,
+      services: new Map(services),
+      sites: new Map(sites),
+      sitesRefusal: await sitesRefusal(client, node),
+    };
   });
+}
+
+/** The node is asked directly, because the warnings in the status can be 30 seconds old. */
+async function sitesRefusal(client: RpcClient, node: string): Promise<string | undefined> {
+  for await (const reply of client.ask(warningsQuery, {}, { nodes: [node] }))
+    if (reply.status === 'ok') return reply.output.find(({ name }) => name === 'sites')?.message;
+  return undefined;
 }
 
 /** Makes the agent use its files. Restarts it only if it must, or if a reload is not enough. */

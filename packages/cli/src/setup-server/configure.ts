@@ -6,7 +6,7 @@ import { CommandError } from '@tserf/command';
 import { systemConfigDir } from '@tserf/command/signing';
 import { errorText, pause, readJson } from '@tserf/core/internal';
 import { asUser } from '../init/service-user.js';
-import { type AgentState, healthProblem, misroutedSite, peerProblem } from './agent-health.js';
+import { type AgentState, healthProblem, peerProblem, siteMistake } from './agent-health.js';
 import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';
 import { asAgent, attempt, packagedTserf, run } from './programs.js';
@@ -57,7 +57,11 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
     else restartAgent();
-    if (before !== undefined && before.sites.size > 0) {
+    const { handlers } = await waitForAgent((now) => healthProblem(now, undefined), timeoutMs);
+    const hasCaddy = handlers.some(
+      ({ plugin, state }) => plugin === 'caddy' && state !== 'inactive',
+    );
+    if (hasCaddy || (before?.sites.size ?? 0) > 0) {
       say('checking the sites');
       await pause(staleSitesMs);
     }
@@ -76,7 +80,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     hasAgentSeenIt = true;
     await activate();
     const { node, sites } = await waitForAgent((now) => {
-      const mistake = misroutedSite(now, before);
+      const mistake = siteMistake(now, before);
       if (mistake !== undefined) throw new CommandError(mistake);
       return healthProblem(now, before);
     }, timeoutMs);
@@ -130,6 +134,7 @@ async function reportOf(state: AgentState, user: ServiceUser): Promise<Report> {
   const handlers = state.handlers.filter((handler) => handler.state !== 'inactive');
   const plugins = handlers.flatMap(({ plugin }) => plugin ?? []);
   const warnings = handlers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+  if (state.sitesRefusal !== undefined) warnings.push(state.sitesRefusal);
   const executable = await asUser(user, () => realpath(agentExecutable()));
   if (executable !== packagedTserf)
     warnings.push(

@@ -3,8 +3,8 @@ import {
   type AgentState,
   healthProblem,
   isStarting,
-  misroutedSite,
   type SiteState,
+  siteMistake,
 } from '../../src/setup-server/agent-health.js';
 
 function agent({ handler = 'idle', shop = 'serving', members = ['a', 'b'] } = {}): AgentState {
@@ -50,12 +50,10 @@ test('a site may be removed, or move to a service outside the status', () => {
 });
 
 test("a typo in a working site's service is not worth waiting for", () => {
-  expect(misroutedSite(withSite('dangling', 'shpo'), withSite('up'))).toContain(
-    "no node has 'shpo'",
-  );
-  expect(misroutedSite(withSite('dangling', 'shpo'), agent())).toBeUndefined();
-  expect(misroutedSite(withSite('dangling'), withSite('up'))).toBeUndefined();
-  expect(misroutedSite(withSite('unknown', 'blog'), withSite('up'))).toBeUndefined();
+  expect(siteMistake(withSite('dangling', 'shpo'), withSite('up'))).toContain("no node has 'shpo'");
+  expect(siteMistake(withSite('dangling', 'shpo'), agent())).toBeUndefined();
+  expect(siteMistake(withSite('dangling'), withSite('up'))).toBeUndefined();
+  expect(siteMistake(withSite('unknown', 'blog'), withSite('up'))).toBeUndefined();
 });
 
 test('an agent is starting until it has checked its services and their sites', () => {
@@ -67,4 +65,8 @@ test('an agent is starting until it has checked its services and their sites', (
     expect(isStarting(state)).toBe(true);
   expect(isStarting(withSite('up'))).toBe(false);
   expect(isStarting({ ...withSite('unknown'), services: new Map([['shop', 'down']]) })).toBe(false);
+});
+
+test('sites that the balancer refuses are a mistake, also on a new server', () => {
+  expect(siteMistake({ ...agent(), sitesRefusal: 'nonsense' }, undefined)).toBe('nonsense');
 });

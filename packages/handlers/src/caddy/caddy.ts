@@ -55,6 +55,8 @@ export class Caddy {
   /**
    * Makes Caddy serve these sites, and resolves to whether that took a reload. If Caddy refuses
    * them, the previous file is restored, so that it can still start.
+   *
+   * @throws {TserfError} With the code `UNREACHABLE` if the file is in place, but Caddy doesn't answer.
    */
   async load({ text, digest }: SitesFile, signal: AbortSignal): Promise<boolean> {
     let hasReloaded = false;
@@ -70,7 +72,7 @@ export class Caddy {
       await reload();
       answer = await this.#ask(statusPath(), signal);
     }
-    if (!answer.isRunning) throw new TserfError('FAILED', answer.reason);
+    if (!answer.isRunning) throw new TserfError('UNREACHABLE', answer.reason);
     if (answer.digest !== digest)
       throw new TserfError(
         'MISCONFIGURED',
@@ -104,7 +106,7 @@ export class Caddy {
       const reason = `Caddy does not answer on ${this.#address}: ${reasonOf(cause)}`;
       if (cause instanceof HttpError && cause.code === 'CONNECTION')
         return { isRunning: false, reason };
-      throw new TserfError('FAILED', reason, { cause });
+      throw new TserfError('UNREACHABLE', reason, { cause });
     }
   }
 }

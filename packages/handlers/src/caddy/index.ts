@@ -103,10 +103,22 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
     await keepOnlyMarkers(caddy.dir, markers);
   }
 
+  /** A silent Caddy may just be restarting, but a refusal lasts, and fails `tserf setup`. */
+  function report({ silence, refusal }: { silence?: string; refusal?: string }): void {
+    context.problem(silence);
+    context.services.warn('sites', refusal && `cannot configure Caddy: ${refusal}`);
+  }
+
   return context.supervise('configuring Caddy', async (signal) => {
-    const problem = await load(signal).then(() => undefined, reasonOf);
-    if (!signal.aborted) context.problem(problem);
-    if (problem !== undefined) await pause(retryMs, signal);
+    try {
+      await load(signal);
+      report({});
+    } catch (error) {
+      if (signal.aborted) return;
+      const isSilent = error instanceof TserfError && error.code === 'UNREACHABLE';
+      report(isSilent ? { silence: reasonOf(error) } : { refusal: reasonOf(error) });
+      await pause(retryMs, signal);
+    }
   });
 }
 

@@ -93,7 +93,8 @@ test('the ninth server gets a slot', async () => {
 test('a reload that has no effect is reported', async () => {
   const { handler, untilPool } = await start({ importsSites: false });
 
-  await eventually(() => expect(handler.problem).toContain('has not loaded'));
+  const message = expect.stringContaining('has not loaded');
+  await eventually(() => expect(handler.warnings).toMatchObject([{ name: 'sites', message }]));
 
   await untilPool({ state: 'down', sites: [{ state: 'unknown' }] });
 });
