@@ -91,7 +91,12 @@ export class Caddy {
 
   async #reload(signal: AbortSignal): Promise<void> {
     if (this.#reloadCommand === undefined) await requestControl(['caddy', 'reload'], { signal });
-    else await runCommand(this.#reloadCommand, { signal, timeoutMs: reloadLimitMs });
+    else
+      await runCommand(this.#reloadCommand, {
+        name: "the 'reload' command",
+        signal,
+        timeoutMs: reloadLimitMs,
+      });
   }
 
   async #ask(path: string, stopping: AbortSignal): Promise<Answer> {
