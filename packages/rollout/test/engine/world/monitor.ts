@@ -265,7 +265,11 @@ export class Monitor {
     const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
     const isRestart =
       !step.isReconciling && (change.admitted?.isRestart || change.admitted?.restartsOwner);
-    if (isRestart && spec?.version !== service.installed[plugin])
+    // If a rollback's spare instance never passed, the failed version is still the one that runs.
+    const executor = service.machine.agent?.engines.get(plugin)?.parts.executors.find(resource);
+    const finishesRollback =
+      executor?.condition.startProblem !== undefined && spec?.version === executor.desired?.version;
+    if (isRestart && !finishesRollback && spec?.version !== service.installed[plugin])
       world.violate('a restart changes the version', `${spec?.version} on ${nameOf(service)}`);
     const { applied, stored } = service.secrets;
     const isRefresh = applied !== stored && spec?.version === service.installed[plugin];
