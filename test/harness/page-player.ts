@@ -112,6 +112,7 @@ class Player {
       case '':
       case 'json':
         return this.#expectOutput(block.text);
+      case 'tserf.yaml':
       case 'yaml':
         if (this.#reading.answers?.some((words) => block.text.includes(words)))
           await this.#expectOutput(block.text);
