@@ -244,8 +244,8 @@ function asPattern(line: string): RegExp {
       .replaceAll(/ and \d+ more/g, '( and \\d+ more)?')
       .replaceAll(/sha256:\w+/g, 'sha256:\\w+')
       .replaceAll(/\b[0-9a-f]{12,}\b/g, '[a-f\\d]+')
-      // A duration has no decimals when it happens to be a whole number of seconds.
-      .replaceAll(/\d+(\\\.\d+)?(?= s\b)/g, '[\\d.]+')
+      // A duration or a load has no decimals when it happens to be a whole number.
+      .replaceAll(/\d+\\\.\d+|\d+(?= s\b)/g, '[\\d.]+')
       .replaceAll(/\d+/g, '\\d+')
       .replaceAll(/\s+/g, '\\s+'),
   );
