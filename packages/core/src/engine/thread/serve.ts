@@ -3,6 +3,7 @@ import { after, type Timer } from '../../common/timer.js';
 import { Engine } from '../engine.js';
 import { EngineStartError } from '../engine-parts.js';
 import { type EngineCommand, type EngineNotice, ownRequest, shutdownRequest } from '../protocol.js';
+import { gatherMs, LoadMeter } from './load-meter.js';
 import { Outbox } from './outbox.js';
 import { Watchdog } from './watchdog.js';
 
@@ -19,13 +20,11 @@ export interface EnginePort {
 /** Maximum number of unacknowledged batches. Beyond that, notices wait in the bounded outbox. */
 const maxBatchesInFlight = 8;
 
-/** How long to accumulate events under load. Posting a batch costs as much as dozens of events. */
-const gatherMs = 10;
-
 /** Connects an engine to a port, either in a worker thread or in the application's thread. */
 export class EngineServer {
   readonly #port: EnginePort;
   readonly #outbox = new Outbox();
+  readonly #load = new LoadMeter();
   #engine: Engine | undefined;
   #watchdog: Watchdog | undefined;
   #inFlight = 0;
@@ -95,9 +94,16 @@ export class EngineServer {
     if (notice.type === 'done' && notice.request === shutdownRequest) this.#isStopping = true;
     if (notice.type === 'died') this.#isStopping = true;
     if (this.#isStopping) this.#watchdog?.stop();
-    const canWait = notice.type === 'event' || notice.type === 'log';
-    if (!canWait || performance.now() - this.#flushedMs >= gatherMs) this.#flushSoon();
-    else this.#gathering ??= after(gatherMs, () => this.#flush());
+    if (this.#shouldGather(notice)) this.#gathering ??= after(gatherMs, () => this.#flush());
+    else this.#flushSoon();
+  }
+
+  /** Events and log lines wait only under load. A query never does, because its sender is waiting. */
+  #shouldGather(notice: EngineNotice): boolean {
+    const canWait = notice.type === 'event' ? notice.event.type !== 'query' : notice.type === 'log';
+    if (!canWait) return false;
+    const nowMs = performance.now();
+    return this.#load.add(nowMs) && nowMs - this.#flushedMs < gatherMs;
   }
 
   /**
