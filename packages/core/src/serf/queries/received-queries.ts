@@ -49,11 +49,6 @@ export interface ReceivedQueriesParts {
   readonly conflicts: { answer(query: ReceivedQuery): void };
 }
 
-interface OpenQuery {
-  readonly replyTo: ReplyTo;
-  isAnswered: boolean;
-}
-
 /**
  * Handles incoming queries, including this node's own. Each query is processed once: it is acked,
  * and then either answered internally or delivered to the application (protocol/serf §14.4, §14.5).
@@ -63,7 +58,9 @@ export class ReceivedQueries {
   readonly #context: SerfContext;
   readonly #parts: ReceivedQueriesParts;
   /** Queries that the application can still respond to, oldest first. */
-  readonly #open = new Map<QueryHandle, OpenQuery>();
+  readonly #open = new Map<QueryHandle, ReplyTo>();
+  /** Recently answered queries. They are kept apart, so that they can't evict a slow one. */
+  readonly #answered = new Set<QueryHandle>();
   #lastHandle: QueryHandle = 0;
   #handled = 0;
 
@@ -114,14 +111,18 @@ export class ReceivedQueries {
   }
 
   #respond(handle: QueryHandle, payload: Uint8Array | undefined): string | undefined {
-    const query = this.#open.get(handle);
-    if (query?.isAnswered) return 'response already sent';
-    if (query === undefined || this.#context.nowMs > query.replyTo.deadlineMs) {
+    if (this.#answered.has(handle)) return 'response already sent';
+    const replyTo = this.#open.get(handle);
+    if (replyTo === undefined || this.#context.nowMs > replyTo.deadlineMs) {
       return 'response is past the deadline';
     }
-    const problem = this.#parts.replies.respond(query.replyTo, payload);
-    if (problem === undefined) query.isAnswered = true;
-    return problem;
+    const problem = this.#parts.replies.respond(replyTo, payload);
+    if (problem !== undefined) return problem;
+    this.#open.delete(handle);
+    this.#answered.add(handle);
+    const [oldest = handle] = this.#answered;
+    if (this.#answered.size > openLimit) this.#answered.delete(oldest);
+    return undefined;
   }
 
   #handle(message: QueryMessage, isDirect: boolean): void {
@@ -170,7 +171,7 @@ export class ReceivedQueries {
       deadlineMs,
       isDirect,
     };
-    this.#open.set(query, { replyTo, isAnswered: false });
+    this.#open.set(query, replyTo);
     const { payload } = received;
     this.#context.emit({
       type: 'event',
@@ -180,8 +181,8 @@ export class ReceivedQueries {
 
   #makeRoom(): void {
     if (this.#open.size < openLimit) return;
-    for (const [handle, { replyTo }] of this.#open) {
-      if (replyTo.deadlineMs < this.#context.nowMs) this.#open.delete(handle);
+    for (const [handle, { deadlineMs }] of this.#open) {
+      if (deadlineMs < this.#context.nowMs) this.#open.delete(handle);
     }
     const [oldest] = this.#open.keys();
     if (this.#open.size >= openLimit && oldest !== undefined) this.#open.delete(oldest);

@@ -23,7 +23,7 @@ function queries(tags: Tags = { role: 'web' }) {
   const events = () => outputs.flatMap((each) => (each.type === 'event' ? [each.event] : []));
   const asked = () => events().flatMap((event) => (event.type === 'query' ? [event] : []));
   const reports = () => outputs.filter(({ type }) => type === 'report');
-  return { context, known, take, reports, acked, events, asked, internal };
+  return { context, outputs, known, take, reports, acked, events, asked, internal };
 }
 
 const query: QueryMessage = {
@@ -226,6 +226,19 @@ describe('filters', () => {
     expect(asked().map(({ id }) => id)).toEqual([1]);
     expect(reports()).toMatchObject([{ code: 'badExpression' }]);
   });
+});
+
+test('a slow query can still be answered after thousands of quick ones', () => {
+  const { known, take, outputs } = queries();
+  take({ flags: 2 });
+  for (let handle = 2; handle < 5_000; handle += 1) {
+    take({ flags: 2 });
+    known.respond(handle, handle, undefined);
+  }
+
+  known.respond(1, 1, undefined);
+
+  expect(outputs.at(-1)).toEqual({ type: 'done', request: 1, error: undefined });
 });
 
 describe('a targeted user event', () => {
