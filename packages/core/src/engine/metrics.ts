@@ -75,6 +75,8 @@ export function countedConnection(connection: Connection, metrics: NodeMetrics):
       metrics.add('memberlist.tcp.sent', bytes.length);
       return connection.write(bytes);
     },
+    setTimeout: (timeoutMs) => connection.setTimeout(timeoutMs),
+    isQuiet: () => connection.isQuiet(),
     finish: () => connection.finish(),
     destroy: () => connection.destroy(),
   };

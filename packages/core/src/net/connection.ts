@@ -27,6 +27,10 @@ export interface Connection {
    * ConnectionError.
    */
   write(bytes: Uint8Array): Promise<void>;
+  /** Replaces the deadline with one that is `timeoutMs` from now. */
+  setTimeout(timeoutMs: number): void;
+  /** Whether the stream is open in both directions, and has nothing to read. */
+  isQuiet(): boolean;
   /**
    * Closes the stream gracefully. It flushes pending writes and then lingers briefly for the peer,
    * so that no data is lost.
@@ -56,7 +60,7 @@ export class SocketConnection implements Connection {
   readonly remote: Endpoint;
   readonly #socket: Socket;
   readonly #name: string;
-  readonly #deadline: Timer;
+  #deadline: Timer | undefined;
   /**
    * The socket stays paused until these bytes are consumed. `socket.read` is avoided because it
    * copies chunks to concatenate them.
@@ -70,10 +74,7 @@ export class SocketConnection implements Connection {
     this.#socket = socket;
     this.remote = remote;
     this.#name = joinHostPort(remote.host, remote.port);
-    this.#deadline = after(timeoutMs, () => {
-      this.#hasTimedOut = true;
-      socket.destroy();
-    });
+    this.setTimeout(timeoutMs);
     const wake = (): void => this.#wake();
     socket.on('data', (chunk) => {
       socket.pause();
@@ -85,7 +86,7 @@ export class SocketConnection implements Connection {
       this.#failure = error;
     });
     socket.on('close', () => {
-      this.#deadline.cancel();
+      this.#deadline?.cancel();
       wake();
     });
   }
@@ -120,6 +121,19 @@ export class SocketConnection implements Connection {
         else reject(this.#errorAt('write', cause));
       });
     });
+  }
+
+  setTimeout(timeoutMs: number): void {
+    this.#deadline?.cancel();
+    if (this.#socket.destroyed) return;
+    this.#deadline = after(timeoutMs, () => {
+      this.#hasTimedOut = true;
+      this.#socket.destroy();
+    });
+  }
+
+  isQuiet(): boolean {
+    return this.#unread === undefined && !this.#socket.readableEnded && !this.#socket.destroyed;
   }
 
   #errorAt(step: 'read' | 'write', cause: unknown): ConnectionError {

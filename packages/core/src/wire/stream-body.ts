@@ -16,14 +16,19 @@ import {
   type PushPullHeader,
 } from './push-pull.js';
 import { maxStreamPayloadBytes } from './stream-frame.js';
-import { lossyText, struct, uint } from './struct-codec.js';
+import { lossyText, struct, u32, uint, type ValueOf } from './struct-codec.js';
 
 /** A message in one direction of a stream. */
 export type StreamMessage =
   | { readonly type: 'pushPull'; readonly state: PushPullState }
   | { readonly type: 'ping'; readonly ping: Ping }
   | { readonly type: 'ack'; readonly ack: Ack }
-  | { readonly type: 'user'; readonly body: Uint8Array }
+  | {
+      readonly type: 'user';
+      readonly body: Uint8Array;
+      /** Set if the sender wants an ack with this number, and the stream kept open. */
+      readonly receipt?: number;
+    }
   | { readonly type: 'error'; readonly error: string };
 
 export type StreamRole = 'accepting' | 'dialing';
@@ -33,7 +38,10 @@ export type StreamRole = 'accepting' | 'dialing';
  */
 export type ReadBody = (input: ObjectScanner) => StreamMessage | undefined;
 
-const userHeader = struct({ length: ['UserMsgLen', uint(maxStreamPayloadBytes)] });
+const userHeader = struct({
+  length: ['UserMsgLen', uint(maxStreamPayloadBytes)],
+  receipt: ['Receipt', u32],
+});
 const errorReply = struct({ error: ['Error', lossyText] });
 
 /**
@@ -106,14 +114,15 @@ function pushPullBody(): ReadBody {
 }
 
 function userBody(): ReadBody {
-  let length: number | undefined;
+  let header: ValueOf<typeof userHeader> | undefined;
   return (input) => {
-    if (length === undefined) {
+    if (header === undefined) {
       const object = input.next();
       if (object === undefined) return undefined;
-      ({ length } = userHeader.read(new MsgpackReader(object)));
+      header = userHeader.read(new MsgpackReader(object));
     }
+    const { length, receipt } = header;
     const body = input.take(length);
-    return body && { type: 'user', body };
+    return body && { type: 'user', body, ...(receipt > 0 && { receipt }) };
   };
 }

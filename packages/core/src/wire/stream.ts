@@ -46,23 +46,27 @@ export function encodeErrorReply(text: string): Uint8Array {
 }
 
 /**
- * Encodes a Serf message for a stream. `body` excludes memberlist's type byte.
+ * Encodes a Serf message for a stream. `body` excludes memberlist's type byte. With `receipt`, a
+ * tserf member confirms the message and keeps the stream open (protocol/wire §10.5).
  *
  * @throws {RangeError} If the message exceeds Serf's size limit.
  */
-export function encodeStreamUser(body: Uint8Array): Uint8Array {
-  return joined(streamUserParts(body));
+export function encodeStreamUser(body: Uint8Array, receipt?: number): Uint8Array {
+  return joined(streamUserParts(body, receipt));
 }
 
 /** Like `encodeStreamUser`, but returns the header and `body` separately to avoid a copy. */
-export function streamUserParts(body: Uint8Array): readonly Uint8Array[] {
+export function streamUserParts(body: Uint8Array, receipt?: number): readonly Uint8Array[] {
   if (body.length > maxStreamPayloadBytes) {
     throw new RangeError(
       `user message too large: ${body.length} bytes, more than ${maxStreamPayloadBytes}`,
     );
   }
   writer.reset();
-  writer.byte(messageType.user).mapHeader(1).key('UserMsgLen').int(body.length);
+  writer.byte(messageType.user);
+  if (receipt === undefined) writer.mapHeader(1);
+  else writer.mapHeader(2).key('Receipt').uint(receipt);
+  writer.key('UserMsgLen').int(body.length);
   return [writer.finish(), body];
 }
 

@@ -12,6 +12,7 @@ export class FakeConnection implements Connection {
   readonly #chunks: (Uint8Array | Error | undefined)[];
   ending: 'open' | 'finished' | 'destroyed' = 'open';
   writeFailure: Error | undefined;
+  readonly timeoutsMs: number[] = [];
 
   /**
    * Takes the chunks to read. `undefined` signals EOF, and an Error breaks the stream. After the
@@ -31,6 +32,14 @@ export class FakeConnection implements Connection {
     if (this.writeFailure !== undefined) return Promise.reject(this.writeFailure);
     this.written.push(bytes.slice());
     return Promise.resolve();
+  }
+
+  setTimeout(timeoutMs: number): void {
+    this.timeoutsMs.push(timeoutMs);
+  }
+
+  isQuiet(): boolean {
+    return this.ending === 'open';
   }
 
   finish(): void {

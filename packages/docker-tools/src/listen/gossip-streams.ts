@@ -33,7 +33,10 @@ export class GossipStreams {
     const activeDecoder = decoder;
     return readable(() => {
       const message = activeDecoder.push(payload);
-      return message === undefined ? [] : [streamNoteOf(message)];
+      if (message === undefined) return [];
+      // tserf members send further messages on the same stream.
+      this.#decoders.delete(stream);
+      return [streamNoteOf(message)];
     });
   }
 }

@@ -80,6 +80,7 @@ test('decodes a TCP push/pull, even across several packets', () => {
   expect(send(new Uint8Array())).toEqual([]);
   expect(send(stream.subarray(0, 20))).toEqual([]);
   expect(send(stream.subarray(20)).map(gossipText)).toEqual(['push-pull (members: 0)']);
+  expect(send(stream).map(gossipText)).toEqual(['push-pull (members: 0)']);
   expect(
     new GossipStreams().read({ protocol: 'tcp', from: 'a:1', to: 'b:7946', payload: stream }, 7946),
   ).toEqual([{ type: 'unreadable' }]);

@@ -15,11 +15,13 @@ import {
   ExchangeError,
   type Exchanges,
   isStreamFailure,
+  maxUserStreamMs,
   type StreamOptions,
   type StreamParts,
   sealState,
   yieldIfLarge,
 } from './exchanges.js';
+import { keptIdleMs, keptLimit } from './kept-streams.js';
 
 /**
  * Maximum number of concurrent inbound streams. At the limit, a new stream evicts the oldest one
@@ -34,13 +36,23 @@ export const exchangeLimit = 127;
 const acceptedBytesLimit = 64 * 1024 * 1024;
 
 /**
- * Handles inbound streams. Each carries one request and at most one response (protocol/wire §10.2).
+ * How long a kept stream waits for its next message. By then, the sender has closed it or given up
+ * on the message, so this side never closes a stream that is in use.
+ */
+const keptWaitMs = keptIdleMs + maxUserStreamMs;
+
+type UserMessage = Extract<StreamMessage, { type: 'user' }>;
+
+/**
+ * Handles inbound streams. Each carries one request and at most one response (protocol/wire §10.2),
+ * unless a tserf member asks to keep it open (protocol/wire §10.5).
  */
 export class AcceptedStreams {
   readonly #options: StreamOptions;
   readonly #parts: StreamParts;
   readonly #exchanges: Exchanges;
   readonly #accepted = new Set<Connection>();
+  readonly #kept = new Set<Connection>();
   /**
    * Bytes received for each incomplete request, oldest first. Anyone can send an incomplete request
    * without a key, so these must not be able to crowd out real members.
@@ -56,8 +68,8 @@ export class AcceptedStreams {
   }
 
   /**
-   * Reads one request, responds to it and closes the stream. Errors caused by the peer never make
-   * this reject.
+   * Responds to a stream's requests and closes it. Errors caused by the peer never make this
+   * reject.
    */
   async accept(connection: Connection): Promise<void> {
     if (this.#accepted.size >= acceptedLimit) {
@@ -74,24 +86,49 @@ export class AcceptedStreams {
     });
     this.#accepted.add(connection);
     try {
-      const request = await this.#readRequest(connection);
-      if (request === undefined) connection.destroy();
-      else await this.#answer(connection, request);
+      let isKept = await this.#serve(connection);
+      while (isKept) isKept = await this.#serveNext(connection);
     } catch (error) {
       await this.#refuse(connection, error);
     } finally {
       this.#accepted.delete(connection);
+      this.#kept.delete(connection);
     }
   }
 
+  /** Handles one request, and resolves to whether the stream stays open for another. */
+  async #serve(connection: Connection, firstChunk?: Uint8Array): Promise<boolean> {
+    const request = await this.#readRequest(connection, firstChunk);
+    if (request?.type === 'user') return this.#takeUser(connection, request);
+    if (request === undefined) connection.destroy();
+    else await this.#answer(connection, request);
+    return false;
+  }
+
+  /** An idle stream has no incomplete request, so it is never evicted. */
+  async #serveNext(connection: Connection): Promise<boolean> {
+    connection.setTimeout(keptWaitMs);
+    const firstChunk = await connection.read();
+    if (firstChunk === undefined) {
+      connection.destroy();
+      return false;
+    }
+    connection.setTimeout(this.#options.streamTimeoutMs);
+    return this.#serve(connection, firstChunk);
+  }
+
   /** Resolves to `undefined` when the request is incomplete, or its stream was dropped. */
-  async #readRequest(connection: Connection): Promise<StreamMessage | undefined> {
+  async #readRequest(
+    connection: Connection,
+    firstChunk: Uint8Array | undefined,
+  ): Promise<StreamMessage | undefined> {
     const decoder = new StreamDecoder(this.#options.seal, 'accepting');
     let bytes = 0;
     this.#incomplete.set(connection, bytes);
     try {
       for (;;) {
-        const chunk = await connection.read(decoder.missingBytes);
+        const chunk =
+          bytes === 0 && firstChunk ? firstChunk : await connection.read(decoder.missingBytes);
         if (!this.#incomplete.has(connection)) return undefined;
         if (chunk === undefined) {
           if (decoder.end() === 'truncated')
@@ -130,7 +167,28 @@ export class AcceptedStreams {
     connection.destroy();
   }
 
-  async #answer(connection: Connection, request: StreamMessage): Promise<void> {
+  /** Passes a message to the core, and resolves to whether its stream is kept. */
+  async #takeUser(connection: Connection, { body, receipt }: UserMessage): Promise<boolean> {
+    if (body.length > 0) {
+      const message = { type: 'user', body } as const;
+      this.#parts.feed({ type: 'message', message, from: connection.remote, via: 'stream' });
+    }
+    const hasRoom = this.#kept.has(connection) || this.#kept.size < keptLimit;
+    if (receipt === undefined || !hasRoom) {
+      connection.destroy();
+      return false;
+    }
+    this.#kept.add(connection);
+    const ack = encodeMessage({ type: 'ack', sequence: receipt, payload: undefined });
+    const seal = { ...this.#options.seal, compression: false };
+    await connection.write(sealStream(ack, seal, 'accepted'));
+    return true;
+  }
+
+  async #answer(
+    connection: Connection,
+    request: Exclude<StreamMessage, UserMessage>,
+  ): Promise<void> {
     switch (request.type) {
       case 'pushPull':
         await this.#answerPushPull(connection, request.state);
@@ -138,14 +196,6 @@ export class AcceptedStreams {
       case 'ping':
         await this.#answerPing(connection, request.ping);
         break;
-      case 'user': {
-        const message = { type: 'user', body: request.body } as const;
-        if (request.body.length > 0) {
-          this.#parts.feed({ type: 'message', message, from: connection.remote, via: 'stream' });
-        }
-        connection.destroy();
-        break;
-      }
       case 'ack':
       case 'error':
         this.#warn('ERR', `Received invalid msgType (${request.type})`, connection);

@@ -1,6 +1,7 @@
 import { joinHostPort } from '../../common/host-port.js';
 import { printable } from '../../common/printable.js';
 import { withRemedy } from '../../common/remedy.js';
+import { within } from '../../common/timer.js';
 import { type Connection, ConnectionError } from '../../net/connection.js';
 import type { TransportInput } from '../../serf/input.js';
 import { DecodeError, type DecodeErrorCode } from '../../wire/decode-error.js';
@@ -22,11 +23,13 @@ import {
   ExchangeError,
   type Exchanges,
   isStreamFailure,
+  maxUserStreamMs,
   type StreamOptions,
   type StreamParts,
   sealState,
   yieldIfLarge,
 } from './exchanges.js';
+import { type KeptStream, KeptStreams } from './kept-streams.js';
 import { UserStreamQueue } from './user-stream-queue.js';
 
 /** A Serf message for one member, without memberlist's type byte. */
@@ -40,12 +43,21 @@ export interface UserStream {
 }
 
 /**
- * Maximum time allowed for sending a message. The deadline comes from the message's receiver, which
- * could otherwise tie up a stream or the queue for hours.
+ * How long a message that was sent keeps its place in the queue while it waits for a receipt. This
+ * makes a burst share a few streams, and keeps a member that hangs from blocking the queue.
  */
-const maxUserStreamMs = 60_000;
+const receiptPatienceMs = 100;
 
-/** Handles outbound streams. Each carries one request and its response (protocol/wire §10.3). */
+/** A user message that was written to a stream. */
+interface Written {
+  /** Resolves to the reason if the message may have been lost. */
+  readonly outcome: Promise<string | undefined>;
+}
+
+/**
+ * Handles outbound streams. Each carries one request and its response (protocol/wire §10.3), except
+ * that tserf members keep a stream open for further user messages (protocol/wire §10.5).
+ */
 export class DialedStreams {
   readonly #options: StreamOptions;
   readonly #world: StreamParts['world'];
@@ -53,6 +65,7 @@ export class DialedStreams {
   readonly #exchanges: Exchanges;
   readonly #parts: StreamParts;
   readonly #userStreams = new UserStreamQueue();
+  readonly #kept = new KeptStreams();
 
   constructor(options: StreamOptions, parts: StreamParts, exchanges: Exchanges) {
     this.#options = options;
@@ -161,30 +174,68 @@ export class DialedStreams {
     }
     const endMs = Math.min(deadlineMs, this.#world.nowMs() + maxUserStreamMs);
     await turn;
-    let connection: Connection | undefined;
+    let written: Written;
     try {
-      const leftMs = endMs - this.#world.nowMs();
-      if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
-      connection = await this.#world.dial(to, leftMs);
-      await this.#writeUser(connection, message);
-      connection.finish();
-      metrics.add('sent_user_streams');
-      return undefined;
+      written = await this.#send(to, message, endMs - this.#world.nowMs());
+      await within(receiptPatienceMs, written.outcome, undefined);
     } catch (error) {
-      connection?.destroy();
       if (!isStreamFailure(error)) throw error;
-      metrics.add('failed_user_streams');
-      return fail(error.message);
+      written = { outcome: Promise.resolve(error.message) };
     } finally {
       this.#userStreams.release(to.host, length);
     }
+    const reason = await written.outcome;
+    metrics.add(reason === undefined ? 'sent_user_streams' : 'failed_user_streams');
+    return reason === undefined ? undefined : fail(reason);
   }
 
-  async #writeUser(connection: Connection, message: Uint8Array): Promise<void> {
+  /** Writes a message to a kept stream or a new one. It is never written a second time. */
+  async #send(to: Endpoint, message: Uint8Array, leftMs: number): Promise<Written> {
+    if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
+    const reused = this.#kept.take(to, this.#world.nowMs());
+    reused?.connection.setTimeout(leftMs);
+    const connection = reused?.connection ?? (await this.#world.dial(to, leftMs));
+    const stream = reused ?? this.#kept.add(to, connection);
+    try {
+      await this.#writeUser(connection, message, stream && nextReceipt(stream));
+    } catch (error) {
+      if (stream !== undefined) this.#kept.forget(stream);
+      connection.destroy();
+      throw error;
+    }
+    if (stream !== undefined) return { outcome: this.#awaitReceipt(stream) };
+    connection.finish();
+    return { outcome: Promise.resolve(undefined) };
+  }
+
+  /**
+   * Keeps the stream if the receipt arrives. Only a peer that has sent one before must send it:
+   * Serf members, and tserf members at their limit, take the first message and close the stream.
+   */
+  async #awaitReceipt(stream: KeptStream): Promise<string | undefined> {
+    try {
+      const answer = await this.#readAsDialer(stream.connection, noReceiptError);
+      if (answer.type !== 'ack' || answer.ack.sequence !== nextReceipt(stream))
+        throw noReceiptError();
+      this.#kept.keep(stream, this.#world.nowMs());
+      return undefined;
+    } catch (error) {
+      this.#kept.forget(stream);
+      stream.connection.destroy();
+      if (!isStreamFailure(error)) throw error;
+      return stream.receipts === 0 ? undefined : error.message;
+    }
+  }
+
+  async #writeUser(
+    connection: Connection,
+    message: Uint8Array,
+    receipt: number | undefined,
+  ): Promise<void> {
     const { seal } = this.#options;
     if (message.length <= compressedLimitBytes)
-      return connection.write(sealStream(encodeStreamUser(message), seal, 'dialed'));
-    for (const piece of streamPieces(streamUserParts(message), seal, 'dialed')) {
+      return connection.write(sealStream(encodeStreamUser(message, receipt), seal, 'dialed'));
+    for (const piece of streamPieces(streamUserParts(message, receipt), seal, 'dialed')) {
       await connection.write(piece);
       if (piece !== message) freeBytes(piece);
     }
@@ -193,12 +244,12 @@ export class DialedStreams {
     if (message[0] === serfMessageType.queryResponse) freeBytes(message);
   }
 
-  async #readAsDialer(connection: Connection): Promise<StreamMessage> {
+  async #readAsDialer(connection: Connection, errorAtEnd = eofError): Promise<StreamMessage> {
     const decoder = new StreamDecoder(this.#options.seal, 'dialing');
     let bytes = 0;
     for (;;) {
       const chunk = await connection.read(decoder.missingBytes);
-      if (chunk === undefined) throw eofError(decoder.end());
+      if (chunk === undefined) throw errorAtEnd(decoder.end());
       bytes += chunk.length;
       const message = this.#readFrom(decoder, chunk, connection.remote);
       if (message === undefined) continue;
@@ -222,6 +273,15 @@ export class DialedStreams {
       throw withRemedy(error, decodeRemedies[cause.code]);
     }
   }
+}
+
+/** Receipts are numbered from 1, and start over at the limit of an ack's sequence number. */
+function nextReceipt({ receipts }: KeptStream): number {
+  return (receipts % 0xffff_ffff) + 1;
+}
+
+function noReceiptError(): ExchangeError {
+  return new ExchangeError('the member did not confirm that it received the message');
 }
 
 const noCommonKey =

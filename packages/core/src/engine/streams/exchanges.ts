@@ -15,7 +15,7 @@ import type { World } from '../world.js';
 
 export interface StreamOptions {
   readonly node: string;
-  /** The maximum lifetime of a stream. */
+  /** The maximum duration of one exchange on a stream. */
   readonly streamTimeoutMs: number;
   readonly seal: PacketSeal;
 }
@@ -28,6 +28,12 @@ export interface StreamParts {
   /** Passes an input to the core and executes all resulting outputs before returning. */
   readonly feed: (input: TransportInput) => void;
 }
+
+/**
+ * Maximum time allowed for sending a user message. The deadline comes from the message's receiver,
+ * which could otherwise tie up a stream or the queue for hours.
+ */
+export const maxUserStreamMs = 60_000;
 
 /** A failed push/pull. The message is appended to `failed to join …: `. */
 export class ExchangeError extends Error {

@@ -38,7 +38,7 @@ export class UserStreamQueue {
     });
   }
 
-  /** Frees a message's slot after its stream has closed. */
+  /** Frees a message's slot after it has been sent. */
   release(host: string, bytes: number): void {
     const hostLoad = this.#byHost.get(host);
     if (hostLoad === undefined) throw new Error(`no message to ${host} is in flight`);

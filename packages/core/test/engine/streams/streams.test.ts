@@ -300,14 +300,19 @@ test.each([
   ['large, as it is', { ...plainSeal, compression: true }, large],
 ])('a user message is sent in full: %s', async (_, seal, message) => {
   const { dialed, world, metrics } = setUp({ seal });
-  const connection = new FakeConnection();
+  // Like Serf, this peer closes the stream without a receipt.
+  const connection = new FakeConnection(undefined);
   world.connection = connection;
 
   await dialed.sendUser({ ...toRemote, message });
 
   expect(world.dialed).toEqual([{ to: remote, timeoutMs: 8_000 }]);
-  expect(readWith('accepting', connection.written, seal)).toEqual({ type: 'user', body: message });
-  expect(connection.ending).toBe('finished');
+  expect(readWith('accepting', connection.written, seal)).toEqual({
+    type: 'user',
+    body: message,
+    receipt: 1,
+  });
+  expect(connection.ending).toBe('destroyed');
   expect(metrics.total('sent_user_streams')).toBe(1);
 });
 
@@ -316,7 +321,7 @@ test.each([
   ['at most a minute', 2 ** 50, 60_000],
 ])('the timeout of a user message is %s', async (_, deadlineMs, timeoutMs) => {
   const { dialed, world } = setUp();
-  world.connection = new FakeConnection();
+  world.connection = new FakeConnection(undefined);
 
   await dialed.sendUser({ ...toRemote, message: large, deadlineMs });
 
@@ -341,6 +346,7 @@ test('at most 64 user messages are sent concurrently (16 per address), and the r
   const ends: (() => void)[] = [];
   const slow = new FakeConnection();
   slow.write = () => new Promise((end) => ends.push(end));
+  slow.read = async () => undefined;
   world.connection = slow;
   const send = (host: string) => dialed.sendUser({ ...toRemote, to: { ...remote, host }, message });
   const message = large.subarray(0, 100);
