@@ -25,7 +25,7 @@ import {
   RunningQuery,
   type UndeliveredListener,
 } from './query.js';
-import { Requests, requestPrefix } from './requests.js';
+import { anyRequestPrefix, Requests } from './requests.js';
 import { Responders } from './responders.js';
 
 /**
@@ -168,7 +168,7 @@ export class ClusterState {
         };
         const query = new QueryEvent({ ...event, respond });
         if (!query.name.startsWith(programPrefix)) this.#deliver(query);
-        if (query.name.startsWith(requestPrefix)) void this.requests.answer(query);
+        if (query.name.startsWith(anyRequestPrefix)) void this.requests.answer(query);
         else void this.responders.answer(query);
         break;
       }

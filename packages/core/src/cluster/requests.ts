@@ -1,9 +1,12 @@
 /*
  * A request is a direct query to one member that always gets a reply:
  *
- *   query name      _serf_tserf_request/NAME
+ *   query name      _serf_tserf_request/VERSION/NAME
  *   query payload   the request payload
  *   response        one byte (an index into `replyKinds`), then the response or an error message
+ *
+ * A member refuses a version that it doesn't know. That reply must stay the same in all versions,
+ * so that a newer sender can fall back. A reply of an unknown kind is a failure, with a message.
  */
 
 import { setMaxListeners } from 'node:events';
@@ -26,7 +29,12 @@ import {
 } from './cluster-events.js';
 import type { Query, QueryOptions, UndeliveredListener } from './query.js';
 
-export const requestPrefix = `${programPrefix}request/`;
+/** The query names of all versions start with this. */
+export const anyRequestPrefix = `${programPrefix}request/`;
+
+const formatVersion = 1;
+
+export const requestPrefix = `${anyRequestPrefix}${formatVersion}/`;
 
 /** Options for `Cluster.request`. */
 export interface RequestOptions {
@@ -167,16 +175,18 @@ export class Requests {
     this.#stopping.abort();
   }
 
-  /** Replies to a query whose name starts with `requestPrefix`. Never rejects. */
+  /** Replies to a query whose name starts with `anyRequestPrefix`. Never rejects. */
   async answer(query: QueryEvent): Promise<void> {
     // Skip a request that expired while this thread was busy, because the sender may already have
     // acted on the timeout.
     if (Date.now() >= query.deadline) return;
     const { payload, from, deadline } = query;
     const name = query.name.slice(requestPrefix.length);
-    const reply = await withSignal([this.#stopping.signal], deadline - Date.now(), (signal) =>
-      this.#replyTo(new IncomingRequest({ name, payload, from, deadline, signal })),
-    );
+    const reply = query.name.startsWith(requestPrefix)
+      ? await withSignal([this.#stopping.signal], deadline - Date.now(), (signal) =>
+          this.#replyTo(new IncomingRequest({ name, payload, from, deadline, signal })),
+        )
+      : encodeReason('REFUSED', `the member supports only version ${formatVersion} of requests`);
     try {
       await query.respond(reply);
     } catch (error) {
@@ -232,6 +242,9 @@ function responseOf({ from, payload = new Uint8Array() }: QueryResponse, failed:
   const body = payload.subarray(1);
   if (kind === 'empty') return new QueryResponse({ from });
   if (kind === 'payload') return new QueryResponse({ from, payload: body });
-  if (kind === undefined) throw failed('REMOTE_ERROR', 'its reply is malformed');
-  throw failed(kind, new TextDecoder().decode(body).slice(0, reasonLimit));
+  const reason = new TextDecoder().decode(body).slice(0, reasonLimit);
+  throw failed(
+    kind ?? 'REMOTE_ERROR',
+    kind ? reason : `its reply is of an unknown kind: ${reason}`,
+  );
 }

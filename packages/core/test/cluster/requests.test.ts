@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
 import { QueryEvent } from '../../src/cluster/cluster-events.js';
-import { Requests, requestPrefix } from '../../src/cluster/requests.js';
+import { anyRequestPrefix, Requests, requestPrefix } from '../../src/cluster/requests.js';
 import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 let a: Cluster;
@@ -61,6 +61,51 @@ describe('a request', () => {
     expect(error).toBeInstanceOf(RequestError);
     expect(error).toMatchObject({ code, member });
     expect(error.message).toContain(`request '${name}' to '${member}' failed: ${reason}`);
+  });
+
+  test('in a later format is refused, with the version that the member supports', async () => {
+    const options = { ...longTimeout, filterNodes: ['b'], isDirect: true };
+
+    const { responses } = await (await a.query(`${anyRequestPrefix}2/echo`, '', options)).finished;
+
+    expect(responses[0]?.text).toBe('\x03the member supports only version 1 of requests');
+  });
+
+  test('shares its connections with the next ones, also across a key rotation', async () => {
+    const [oldKey, newKey] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'));
+    const options = { thread: false, encryptionKey: oldKey as string };
+    const asker = await start('asker', options);
+    const counter = await start('counter', { ...options, join: [addressOf(asker)] });
+    await vi.waitFor(() => expect(asker.member('counter')).toBeDefined(), soon);
+    let calls = 0;
+    counter.onRequest('count', () => ++calls);
+    const count = async () => (await asker.request('counter', 'count', '', longTimeout)).json();
+
+    for (let call = 1; call < 100; call += 1) expect(await count()).toBe(call);
+    await asker.installKey(newKey as string);
+    await asker.useKey(newKey as string);
+    await asker.removeKey(oldKey as string);
+
+    expect(await count()).toBe(100);
+    for (const member of [asker, counter]) {
+      const dials = (await member.metrics()).find(({ name }) => name === 'memberlist.tcp.connect');
+      expect(dials).toMatchObject({ count: expect.toSatisfy((count) => count < 50) });
+    }
+  });
+
+  test('reaches a member that has just restarted', async () => {
+    const options = { thread: false, swim: { probeIntervalMs: 600_000 } };
+    const asker = await start('asker', options);
+    const first = await start('restarted', { ...options, join: [addressOf(asker)] });
+    await vi.waitFor(() => expect(asker.member('restarted')).toBeDefined(), soon);
+    first.onRequest('run', () => 'first');
+    await asker.request('restarted', 'run', '', longTimeout);
+
+    await first.shutdown();
+    const again = { ...options, bind: addressOf(first), join: [addressOf(asker)] };
+    (await start('restarted', again)).onRequest('run', () => 'second');
+
+    expect((await asker.request('restarted', 'run', '', longTimeout)).text).toBe('second');
   });
 
   test('is refused if it is too large', async () => {
