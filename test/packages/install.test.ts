@@ -128,6 +128,31 @@ test.each([
   },
 );
 
+test.each([
+  ['@tserf/core', 'Cluster'],
+  ['@tserf/client', 'Client'],
+])('`require` and `import` of %s return the same classes', async (name, exported) => {
+  const program = join(await install(name), 'both.cjs');
+  const comparison = `loaded.${exported} === require('${name}').${exported}`;
+  writeFileSync(program, `import('${name}').then((loaded) => console.log(${comparison}));`);
+
+  expect((await run(process.execPath, [program])).stdout).toBe('true\n');
+});
+
+// `jest.test.ts` runs Jest itself, which takes too long to install for every change.
+test.each(['@tserf/core', '@tserf/client'])(
+  '%s has the same exports for a loader that cannot `require` an ES module',
+  async (name) => {
+    const program = join(await install(name), 'exports.cjs');
+    writeFileSync(program, `console.log(Object.keys(require('${name}')).sort());`);
+
+    const usual = await run(process.execPath, [program]);
+    const strict = await run(process.execPath, ['--no-experimental-require-module', program]);
+
+    expect(strict).toMatchObject({ code: 0, stdout: usual.stdout });
+  },
+);
+
 test('an installed agent serves the dashboard', async () => {
   const program = join(await install('tserf'), 'node_modules', '.bin', 'tserf');
   const address = `127.0.0.1:${await freePort()}`;

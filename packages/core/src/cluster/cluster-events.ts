@@ -19,12 +19,16 @@ export type Json = number | boolean | object;
  * unchanged, because objects such as a Map would serialize to `{}`.
  */
 export function withJson(value: Payload | Json): Payload {
-  const isObject = typeof value === 'object' && value !== null;
-  const prototype: unknown = isObject && Object.getPrototypeOf(value);
-  const isPlain = [Object.prototype, Array.prototype, null].includes(prototype as object | null);
-  const isJson = typeof value === 'number' || typeof value === 'boolean' || isPlain;
+  const isJson = typeof value === 'number' || typeof value === 'boolean' || isPlain(value);
   // Unsupported values are rejected later, by argument validation.
   return isJson ? JSON.stringify(value) : (value as Payload);
+}
+
+/** Also recognizes values from another realm, such as those that Node.js creates under Jest. */
+function isPlain(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 /** Exposes the payload of an event, query or response as bytes, text and JSON. */

@@ -37,7 +37,7 @@ const messageByCode: ReadonlyMap<string, string> = new Map([
 
 /** The `code` of a Node system error, or `undefined`. */
 export function errorCode(error: unknown): string | undefined {
-  if (!(error instanceof Error) || !('code' in error)) return undefined;
+  if (!isError(error) || !('code' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
@@ -51,5 +51,10 @@ export function systemErrorText(error: unknown): string {
 
 /** Returns the message of any thrown value. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
+}
+
+/** Under Jest, the errors of Node.js come from another realm, so `instanceof` misses them. */
+function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 }
