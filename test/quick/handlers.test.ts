@@ -113,6 +113,19 @@ test('an agent with hanging scripts answers queries, leaves, and kills the scrip
   }
 });
 
+test.each([
+  ['1', 'unset'],
+  ['4', '4'],
+])('with MALLOC_ARENA_MAX=%s for the agent, it is %s for scripts', async (value, seen) => {
+  await Agent.start(tserf, {
+    node: 'a',
+    flags: [`-event-handler=member-join=echo \${MALLOC_ARENA_MAX-unset} >${join(dir, 'seen')}`],
+    environment: { MALLOC_ARENA_MAX: value },
+  });
+
+  await eventually(() => expect(read('seen')).toBe(`${seen}\n`), { withinMs: 60_000 });
+});
+
 const hasProc = existsSync(`/proc/${process.pid}`);
 
 /** Lists a process's children. Returns none if there is no /proc, as on macOS. */

@@ -12,6 +12,8 @@ COPY node_modules /opt/tserf/node_modules
 
 # The compile cache makes commands start faster.
 ENV NODE_ENV=production NODE_COMPILE_CACHE=/tmp/node-compile-cache STATE_DIRECTORY=/var/lib/tserf TSERF_HEALTH_ADDR=:7381
+# Saves memory on a base image with glibc, which would give each thread its own heap. Alpine ignores it.
+ENV MALLOC_ARENA_MAX=1
 # A stopped container gets replaced, so the cluster doesn't wait for it to return.
 ENV TSERF_EPHEMERAL=true
 # The only paths that the agent writes to, so that a read-only root needs no mounts.

@@ -42,6 +42,10 @@ export async function runAgent(options: RunOptions): Promise<number> {
   const { signals: source, ...parts } = options;
   // For `pidof tserf`, `killall tserf` and `start-stop-daemon --name tserf`.
   if (source === undefined) process.title = 'tserf';
+  // The service and the image set this to save memory. glibc has read it by now, and it would slow
+  // down the multithreaded programs that scripts and hooks start.
+  if (source === undefined && process.env['MALLOC_ARENA_MAX'] === '1')
+    delete process.env['MALLOC_ARENA_MAX'];
   const signals = new SignalQueue(source ?? process);
   const rpcListener = openEarly(options.flags);
   if (source === undefined) (await import('@tserf/core/engine-thread')).prepareThread();
