@@ -48,6 +48,9 @@ export interface UserStream {
  */
 const receiptPatienceMs = 100;
 
+/** Far more than a receipt needs. Otherwise, a peer could fill this node's memory in its place. */
+const receiptLimitBytes = 1_024;
+
 /** A user message that was written to a stream. */
 interface Written {
   /** Resolves to the reason if the message may have been lost. */
@@ -214,9 +217,8 @@ export class DialedStreams {
    */
   async #awaitReceipt(stream: KeptStream): Promise<string | undefined> {
     try {
-      const answer = await this.#readAsDialer(stream.connection, noReceiptError);
-      if (answer.type !== 'ack' || answer.ack.sequence !== nextReceipt(stream))
-        throw noReceiptError();
+      if ((await this.#readReceipt(stream.connection)) !== nextReceipt(stream))
+        throw new ExchangeError('the member did not confirm that it received the message');
       this.#kept.keep(stream, this.#world.nowMs());
       return undefined;
     } catch (error) {
@@ -224,6 +226,20 @@ export class DialedStreams {
       stream.connection.destroy();
       if (!isStreamFailure(error)) throw error;
       return stream.receipts === 0 ? undefined : error.message;
+    }
+  }
+
+  /** Resolves to the receipt's number, or to undefined if the peer sends anything else. */
+  async #readReceipt(connection: Connection): Promise<number | undefined> {
+    const decoder = new StreamDecoder(this.#options.seal, 'dialing');
+    let bytes = 0;
+    for (;;) {
+      const chunk = await connection.read();
+      if (chunk === undefined) return undefined;
+      bytes += chunk.length;
+      if (bytes > receiptLimitBytes) return undefined;
+      const message = this.#readFrom(decoder, chunk, connection.remote);
+      if (message !== undefined) return message.type === 'ack' ? message.ack.sequence : undefined;
     }
   }
 
@@ -244,12 +260,12 @@ export class DialedStreams {
     if (message[0] === serfMessageType.queryResponse) freeBytes(message);
   }
 
-  async #readAsDialer(connection: Connection, errorAtEnd = eofError): Promise<StreamMessage> {
+  async #readAsDialer(connection: Connection): Promise<StreamMessage> {
     const decoder = new StreamDecoder(this.#options.seal, 'dialing');
     let bytes = 0;
     for (;;) {
       const chunk = await connection.read(decoder.missingBytes);
-      if (chunk === undefined) throw errorAtEnd(decoder.end());
+      if (chunk === undefined) throw eofError(decoder.end());
       bytes += chunk.length;
       const message = this.#readFrom(decoder, chunk, connection.remote);
       if (message === undefined) continue;
@@ -278,10 +294,6 @@ export class DialedStreams {
 /** Receipts are numbered from 1, and start over at the limit of an ack's sequence number. */
 function nextReceipt({ receipts }: KeptStream): number {
   return (receipts % 0xffff_ffff) + 1;
-}
-
-function noReceiptError(): ExchangeError {
-  return new ExchangeError('the member did not confirm that it received the message');
 }
 
 const noCommonKey =

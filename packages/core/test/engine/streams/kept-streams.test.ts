@@ -62,6 +62,7 @@ describe('the dialing side', () => {
     ['is reset', new ConnectionError('connection reset by peer')],
     ['repeats an old receipt', receipt(1)],
     ['returns garbage', Uint8Array.of(2, 0xc1)],
+    ['starts a huge reply', Uint8Array.of(2, 0xdb, 1, 0, 0, 0, ...new Uint8Array(2_000))],
   ])('reports a message, and does not repeat it, if a kept stream %s', async (_, answer) => {
     const { world, send } = dialer();
     const kept = new FakeConnection(receipt(1), answer);
