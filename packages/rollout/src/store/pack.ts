@@ -11,12 +11,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync, crc32 } from 'node:zlib';
 import { batchChunksLimit, batchLimitBytes, brotliOptions } from '../manifest/batches.js';
 import { type Chunk, chunkBytes, sha256Of } from '../manifest/manifest.js';
 
 const hashBytes = 32;
 const countBytes = 4;
+const checksumBytes = 4;
 const rowBytes = hashBytes + 4;
 
 /**
@@ -42,7 +43,7 @@ export function writePack(dir: string, chunks: readonly Chunk[], body: Uint8Arra
     at += header.write(sha256, at, 'hex');
     at = header.writeUInt32BE(size, at);
   }
-  header.write(checksumOf(chunks, body), at, 'hex');
+  header.writeUInt32BE(checksumOf(chunks, body), at);
   const id = packId(chunks);
   const draft = join(dir, `new-${randomUUID()}`);
   try {
@@ -81,10 +82,9 @@ export function readPack(dir: string, id: string): Pack | undefined {
 export function readBody(dir: string, { id, chunks }: Pack): Buffer | undefined {
   const bytes = readFileSync(join(dir, id));
   const start = headerBytes(chunks.length);
+  if (bytes.length < start) return undefined;
   const body = bytes.subarray(start);
-  return bytes.toString('hex', start - hashBytes, start) === checksumOf(chunks, body)
-    ? body
-    : undefined;
+  return bytes.readUInt32BE(start - checksumBytes) === checksumOf(chunks, body) ? body : undefined;
 }
 
 export function compress(content: Uint8Array): Buffer {
@@ -123,11 +123,14 @@ export function splitChunks(
   return at === content.length ? parts : undefined;
 }
 
-/** Computes the checksum, which covers the parts of a pack that its ID does not. */
-function checksumOf(chunks: readonly Chunk[], body: Uint8Array): string {
-  return sha256Of([...chunks.map(({ size }) => size), sha256Of(body)].join());
+/**
+ * Computes the checksum, which covers the parts of a pack that its ID does not. It only has to
+ * detect damage, because each chunk's SHA-256 is verified before the chunk is used.
+ */
+function checksumOf(chunks: readonly Chunk[], body: Uint8Array): number {
+  return crc32(body, crc32(chunks.map(({ size }) => size).join()));
 }
 
 function headerBytes(count: number): number {
-  return countBytes + count * rowBytes + hashBytes;
+  return countBytes + count * rowBytes + checksumBytes;
 }
