@@ -84,6 +84,13 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
       await target.verified('deploy');
     };
     await eventually(isRepaired, { withinMs: 120_000, everyMs: 500 });
+
+    // A release with many files is synced in another way.
+    const pages = Array.from({ length: 60 }, (_, page) => [`pages/${page}`, `${page}`]);
+    const larger = writeTree(writeRelease(target, '2'), Object.fromEntries(pages));
+    await target.change('deploy', 'shop', '2', larger);
+    await cutPower();
+    expect(readTree(target.current)).toEqual(readTree(larger));
   });
 
   test('pushed files, their removal and their earlier versions survive a power loss after each command', {

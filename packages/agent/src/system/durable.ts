@@ -5,12 +5,23 @@ import { chmod, mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { errorCode, syncDir } from '@tserf/core/internal';
 
+/** Up to this many files and directories, syncing each one is quick, even on a slow disk. */
+const fewEntries = 50;
+
 /**
  * Flushes everything under a directory so that it survives a power failure. On Linux it syncs the
  * whole file system, because one journal commit is much faster than one per file.
+ *
+ * @param entryCount The number of files and directories, if it is known. A small tree is synced file
+ *   by file, which doesn't wait for the data of other programs.
  */
-export async function syncTree(dir: string, signal: AbortSignal): Promise<void> {
-  if (process.platform === 'linux' && (await syncFileSystem(dir, signal))) return;
+export async function syncTree(
+  dir: string,
+  signal: AbortSignal,
+  entryCount = Number.POSITIVE_INFINITY,
+): Promise<void> {
+  const isLarge = entryCount > fewEntries;
+  if (isLarge && process.platform === 'linux' && (await syncFileSystem(dir, signal))) return;
   await syncEach(dir, signal);
 }
 

@@ -73,6 +73,17 @@ describe.runIf(process.platform === 'linux')('syncing a tree', () => {
     expect(synced()).toEqual([join(tree, 'sub/file'), join(tree, 'sub'), tree]);
   });
 
+  test.each([
+    ['a small tree on its own', 1, 2],
+    ['the whole file system for a large tree', 1_000, 0],
+  ])('syncs %s', async (_, entryCount, syncedPaths) => {
+    fakeSync('exit 0');
+
+    await syncTree(dir, signal, entryCount);
+
+    expect(synced()).toHaveLength(syncedPaths);
+  });
+
   test('fails if the disk has lost a write', async () => {
     fakeSync('echo "error syncing: Input/output error" >&2; exit 1');
 

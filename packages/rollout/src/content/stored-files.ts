@@ -43,13 +43,13 @@ export class StoredFiles implements Files {
       // after it is created, and a symlink in the previous version could have caused it to clone a
       // secret file.
       await mkdir(dir, { mode: 0o700 });
-      await inSlices(async (from) => {
+      const entryCount = await inSlices(async (from) => {
         const end = await this.#jobs.run('installSlice', { ...input, from }, signal);
         onProgress?.(end.next / end.total);
         return end;
       });
       await chmod(dir, 0o755);
-      await syncTree(dir, signal);
+      await syncTree(dir, signal, entryCount);
     };
     await withDiskFullContext(dir, write());
   }
@@ -89,7 +89,9 @@ export class StoredFiles implements Files {
   }
 }
 
-async function inSlices(run: (from: number) => Promise<SliceEnd>): Promise<void> {
+/** Resolves to the number of entries. */
+async function inSlices(run: (from: number) => Promise<SliceEnd>): Promise<number> {
   let end = await run(0);
   while (end.next < end.total) end = await run(end.next);
+  return end.total;
 }
