@@ -75,7 +75,7 @@ export function countedConnection(connection: Connection, metrics: NodeMetrics):
       metrics.add('memberlist.tcp.sent', bytes.length);
       return connection.write(bytes);
     },
-    setTimeout: (timeoutMs) => connection.setTimeout(timeoutMs),
+    expireAfter: (timeoutMs) => connection.expireAfter(timeoutMs),
     isQuiet: () => connection.isQuiet(),
     finish: () => connection.finish(),
     destroy: () => connection.destroy(),

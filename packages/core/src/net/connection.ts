@@ -28,7 +28,7 @@ export interface Connection {
    */
   write(bytes: Uint8Array): Promise<void>;
   /** Replaces the deadline with one that is `timeoutMs` from now. */
-  setTimeout(timeoutMs: number): void;
+  expireAfter(timeoutMs: number): void;
   /** Whether the stream is open in both directions, and has nothing to read. */
   isQuiet(): boolean;
   /**
@@ -74,7 +74,7 @@ export class SocketConnection implements Connection {
     this.#socket = socket;
     this.remote = remote;
     this.#name = joinHostPort(remote.host, remote.port);
-    this.setTimeout(timeoutMs);
+    this.expireAfter(timeoutMs);
     const wake = (): void => this.#wake();
     socket.on('data', (chunk) => {
       socket.pause();
@@ -123,7 +123,7 @@ export class SocketConnection implements Connection {
     });
   }
 
-  setTimeout(timeoutMs: number): void {
+  expireAfter(timeoutMs: number): void {
     this.#deadline?.cancel();
     if (this.#socket.destroyed) return;
     this.#deadline = after(timeoutMs, () => {

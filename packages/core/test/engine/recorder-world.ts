@@ -34,7 +34,7 @@ export class FakeConnection implements Connection {
     return Promise.resolve();
   }
 
-  setTimeout(timeoutMs: number): void {
+  expireAfter(timeoutMs: number): void {
     this.timeoutsMs.push(timeoutMs);
   }
 

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { joinHostPort } from '../../common/host-port.js';
 import { printable } from '../../common/printable.js';
 import type { Connection } from '../../net/connection.js';
@@ -58,6 +59,8 @@ export class AcceptedStreams {
    * without a key, so these must not be able to crowd out real members.
    */
   readonly #incomplete = new Map<Connection, number>();
+  /** Resolves when the last kept stream in line may read its message. */
+  #lastTurn: Promise<void> = Promise.resolve();
   #acceptedExchanges = 0;
   #acceptedBytes = 0;
 
@@ -107,13 +110,17 @@ export class AcceptedStreams {
 
   /** An idle stream has no incomplete request, so it is never evicted. */
   async #serveNext(connection: Connection): Promise<boolean> {
-    connection.setTimeout(keptWaitMs);
+    connection.expireAfter(keptWaitMs);
     const firstChunk = await connection.read();
     if (firstChunk === undefined) {
       connection.destroy();
       return false;
     }
-    connection.setTimeout(this.#options.streamTimeoutMs);
+    // Node.js accepts one connection per event loop iteration. Kept streams take turns at the same
+    // pace, so that a busy node still gets to new streams, packets and timers.
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn());
+    await this.#lastTurn;
+    connection.expireAfter(this.#options.streamTimeoutMs);
     return this.#serve(connection, firstChunk);
   }
 

@@ -196,7 +196,7 @@ export class DialedStreams {
   async #send(to: Endpoint, message: Uint8Array, leftMs: number): Promise<Written> {
     if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
     const reused = this.#kept.take(to, this.#world.nowMs());
-    reused?.connection.setTimeout(leftMs);
+    reused?.connection.expireAfter(leftMs);
     const connection = reused?.connection ?? (await this.#world.dial(to, leftMs));
     const stream = reused ?? this.#kept.add(to, connection);
     try {

@@ -65,7 +65,7 @@ export class KeptStreams {
   /** Makes a stream available again, after the peer has confirmed its message. */
   keep(stream: KeptStream, nowMs: number): void {
     stream.receipts += 1;
-    stream.connection.setTimeout(keptIdleMs);
+    stream.connection.expireAfter(keptIdleMs);
     this.#busy.delete(stream);
     this.#idle.set(stream, nowMs + keptIdleMs);
   }

@@ -114,6 +114,18 @@ describe('the accepting side', () => {
     expect(connection.ending).toBe('destroyed');
   });
 
+  test('returns to the event loop between the messages of kept streams', async () => {
+    const { accepted, inputs } = setUp();
+    for (let count = 0; count < 20; count += 1)
+      void accepted.accept(new FakeConnection(message(1), message(2)));
+
+    await settled();
+    await settled();
+
+    expect(inputs.length).toBeLessThan(25);
+    await expect.poll(() => inputs).toHaveLength(40);
+  });
+
   test('takes the message but closes the stream when too many are kept', async () => {
     const { accepted, inputs } = setUp();
     for (let count = 0; count < keptLimit; count += 1)
