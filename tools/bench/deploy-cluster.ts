@@ -1,5 +1,8 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
@@ -16,7 +19,10 @@ export interface Cost {
   readonly megabytes: number;
 }
 
-/** Real agents with encryption enabled, all configured with the `shop` app. */
+/** The systemd unit and the image set this. */
+const serviceEnvironment = { MALLOC_ARENA_MAX: '1' };
+
+/** Typical agents: they encrypt, deploy the `shop` app, configure Caddy and run an uptime check. */
 export class DeployCluster implements AsyncDisposable {
   readonly agents: readonly Agent[];
   readonly #line: CommandLine;
@@ -24,21 +30,34 @@ export class DeployCluster implements AsyncDisposable {
   static async start(line: CommandLine, dir: string, size: number): Promise<DeployCluster> {
     const agents: Agent[] = [];
     const key = randomBytes(32).toString('base64');
+    const checked = createServer((_, response) => response.end());
+    await once(checked.listen(0, '127.0.0.1').unref(), 'listening');
+    const checkUrl = `http://127.0.0.1:${(checked.address() as AddressInfo).port}/`;
     for (let index = 1; index <= size; index += 1) {
       const node = `bench-${index}`;
       mkdirSync(join(dir, node), { recursive: true });
       const config = join(dir, `${node}.json`);
       const apps = { shop: { dir: join(dir, node, 'shop') } };
+      const sites = { 'shop.localhost': 'shop' };
       const settings = {
         data_dir: join(dir, node),
         encrypt_key: key,
         retry_join: agents.slice(0, 1).map(({ gossip }) => gossip),
-        handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
+        handlers: [
+          { use: '@tserf/handlers/deploy', with: { apps, unsigned: true } },
+          // Caddy itself isn't running, because it would only take CPU time from the agents.
+          {
+            use: '@tserf/handlers/caddy',
+            with: { sites, dir: join(dir, node, 'sites'), reload: 'true' },
+          },
+          { use: '@tserf/handlers/uptime', with: { checks: { web: checkUrl } } },
+        ],
       };
       writeFileSync(config, JSON.stringify(settings));
       // As in production, each member has its own address and doesn't log every request.
       const flags = [`-config-file=${config}`, '-log-level=info'];
-      agents.push(await Agent.start(line, { node, host: `127.0.0.${index}`, flags }));
+      const host = `127.0.0.${index}`;
+      agents.push(await Agent.start(line, { node, host, flags, environment: serviceEnvironment }));
     }
     const cluster = new DeployCluster(line, agents);
     while ((await cluster.#first.members()).length < size) await sleep(100);

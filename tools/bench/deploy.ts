@@ -24,6 +24,9 @@ const runs = 5;
 const appFiles = 15_000;
 const largeFileMegabytes = 200;
 
+/** How long an agent takes to end its idle threads and collect its garbage. */
+const settleSeconds = 30;
+
 /** Packages with larger files are native build tools, which an app wouldn't ship. */
 const fileLimitBytes = 3_000_000;
 
@@ -66,11 +69,18 @@ export const deploy: Benchmark = async ({ tserf }) => {
       againstRsync('second release, traffic', 'second', 'megabytes'),
       againstRsync(`one ${largeFileMegabytes} MB file`, 'large', 'seconds'),
       {
-        what: 'peak agent memory during deploys',
+        what: "a typical agent's peak memory during deploys",
         unit: 'MiB',
         against: 'idle',
         base: own.map(({ idleMiB }) => idleMiB),
         tserf: own.map(({ peakResidentMiB }) => peakResidentMiB),
+      },
+      {
+        what: `a typical agent's memory ${settleSeconds} s after them`,
+        unit: 'MiB',
+        against: 'idle',
+        base: own.map(({ idleMiB }) => idleMiB),
+        tserf: own.map(({ laterMiB }) => laterMiB),
       },
       {
         what: 'peak plugin latency during deploys',
@@ -87,12 +97,17 @@ export const deploy: Benchmark = async ({ tserf }) => {
 
 async function withTserf(line: CommandLine, sources: Sources, dir: string) {
   await using cluster = await DeployCluster.start(line, dir, nodes);
-  const idleMiB = Math.max(...cluster.agents.map((agent) => agent.residentMiB()));
+  async function settledMiB(): Promise<number> {
+    await sleep(settleSeconds * 1_000);
+    return Math.max(...cluster.agents.map((agent) => agent.residentMiB()));
+  }
+  const idleMiB = await settledMiB();
   const idleMs = await cluster.peakLatency(sleep(3_000));
   const deployed = deployAll(sources, (version, source) => cluster.deploy(version, source));
   const slowestMs = await cluster.peakLatency(deployed);
   const peakResidentMiB = Math.max(...cluster.agents.map(peakMiB));
-  return { ...(await deployed), idleMiB, peakResidentMiB, idleMs, slowestMs };
+  const laterMiB = await settledMiB();
+  return { ...(await deployed), idleMiB, peakResidentMiB, laterMiB, idleMs, slowestMs };
 }
 
 /**

@@ -28,6 +28,7 @@ import { type Benchmark, type Figure, textOf } from './figures.ts';
 import { flood } from './flood.ts';
 import { memory } from './memory.ts';
 import { propagation } from './propagation.ts';
+import { request } from './request.ts';
 import { rollout } from './rollout.ts';
 import { run } from './run.ts';
 import { simulated } from './simulated.ts';
@@ -39,6 +40,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster,
   flood,
   exchange,
+  request,
   deploy,
   everyday,
   run,
