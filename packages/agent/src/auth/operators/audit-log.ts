@@ -1,5 +1,5 @@
-import { appendFile, open } from 'node:fs/promises';
-import { createMutex, printable, systemErrorText } from '@tserf/core/internal';
+import { appendFile, lstat, open, rename } from 'node:fs/promises';
+import { createMutex, errorCode, printable, systemErrorText } from '@tserf/core/internal';
 import {
   type AuditEntry,
   type AuditRecord,
@@ -9,10 +9,16 @@ import {
 import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 
+/** A full file becomes `FILE.1`, that one becomes `FILE.2`, and so on. The oldest is deleted. */
+export const rotation = { limitBytes: 16 * 1_024 ** 2, keptFiles: 7 } as const;
+
 /**
- * Any member can trigger rejections, so these records are rate-limited to avoid filling the disk.
+ * Any member can trigger rejections, so these records are rate-limited. At `bytesPerDay`, it takes
+ * more than three months to push the record of an accepted command out of the last file.
  */
-const refusals = { limit: 20, perMs: 60_000, characters: 500 };
+const refusals = { limit: 20, perMs: 60_000, characters: 500, bytesPerDay: 1_024 ** 2 };
+
+const dayMs = 24 * 60 * 60_000;
 
 interface Options {
   readonly path: string;
@@ -33,6 +39,7 @@ export class AuditLog {
    * once.
    */
   #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
+  #today = { sinceMs: Number.NEGATIVE_INFINITY, refusalBytes: 0 };
   #skipped = 0;
   readonly #withLock = createMutex();
   /**
@@ -78,13 +85,19 @@ export class AuditLog {
       /[\x7f-\x9f]/g,
       (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
     );
+    if (result === 'refused') this.#today.refusalBytes += Buffer.byteLength(line);
     syslog?.write(logRecord(level, `audit: ${line}`, now));
     await this.#withLock(() => this.#append(line));
   }
 
-  /** Reopens the file for every write so that it can be rotated at any time. */
+  /** Reopens the file for every write, so that other tools can move it at any time. */
   async #append(line: string): Promise<void> {
     const { path } = this.#options;
+    try {
+      if (await rotateIfFull(path)) this.#separator = '';
+    } catch (error) {
+      this.#rareLog.write('ERR', `agent: Cannot rotate ${path}: ${systemErrorText(error)}`);
+    }
     try {
       this.#separator ??= (await endsMidLine(path)) ? '\n' : '';
       await appendFile(path, `${this.#separator}${line}\n`, { mode: 0o640 });
@@ -98,12 +111,29 @@ export class AuditLog {
   #admitsRefusal(facts: string): boolean {
     if (performance.now() - this.#recent.sinceMs > refusals.perMs)
       this.#recent = { sinceMs: performance.now(), refusals: new Set() };
+    if (performance.now() - this.#today.sinceMs > dayMs)
+      this.#today = { sinceMs: performance.now(), refusalBytes: 0 };
     const known = this.#recent.refusals;
     if (known.has(facts)) return false;
-    if (known.size >= refusals.limit) this.#skipped += 1;
+    if (known.size >= refusals.limit || this.#today.refusalBytes >= refusals.bytesPerDay)
+      this.#skipped += 1;
     else known.add(facts);
     return known.has(facts);
   }
+}
+
+/** Resolves to whether the file was full. A link or a device, such as /dev/stdout, never is. */
+async function rotateIfFull(path: string): Promise<boolean> {
+  // The write that follows reports why the file can't be reached.
+  const stats = await lstat(path).catch(() => undefined);
+  if (stats === undefined || stats.size < rotation.limitBytes) return false;
+  for (let number = rotation.keptFiles; number > 1; number -= 1) {
+    await rename(`${path}.${number - 1}`, `${path}.${number}`).catch((error) => {
+      if (errorCode(error) !== 'ENOENT') throw error;
+    });
+  }
+  await rename(path, `${path}.1`);
+  return true;
 }
 
 /**
