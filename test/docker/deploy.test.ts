@@ -396,6 +396,17 @@ test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and su
   expect(inside(app, 'cat /data/migrations')).toBe('1.0\n1.2\n1.1');
 });
 
+test("an app cannot intercept other containers' traffic, unless its options allow raw sockets", async () => {
+  const spec = await resolved('1.0');
+  const forgeArp = () => inside(app, 'arping -U -c 1 -I eth0 192.0.2.1 2>&1 || true');
+
+  await change(open(), spec);
+  expect(forgeArp()).toContain('Operation not permitted');
+
+  await change(open({ docker_options: '--init --cap-add=NET_RAW' }), await resolved('1.2'));
+  expect(forgeArp()).not.toContain('Operation not permitted');
+});
+
 test("a port that another process holds is refused, but not the container's own", async () => {
   const spec = await resolved('1.0');
   const registryPort = Number(new URL(`http://${image}`).port);

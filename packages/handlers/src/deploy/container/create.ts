@@ -71,6 +71,8 @@ async function create(
 ): Promise<void> {
   const { file, inherited } = splitEnvironment(environmentOf(app, settings));
   const words = [
+    // With raw sockets, an app could intercept the traffic of the other containers on its network.
+    '--cap-drop=NET_RAW',
     ...options,
     `--name=${name}`,
     `--label=${imageLabel}=${image}`,
