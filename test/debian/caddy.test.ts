@@ -122,6 +122,21 @@ test("the site and the user's Caddyfile survive a reload, a restart and a reboot
   await until(both, 'mine, release 2');
 });
 
+test('the agent takes over a Caddy with its own admin option only if root has listed it', async () => {
+  const request = 'net.connect("/run/tserf-control.sock").end("caddy add").pipe(process.stdout)';
+  const ask = () => sh(`runuser -u tserf -- /usr/lib/tserf/node --eval '${request}'`);
+  const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
+  await sh(`mv ${dropIn} drop-in; printf '{\\n\\tadmin off\\n}\\n' > /etc/caddy/closed`);
+  try {
+    expect(await ask()).toContain('caddy is not listed in /etc/tserf-control/units');
+
+    await sh('echo caddy >> /etc/tserf-control/units');
+    expect(await ask()).toBe('exit 0');
+  } finally {
+    await sh(`mv drop-in ${dropIn}; rm /etc/caddy/closed`);
+  }
+});
+
 test('Caddy works as before once tserf is removed', async () => {
   await sh('apt-get remove -y tserf; systemctl reload caddy');
 
