@@ -27,7 +27,7 @@ import { statusProtocol } from '../status/protocol.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { UsageSampler } from '../system/usage-sampler.js';
 
-const agentProtocol = defineProtocol({
+export const agentProtocol = defineProtocol({
   plugin: agentPlugin,
   // These are requests, because a large cluster's status exceeds the size limit of a query.
   requests: statusProtocol.requests,
