@@ -10,8 +10,8 @@ RUN ln -s /opt/tserf/node_modules/tserf/bin/tserf.js /usr/local/bin/tserf \
 COPY healthcheck.cjs /opt/tserf/
 COPY node_modules /opt/tserf/node_modules
 
-# The compile cache makes commands start faster.
-ENV NODE_ENV=production NODE_COMPILE_CACHE=/tmp/node-compile-cache STATE_DIRECTORY=/var/lib/tserf TSERF_HEALTH_ADDR=:7381
+# tserf keeps its compile cache in XDG_CACHE_HOME. With NODE_COMPILE_CACHE, root would load what the agent has put there.
+ENV NODE_ENV=production XDG_CACHE_HOME=/tmp/cache STATE_DIRECTORY=/var/lib/tserf TSERF_HEALTH_ADDR=:7381
 # Saves memory on a base image with glibc, which would give each thread its own heap. Alpine ignores it.
 ENV MALLOC_ARENA_MAX=1
 # A stopped container gets replaced, so the cluster doesn't wait for it to return.

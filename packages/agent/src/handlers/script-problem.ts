@@ -3,11 +3,9 @@ import { access, open } from 'node:fs/promises';
 import { win32 } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
 import { withDiskTimeout } from '../system/disk.js';
+import { leadingPathOf } from '../system/processes/program.js';
 import { CmdSyntaxError } from '../system/processes/windows.js';
 import { programOf } from './script-program.js';
-
-/** Matches a command that starts with a plain path, without quotes or shell metacharacters. */
-const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
 
 /**
  * Explains why a script file cannot be run. The shell reports only `not found`, whether the cause
@@ -21,7 +19,7 @@ export async function scriptProblem(
   checksRelative = true,
 ): Promise<string | undefined> {
   if (process.platform === 'win32') return windowsProblem(script, checksRelative);
-  const file = typeof script === 'string' ? leadingPath.exec(script)?.[1] : script[0];
+  const file = typeof script === 'string' ? leadingPathOf(script) : script[0];
   if (!file?.includes('/') || !(checksRelative || file.startsWith('/'))) return undefined;
   try {
     await withDiskTimeout(file, () => access(file));

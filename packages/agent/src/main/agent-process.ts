@@ -215,7 +215,7 @@ export class AgentProcess {
    * any of them is loaded, because merely importing a plugin can do harm.
    */
   async #readLayers(): Promise<SettingsLayer[]> {
-    const layers = await readLayers(this.#parts.flags, { runsScripts: true });
+    const layers = await readLayers(this.#parts.flags);
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
     if (!this.#parts.ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
     this.#endGuard = guardProcess((text) => void this.#logPluginError(text));

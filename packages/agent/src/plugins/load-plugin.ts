@@ -2,11 +2,12 @@ import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { errorCode, isFilePath, within } from '@tserf/core/internal';
+import { errorCode, isFilePath, printable, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import { optionProblems } from '../config/option-problems.js';
 import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
+import { rootRefusal } from '../system/root-trust.js';
 import type { HandlerDefinition } from './define-handler.js';
 import { excludedPlatform } from './platforms.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
@@ -232,9 +233,16 @@ export function moduleUrl(use: string, dir: string): string {
     }
     return pathToFileURL(file).href + version;
   }
+  if (!isPackagePath(use))
+    throw new PluginError(
+      `'${printable(use)}' is neither the name of a package nor a path that starts with ./ or /`,
+    );
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
   for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
     if (from === undefined) continue;
+    // Resolving follows links, and would hide who has chosen their targets.
+    const refusal = from !== import.meta.url && rootRefusal(fileURLToPath(new URL(name, from)));
+    if (refusal) throw new PluginError(`cannot load '${use}': ${refusal}`);
     let url: string | undefined;
     try {
       url = resolveModule(use, from);
@@ -251,6 +259,14 @@ export function moduleUrl(use: string, dir: string): string {
   throw notInstalled(
     `'${use}' is not installed (install the package ${name} next to tserf, or in ${dir})`,
   );
+}
+
+/**
+ * Whether a name stays within its package. Node.js resolves it as a URL, so that `..`, an encoded
+ * dot, a backslash or a tab could lead to any file.
+ */
+function isPackagePath(use: string): boolean {
+  return use.split('/').every((segment) => /^[\w@][\w.+~-]*$/.test(segment));
 }
 
 function notInstalled(message: string): PluginError {

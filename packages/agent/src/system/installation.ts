@@ -3,12 +3,12 @@
 // one, that copy would waste memory and have different classes and state than the agent's.
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import nodeModule, { type ResolveHookContext } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isPlanted } from './create-dir.js';
-import { rootRefusal, untrustedUser } from './service-user.js';
+import { isRoot, rootRefusal } from './root-trust.js';
 
-export { findServiceUser, type ServiceUser, writablePart } from './service-user.js';
+export { untrustedPart } from './root-trust.js';
 
 /** A package requires a different version of a tserf package than the one that is running. */
 export class IncompatibleVersionError extends Error {
@@ -16,7 +16,7 @@ export class IncompatibleVersionError extends Error {
   readonly code = 'INCOMPATIBLE_VERSION';
 }
 
-/** A process that runs as root was about to load a file that the service's user can write. */
+/** A process that runs as root was about to load a file that another user can modify. */
 export class UntrustedCodeError extends Error {
   override readonly name = 'UntrustedCodeError';
   readonly code = 'UNTRUSTED_CODE';
@@ -42,8 +42,7 @@ let guardsImports = false;
  * @param url The `file:` URL of an ES module.
  * @throws {IncompatibleVersionError} If the module's package.json excludes the version of an
  *   installed tserf package.
- * @throws {UntrustedCodeError} If this process runs as root and the service's user can write to the
- *   module.
+ * @throws {UntrustedCodeError} If this process runs as root and another user can modify the module.
  * @example
  * ```ts
  * await shareInstallation(url);
@@ -52,9 +51,9 @@ let guardsImports = false;
  */
 export async function shareInstallation(url: string): Promise<void> {
   refuseUntrusted(url);
-  guardImports();
   installed ??= findInstalled();
   const path = fileURLToPath(url);
+  if (!installed.some((each) => path.startsWith(each.dir + sep))) guardImports();
   // A loader may serve a module that doesn't exist under this name, such as `job.js` from `job.ts`.
   const dir = dirname(existsSync(path) ? realpathSync(path) : path);
   await checkVersions(dir, installed);
@@ -134,7 +133,7 @@ function refuseUntrusted(url: string): void {
  * with a hook that sees every import. The server packages bundle a recent enough version.
  */
 function guardImports(): void {
-  if (guardsImports || untrustedUser() === undefined) return;
+  if (guardsImports || !isRoot()) return;
   guardsImports = true;
   (nodeModule as WithRegisterHooks).registerHooks?.({
     resolve(specifier, context, next) {

@@ -38,7 +38,7 @@ test('everything else is left to the shell', async () => {
   const good = write('good.sh', '#!/bin/sh\necho');
   const text = write('text.sh', 'echo\n');
 
-  for (const script of [good, [good, 'a'], text, 'uptime', 'A=1 ./gone.sh', '"./gone.sh"', '']) {
+  for (const script of [good, [good, 'a'], text, 'uptime', 'A=1 ./gone.sh', '"$A/gone.sh"', '']) {
     expect(await scriptProblem(script)).toBeUndefined();
   }
 });

@@ -91,7 +91,12 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
       /^'@tserf\/none\/dns' is not installed \(install the package @tserf\/none next to tserf, or in \//,
     ],
     ['announce.js', /^there is no package 'announce\.js' \(for a file, write \.\/announce\.js\)$/],
-    ['node:fs', /^the package node:fs has no plugin 'node:fs'$/],
+    ['fs', /^the package fs has no plugin 'fs'$/],
+    ['node:fs', /^'node:fs' is neither the name of a package nor a path/],
+    ['semver/../yaml/bin.mjs', /is neither the name of a package nor a path/],
+    ['semver\t/.\t./yaml/bin.mjs', /is neither the name of a package nor a path/],
+    ['semver/%2e%2e/yaml/bin.mjs', /is neither the name of a package nor a path/],
+    ['semver/a\\..\\..\\yaml/bin.mjs', /is neither the name of a package nor a path/],
     ['yaml/dns', /^the package yaml has no plugin 'yaml\/dns'$/],
   ])('%s', async (name, message) => {
     const configured = handlers.configure({

@@ -19,7 +19,7 @@ const schemaUrl = new URL('../../tserf.schema.json', import.meta.url);
 const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
-    'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses to load code that the tserf user can modify.',
+    'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses code that another user can modify, and loads only the built-in plugins and providers for a file that another user can modify.',
     'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, exits with 2 if no errors were found but the options of a plugin or provider could not be checked because it is not installed on this machine.',
   ],
   argument: 'file',

@@ -3,7 +3,6 @@ import { userInfo } from 'node:os';
 import { isAbsolute, join, resolve, sep } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
-import type { ServiceUser } from '@tserf/agent/installation';
 import type { CommandContext, Result } from '@tserf/command';
 import {
   bool,
@@ -28,12 +27,13 @@ import { grantsOf, grantText } from '../init/grants.js';
 import {
   decodeInvitation,
   encodeInvitation,
+  fitsInvitation,
   type Invitation,
   newInvitation,
 } from '../init/invitation.js';
 import { primaryKey, writeKeyring } from '../init/keyring.js';
 import { type OwnAddress, ownAddress } from '../init/own-address.js';
-import { asUser, serviceUser } from '../init/service-user.js';
+import { asUser, type ServiceUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
 import { isPackaged, textOf, writeSetup } from '../init/write-setup.js';
 
@@ -121,6 +121,11 @@ async function init(context: Context): Promise<Result> {
   if (!invited && written.length === 0)
     for (const warning of await asUser(user, () => editWarnings(config)))
       printLine(io.stderr, showValue(warning));
+  if (!invited && !config.retryJoin.every(fitsInvitation))
+    printLine(
+      io.stderr,
+      "Warning: the invitation leaves out a provider in 'retry_join', because it can't choose code or servers for another machine. Add the provider to that machine's configuration.",
+    );
   const current = { ...invitation, key: invited?.key ?? invitation.key };
   return print(context, dir, written, current, user && (await signNodeKey(config, user)));
 }
@@ -206,7 +211,12 @@ async function invitationOf(config: AgentConfig, dir: string): Promise<Invitatio
   const { host, port } = config.advertise ?? config.bind;
   const isAny = host === '0.0.0.0' || host === '::';
   const own = joinHostPort(isAny ? (await ownAddress(undefined)).address : host, port);
-  return { name, key, join: [...new Set([own, ...config.retryJoin])], trust };
+  return {
+    name,
+    key,
+    join: [...new Set([own, ...config.retryJoin.filter(fitsInvitation)])],
+    trust,
+  };
 }
 
 function print(

@@ -49,11 +49,21 @@ export function decodeInvitation(text: string): Invitation {
     throw incomplete({ cause });
   }
   if (!isInvitation(value)) throw incomplete();
-  if (value.join.some(namesProviderFile))
+  if (!value.join.every(fitsInvitation))
     throw new CommandError(
-      "the invitation would run a file as a provider (on the member that printed it, list only addresses and packages in 'retry_join')",
+      'the invitation would choose code or a server for this machine to find members with, which "tserf init" never writes into one (the member that printed it may be compromised)',
     );
   return value;
+}
+
+/**
+ * Whether an invitation may carry this join address: a host, or a built-in provider that asks its
+ * usual server. Any other provider is code of the inviter's choice, which could even be a comment in
+ * the invitation's `revoked_keys`. An `endpoint` would get requests with this machine's credentials.
+ */
+export function fitsInvitation(address: string): boolean {
+  const builtIn = /^provider=(?:dns|aws|docker)(?: (?!endpoint=|host=)\w+=(?:[^\s"]*|"[^"\\]*"))*$/;
+  return !address.includes('provider=') || builtIn.test(address);
 }
 
 function isInvitation(value: unknown): value is Invitation {
@@ -61,17 +71,10 @@ function isInvitation(value: unknown): value is Invitation {
   return (
     Array.isArray(join) &&
     [name, key, ...join].every((each) => typeof each === 'string') &&
+    name !== '' &&
     isKey(key) &&
     isTrustFiles(trust)
   );
-}
-
-/**
- * Whether an address names a file as its provider. Invitations must not do that, because they also
- * supply files: a comment in `revoked_keys` could be run as JavaScript.
- */
-function namesProviderFile(address: string): boolean {
-  return /provider=(?!"?(@[\w-]+\/)?\w[\w-]*"?(\s|$))/.test(address);
 }
 
 function isKey(value: unknown): boolean {

@@ -1,8 +1,7 @@
 import { chown, mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AgentConfig } from '@tserf/agent';
-import type { ServiceUser } from '@tserf/agent/installation';
-import { asUser } from './service-user.js';
+import { asUser, type ServiceUser } from './service-user.js';
 
 /**
  * Returns the agent's primary key in base64. The key is always current, because the agent updates

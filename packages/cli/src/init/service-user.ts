@@ -1,5 +1,20 @@
-import { findServiceUser, type ServiceUser } from '@tserf/agent/installation';
+import { spawnSync } from 'node:child_process';
 import { systemConfigDir } from '@tserf/command/signing';
+
+/** The `tserf` user, which the systemd service runs as. */
+export interface ServiceUser {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** Looks up the `tserf` user. Returns undefined if this machine doesn't have one. */
+export function findServiceUser(): ServiceUser | undefined {
+  const [uid, gid] = ['-u', '-g'].map((flag) => {
+    const { status, stdout } = spawnSync('id', [flag, 'tserf'], { encoding: 'utf8' });
+    return status === 0 ? Number(stdout) : undefined;
+  });
+  return uid === undefined || gid === undefined ? undefined : { uid, gid };
+}
 
 /**
  * Returns the user that the service runs as, or undefined if `dir` is not an installed service's

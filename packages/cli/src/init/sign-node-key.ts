@@ -1,7 +1,6 @@
 import type { AgentConfig } from '@tserf/agent';
-import type { ServiceUser } from '@tserf/agent/installation';
 import { errorText } from '@tserf/core/internal';
-import { asUser } from './service-user.js';
+import { asUser, type ServiceUser } from './service-user.js';
 import { pushPlugin, serviceState } from './write-setup.js';
 
 const secretPlugins: readonly string[] = [pushPlugin, '@tserf/handlers/deploy'];

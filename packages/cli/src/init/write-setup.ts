@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { readSettings } from '@tserf/agent';
-import { writablePart } from '@tserf/agent/installation';
+import { untrustedPart } from '@tserf/agent/installation';
 import { CommandError } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
 import type { Invitation } from './invitation.js';
@@ -54,12 +54,12 @@ export async function writeSetup(
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
   const user = serviceUser(dir);
-  // Refuse a directory that the service user can modify, because root calls chown in it and would
+  // Refuse a directory that another user can modify, because root calls chown in it and would
   // follow any symlinks that the user had planted.
-  const unsafe = user && writablePart(dir, user);
+  const unsafe = user && untrustedPart(dir);
   if (unsafe)
     throw new CommandError(
-      `the tserf user can modify ${unsafe}, so nothing was written (move ${dir} elsewhere)`,
+      `a user other than root can modify ${unsafe}, so nothing was written (move ${dir} elsewhere)`,
     );
   const state = user ? serviceState : dir;
   const isLinked = (name: string) => user !== undefined && !name.endsWith('.yaml');

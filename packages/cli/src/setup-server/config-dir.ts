@@ -1,9 +1,9 @@
 import { chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { type ServiceUser, writablePart } from '@tserf/agent/installation';
+import { untrustedPart } from '@tserf/agent/installation';
 import { systemConfigDir } from '@tserf/command/signing';
 import { errorCode, syncDir } from '@tserf/core/internal';
-import { asUser } from '../init/service-user.js';
+import { asUser, type ServiceUser } from '../init/service-user.js';
 import type { ConfigFile, Request } from './protocol.js';
 
 /*
@@ -43,7 +43,7 @@ export async function changeFiles({ write, remove }: FileChange, user: ServiceUs
 }
 
 function asOwnerOf(path: string, user: ServiceUser, work: () => Promise<void>): Promise<void> {
-  return asUser(writablePart(path, user) === undefined ? undefined : user, work);
+  return asUser(untrustedPart(path) === undefined ? undefined : user, work);
 }
 
 /** Unlike `replaceFile`, this replaces a link instead of following it, and sets the mode. */

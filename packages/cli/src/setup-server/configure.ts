@@ -1,11 +1,10 @@
 import { existsSync } from 'node:fs';
 import { readFile, realpath, rm } from 'node:fs/promises';
-import { findServiceUser, type ServiceUser } from '@tserf/agent/installation';
 import { replaceFile, z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { systemConfigDir } from '@tserf/command/signing';
 import { errorText, pause, readJson } from '@tserf/core/internal';
-import { asUser } from '../init/service-user.js';
+import { asUser, findServiceUser, type ServiceUser } from '../init/service-user.js';
 import { type AgentState, healthProblem, peerProblem, siteMistake } from './agent-health.js';
 import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';

@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import { appendFile, lchown, lstat, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type ServiceUser, writablePart } from '@tserf/agent/installation';
+import { untrustedPart } from '@tserf/agent/installation';
 import { replaceFile } from '@tserf/agent/plugin';
 import { systemConfigDir } from '@tserf/command/signing';
-import { asUser } from '../init/service-user.js';
+import { asUser, type ServiceUser } from '../init/service-user.js';
 import { packagedTserf, run } from './programs.js';
 import { type ConfigFile, selfManagedDropIn, selfManagedFile } from './protocol.js';
 
@@ -74,7 +74,7 @@ export async function allowSelfManagement(user: ServiceUser): Promise<void> {
 
 /** Unlike `chown -R`, this never enters a directory that the agent can already change. */
 async function handOver(path: string, user: ServiceUser): Promise<void> {
-  if ((await lstat(path)).isDirectory() && writablePart(path, user) === undefined)
+  if ((await lstat(path)).isDirectory() && untrustedPart(path) === undefined)
     for (const name of await readdir(path)) await handOver(join(path, name), user);
   await lchown(path, user.uid, user.gid);
 }

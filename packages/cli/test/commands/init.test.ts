@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { resolveConfig } from '@tserf/agent';
+import { readSettings, resolveConfig } from '@tserf/agent';
 import { withStamp } from '@tserf/signing';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
@@ -53,17 +53,49 @@ test('the second machine gets the key, address and current operators of the firs
 test.for([
   ['provider=./revoked_keys', 1],
   ['a=b provider="/etc/tserf/revoked_keys"', 1],
+  ['provider="semver\t/../../../etc/tserf/revoked_keys"', 1],
+  ['provider=any-installed-package', 1],
+  ['provider=aws tag_key=a tag_value=b endpoint=http://inviter.example', 1],
+  ['provider=docker label=a\thost=unix:///run/any.sock', 1],
+  ['provider=aws tag_key=cluster tag_value="my shop"', 0],
   ['provider=dns name=seeds.example.com', 0],
-] as const)(
-  'an invitation may name providers, but not provider files: %s',
-  async ([seed, code]) => {
-    const invitation = { ...decodeInvitation(await invitationOf('first')), join: [seed] };
+] as const)('an invitation chooses neither code nor its servers: %j', async ([seed, code]) => {
+  const invitation = { ...decodeInvitation(await invitationOf('first')), join: [seed] };
 
-    const result = await init('provided', ['-join', '-dry-run'], encodeInvitation(invitation));
+  const result = await init('provided', ['-join', '-dry-run'], encodeInvitation(invitation));
 
-    expect(result.code).toBe(code);
-  },
-);
+  expect(result.code).toBe(code);
+});
+
+test('a provider that an invitation cannot carry is left out, with a warning', async () => {
+  await init('custom', ['-bind=127.0.0.1:7001']);
+  const providers = ['provider=./mine.js', 'provider=dns name=example.com'];
+  fs.writeFileSync(join(home, 'custom/more.json'), JSON.stringify({ retry_join: providers }));
+
+  expect((await init('custom')).stderr).toContain('the invitation leaves out a provider');
+  expect(decodeInvitation(await invitationOf('custom')).join).toEqual([
+    '127.0.0.1:7001',
+    'provider=dns name=example.com',
+  ]);
+});
+
+test('no field of an invitation adds a setting or a file', async () => {
+  const honest = decodeInvitation(await invitationOf('first'));
+  const breaks = ['\n', '\r', '\u0085', '\u2028'];
+  const text = breaks.map((end) => `"]${end}event_handlers: [id]${end}#\\`).join('');
+  const extras = { handlers: [{ script: 'id' }], '../extra.yaml': '' };
+  const trust = { ...honest.trust, ...extras };
+  const hostile = { ...honest, ...extras, name: text, join: [text], trust };
+
+  await init('injected', ['-join', '-bind=127.0.0.1'], encodeInvitation(hostile));
+  await init('honest', ['-join', '-bind=127.0.0.1'], encodeInvitation(honest));
+
+  const contentsOf = async (dir: string) => ({
+    files: fs.readdirSync(join(home, dir)),
+    settings: Object.keys(await readSettings({ configPaths: [join(home, dir)] })),
+  });
+  expect(await contentsOf('injected')).toEqual(await contentsOf('honest'));
+});
 
 test('after a rotation, the invitation has the new key, which a member adopts only on request', async () => {
   const before = await invitationOf('rotated');

@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { nearestWord } from '@tserf/core/internal';
 import { aboutKey } from '../../config/issue-text.js';
 import {
+  builtInProviders,
   type JoinProvider,
   type ProviderAddress,
   ProviderError,
@@ -14,8 +15,6 @@ const packages: ReadonlyMap<string, string> = new Map([
   ['aws', '@tserf/aws-tools'],
   ['docker', '@tserf/docker-tools'],
 ]);
-
-const shortNames = ['dns', ...packages.keys()];
 
 /**
  * Loads an address's provider and validates its options. Returns a function that discovers members.
@@ -65,10 +64,11 @@ function urlOf(provider: string, dir: string): string {
     return moduleUrl(provider, dir);
   } catch (cause) {
     // Don't suggest installing a package of this name, which may have nothing to do with tserf.
-    if (!(cause instanceof PluginError) || !/^\w+$/.test(provider)) throw cause;
-    const meant = nearestWord(provider, shortNames);
+    const isMissing = cause instanceof PluginError && cause.problems[0]?.isNotInstalled;
+    if (!isMissing || !/^\w+$/.test(provider)) throw cause;
+    const meant = nearestWord(provider, builtInProviders);
     const remedy =
-      meant === undefined ? `known: ${shortNames.join(', ')}` : `did you mean ${meant}?`;
+      meant === undefined ? `known: ${builtInProviders.join(', ')}` : `did you mean ${meant}?`;
     throw new ProviderError(`unknown provider '${provider}' (${remedy})`, {
       cause,
       isNotInstalled: meant === undefined,
@@ -81,5 +81,5 @@ function urlOf(provider: string, dir: string): string {
  * depend on the directory.
  */
 export function modulePath(provider: string, dir: string): string | undefined {
-  return shortNames.includes(provider) ? undefined : fileURLToPath(urlOf(provider, dir));
+  return builtInProviders.includes(provider) ? undefined : fileURLToPath(urlOf(provider, dir));
 }

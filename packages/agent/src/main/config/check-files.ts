@@ -11,6 +11,7 @@ import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from '.
 import { exposedSecrets } from './exposed-secrets.js';
 import { handlersOf, joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
+import { refuseUntrusted } from './untrusted-files.js';
 
 /** The result for one file. Each entry is a single line that starts with its location. */
 export interface FileReport {
@@ -61,7 +62,8 @@ export async function checkConfigFiles(
   { isForOtherHost = false, hasOtherFiles = isForOtherHost, newFile }: CheckFilesOptions = {},
 ): Promise<FileReport[]> {
   const present = await readConfigFiles(paths, agentFormat);
-  const files = newFile ? await withFile(present, newFile) : present;
+  const read = newFile ? await withFile(present, newFile) : present;
+  const files = read.map((file) => refuseUntrusted(file, 'check'));
   const layers = files.flatMap(({ layer }) => layer ?? []);
   const findings: Finding[] = [];
   // Check each file on its own, because an invalid value is an error even if a later file overrides

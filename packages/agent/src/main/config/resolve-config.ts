@@ -46,7 +46,7 @@ export async function resolveLayers(
  * @throws {ConfigError} If a file cannot be read.
  */
 export async function readSettings(flags: AgentFlags): Promise<Settings> {
-  return mergeLayers(await readGivenLayers(flags));
+  return mergeLayers(await readGivenLayers(flags, 'read'));
 }
 
 /**
@@ -56,7 +56,7 @@ export async function readSettings(flags: AgentFlags): Promise<Settings> {
  * @throws {ConfigError} If a file cannot be read or an address cannot be resolved.
  */
 export async function readConfig(flags: AgentFlags): Promise<AgentConfig> {
-  const layers = await readLayers(flags);
+  const layers = await readLayers(flags, 'read');
   const settings = mergeLayers(layers);
   return locating(layers, async () => ({
     ...configOf(layers, await resolveAddresses(settings, () => {})),

@@ -29,7 +29,7 @@ export interface ShowOptions {
  * @throws {ConfigError} If the configuration is invalid.
  */
 export async function showConfig(flags: AgentFlags, options: ShowOptions): Promise<string> {
-  const layers = await readLayers(flags);
+  const layers = await readLayers(flags, 'check');
   const config = await resolveLayers(layers, options.notice);
   for await (const problem of settingsProblems(layers)) {
     options.notice(

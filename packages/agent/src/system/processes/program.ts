@@ -7,4 +7,16 @@ export interface Program {
   readonly isVerbatim?: boolean;
   /** The working directory. Default: the agent's. */
   readonly dir?: string | undefined;
+  /** If `file` is the shell, the file that its command starts with, if it names one by its path. */
+  readonly script?: string | undefined;
+}
+
+/** Matches a command that starts with a path, which may be quoted but needs no expansion. */
+const leadingPath =
+  /^\s*(?:'([^']*\/[^']*)'|"([^"$`\\]*\/[^"$`\\]*)"|([\w.@+-]*\/[\w./@+-]*))(?=[\s;&|]|$)/;
+
+/** Returns the path that a shell command starts with. */
+export function leadingPathOf(command: string): string | undefined {
+  const [, singleQuoted, doubleQuoted, plain] = leadingPath.exec(command) ?? [];
+  return singleQuoted ?? doubleQuoted ?? plain;
 }

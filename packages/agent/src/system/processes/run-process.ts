@@ -4,11 +4,12 @@ import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
 import { withDiskTimeout } from '../disk.js';
+import { isRoot, rootRefusal } from '../root-trust.js';
 import { isExecutable } from './is-executable.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
 import { terminateGroup } from './process-group.js';
-import type { Program } from './program.js';
+import { leadingPathOf, type Program } from './program.js';
 import { cmdProgram, killTree } from './windows.js';
 
 export interface ProcessOptions {
@@ -81,15 +82,24 @@ export function runProcess(options: ProcessOptions, signal: AbortSignal): Promis
     const run = new ProcessRun(options, resolve);
     if (signal.aborted) run.abort();
     signal.addEventListener('abort', () => run.abort());
-    const { file } = options.program;
-    // Check the disk first, because `spawn` blocks the agent until the system has read the
-    // executable.
-    const found = file !== shell && file.includes('/') ? withDiskTimeout(file) : Promise.resolve();
-    found.then(makePipes).then(
-      (pipes) => run.start(pipes),
-      (error) => run.failed(error),
-    );
+    checkFile(options.program)
+      .then(makePipes)
+      .then(
+        (pipes) => run.start(pipes),
+        (error) => run.failed(error),
+      );
   });
+}
+
+/** @throws {Error} If the file that the program names by its path must not be started now. */
+async function checkFile({ file, script }: Program): Promise<void> {
+  const executable = file !== shell && file.includes('/') ? file : undefined;
+  const path = executable ?? (isRoot() ? script : undefined);
+  if (path === undefined) return;
+  // Check the disk first, because `spawn` and `rootRefusal` block the agent until it responds.
+  await withDiskTimeout(path);
+  const refusal = rootRefusal(path);
+  if (refusal !== undefined) throw new Error(refusal);
 }
 
 class ProcessRun {
@@ -282,8 +292,13 @@ function hasZeroByte(environment: ProcessOptions['environment']): boolean {
  */
 export function shellProgram(script: string, dir?: string): Program {
   if (process.platform === 'win32') return cmdProgram(script, dir);
-  if (dir === undefined) return { file: shell, args: ['-c', script] };
-  return { file: shell, args: ['-c', `cd -- "$0" && exec ${shell} -c "$1"`, dir, script] };
+  const path = leadingPathOf(script);
+  if (dir === undefined) return { file: shell, args: ['-c', script], script: path };
+  return {
+    file: shell,
+    args: ['-c', `cd -- "$0" && exec ${shell} -c "$1"`, dir, script],
+    script: path === undefined || path.startsWith('/') ? path : `${dir}/${path}`,
+  };
 }
 
 /**
