@@ -19,9 +19,6 @@ export interface JoinProvider<Config = Readonly<Record<string, string>>> {
   resolve(config: Config, signal: AbortSignal): Promise<readonly string[]>;
 }
 
-/** The providers that are part of tserf, and have a short name. */
-export const builtInProviders: readonly string[] = ['dns', 'aws', 'docker'];
-
 /** A join address that names a provider: `provider=aws tag_key=cluster tag_value=web`. */
 export interface ProviderAddress {
   /** `aws`, `docker`, `dns`, or the package name or file path of a third-party provider. */

@@ -236,12 +236,13 @@ const noSecrets = { set: {}, unset: [], secretFor: '' };
 
 /** Tries to run a command, read the logs, or delete the app with its data. */
 function sessionFields({ plugin, name }: Call, sign: Sign) {
-  const terms = {
+  const termsByCall: Record<string, Pick<Subject, 'action'> & Record<string, unknown>> = {
     'exec poll': { action: 'exec', resource: '', commandLine: mark },
     'deploy run': { action: 'run', node: 'web', commandLine: ['sh', '-c', mark] },
     'deploy logs': { action: 'logs', lines: 1, follows: false },
     'deploy remove': { action: 'delete-data', verb: 'remove' },
-  }[`${plugin} ${name}`];
+  };
+  const terms = termsByCall[`${plugin} ${name}`];
   if (terms === undefined) return {};
   const { ticketKey, ticketFor } = newTickets();
   const signedCommand = sign({ resource: 'shop', ...terms, ticketKey });

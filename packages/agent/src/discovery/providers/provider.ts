@@ -2,12 +2,12 @@ import { fileURLToPath } from 'node:url';
 import { nearestWord } from '@tserf/core/internal';
 import { aboutKey } from '../../config/issue-text.js';
 import {
-  builtInProviders,
   type JoinProvider,
   type ProviderAddress,
   ProviderError,
 } from '../../node/provider-address.js';
 import { checkOptions, importDefault, moduleUrl, PluginError } from '../../plugins/load-plugin.js';
+import { builtInProviders } from './built-in-providers.js';
 import { importTools } from './tools.js';
 
 /** Providers that ship in optional tserf packages. */

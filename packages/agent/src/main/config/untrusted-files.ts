@@ -4,8 +4,8 @@ import { dirname } from 'node:path';
 import { ConfigError } from '../../config/config-error.js';
 import type { ReadFile } from '../../config/config-files.js';
 import { located, mergeLayers } from '../../config/layers.js';
+import { builtInProviders } from '../../discovery/providers/built-in-providers.js';
 import {
-  builtInProviders,
   isProviderAddress,
   ProviderError,
   parseProviderAddress,
