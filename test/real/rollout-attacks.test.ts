@@ -64,8 +64,7 @@ function askWithBytes(node: string, query: string, input: object) {
   const [plugin = '', name = ''] = query.split('/');
   const options = { filterNodes: [node], isDirect: true, timeoutMs: 5_000 };
   return fleet.until(async () => {
-    const message = { ...input, protocol: 1 };
-    const [reply] = await askMembers(evil, memberQuery(plugin, name), message, options);
+    const [reply] = await askMembers(evil, memberQuery(plugin, name), input, options);
     if (reply === undefined) throw new Error(`${node} does not answer ${query}`);
     return reply;
   });

@@ -41,7 +41,7 @@ afterAll(async () => {
 async function ask(query: string, input: object, { node = 'web-2', plugin = 'deploy' } = {}) {
   const options = { filterNodes: [node], isDirect: true, timeoutMs: 30_000 };
   const name = memberQuery(plugin, query);
-  const [reply] = await askMembers(evil, name, { protocol: 1, ...input }, options);
+  const [reply] = await askMembers(evil, name, { ...input }, options);
   return reply?.output;
 }
 

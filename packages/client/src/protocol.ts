@@ -13,6 +13,7 @@ export {
   bodyDigest,
   type CallBody,
   callBody,
+  declaredInput,
   declaredQueryPrefix,
   decodeQuery,
   decodeReply,
@@ -20,6 +21,7 @@ export {
   encodeQuery,
   encodeSuccess,
   type Failure,
+  ignoredFields,
   parseInput,
   parseWireName,
   type QueryAddress,
@@ -32,6 +34,12 @@ export { ownerTokenFile } from './wire/owner-token.js';
 export { isPrivateDir, privateDirs, privateSocketName } from './wire/sockets.js';
 
 export const protocolVersion = 1;
+
+/**
+ * The version of the commands that tserf adds to Serf's. A client that speaks another one says so
+ * in the `TserfVersion` field of its handshake.
+ */
+export const extensionsVersion = 1;
 
 /** The commands whose reply has a body (protocol/rpc §7). */
 export const commandsWithReply: ReadonlySet<string> = new Set([

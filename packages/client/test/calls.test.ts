@@ -82,7 +82,7 @@ test('the wire name includes the permission, and malformed names do not parse', 
 
 test('bytes that contain newlines survive the round trip', async () => {
   const bytes = Buffer.from('a\nb\n');
-  const body = callBody('x\ny', { bytes, signedCommand: 'one\ntwo' });
+  const body = callBody({ version: 2 }, 'x\ny', { bytes, signedCommand: 'one\ntwo' });
   expect(decodeQuery(encodeQuery(body, true))).toEqual({ ...body, isOneWay: true });
   expect(await decodeReply(run, encodeSuccess(7, bytes))).toEqual({
     status: 'ok',

@@ -68,6 +68,7 @@ export {
   within,
   withSignal,
 } from './common/timer.js';
+export { tserfVersion, unsupportedText } from './common/version.js';
 export { distanceNanoseconds } from './coordinates/distance.js';
 export { KeyringFileError, readKeyringFile } from './engine/files/keyring-file.js';
 export { compileCost } from './go/compile-cost.js';

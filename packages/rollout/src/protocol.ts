@@ -38,7 +38,6 @@ export {
   rolloutProtocol,
   rolloutTrait,
 } from './protocol/kind.js';
-export { protocolVersion } from './protocol/messages.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
 export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
 export { type RollbackProposal, RollbackRefusedError } from './protocol/rollback.js';

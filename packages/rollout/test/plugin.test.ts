@@ -99,7 +99,7 @@ test('a kind with only `activate` gets signed rollouts, files, rollback, status 
     { version: '3', result: 'failed' },
     { action: 'rollback', version: '1', result: 'succeeded' },
   ]);
-  expect(await a.ask(kind.protocol.queries.view, { protocol: 1 }, { nodes: ['b'] })).toMatchObject([
+  expect(await a.ask(kind.protocol.queries.view, {}, { nodes: ['b'] })).toMatchObject([
     {
       output: {
         kind: { command: 'banner', noun: 'banner' },

@@ -79,7 +79,11 @@ export class RunningPlugins {
     const from = this.#node();
     const runner = this.#runnerFor(request);
     if (runner !== undefined)
-      return runner.answer({ ...call, kind: 'request', handler, from }, undefined, disconnected);
+      return runner.answer(
+        { ...call, kind: 'request', handler, from, node: from },
+        undefined,
+        disconnected,
+      );
     const running = this.#runnersOf(plugin);
     if (handler === plugin && running.length > 1) {
       const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;

@@ -17,7 +17,7 @@ export interface LeaseAsker {
   askAgent<Name extends keyof LeaseQueries>(
     member: string,
     name: Name,
-    input: Omit<InputOf<LeaseQueries[Name]>, 'protocol'>,
+    input: InputOf<LeaseQueries[Name]>,
   ): Promise<{
     readonly reply?: OutputOf<LeaseQueries[Name]> | undefined;
     readonly failure?: string | undefined;

@@ -7,10 +7,6 @@ import { agentPlugin } from '../node/declared-queries.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { leaseLimits } from './limits.js';
 
-const protocol = z.literal(1, {
-  error:
-    'this node speaks version 1 of the lease protocol: run the same tserf version on all nodes',
-});
 const token = z.string().min(1).max(64);
 const seq = z.int().nonnegative();
 const memberName = z.string().min(1).max(leaseLimits.memberNameLength);
@@ -82,7 +78,7 @@ export const leaseProtocol = defineProtocol({
      */
     survey: {
       permission: 'member',
-      input: z.object({ protocol, keys, services }),
+      input: z.object({ keys, services }),
       output: z.object({
         offer: token,
         services: reports,
@@ -96,7 +92,7 @@ export const leaseProtocol = defineProtocol({
      */
     acquire: {
       permission: 'member',
-      input: z.object({ protocol, token, keys, services, holder: leaseHolderSchema }),
+      input: z.object({ token, keys, services, holder: leaseHolderSchema }),
       output: z.discriminatedUnion('status', [
         z.object({ status: z.literal('granted'), services: reports }),
         z.object({ status: z.literal('held'), by: leaseHolderSchema }),
@@ -109,7 +105,7 @@ export const leaseProtocol = defineProtocol({
      */
     renew: {
       permission: 'member',
-      input: z.object({ protocol, token, seq, isPaused: z.boolean().optional() }),
+      input: z.object({ token, seq, isPaused: z.boolean().optional() }),
       output: z.discriminatedUnion('status', [
         z.object({ status: z.literal('renewed'), services: reports }),
         expired,
@@ -121,7 +117,7 @@ export const leaseProtocol = defineProtocol({
      */
     wait: {
       permission: 'member',
-      input: z.object({ protocol, token, seq, keys, holder: leaseHolderSchema }),
+      input: z.object({ token, seq, keys, holder: leaseHolderSchema }),
       output: z.discriminatedUnion('status', [
         z.object({ status: z.literal('next') }),
         z.object({ status: z.literal('behind'), holder: leaseHolderSchema }),
@@ -131,7 +127,7 @@ export const leaseProtocol = defineProtocol({
     /** Releases a lease, a queue position or an offer. */
     release: {
       permission: 'member',
-      input: z.object({ protocol, token }),
+      input: z.object({ token }),
       output: z.null(),
     },
   },

@@ -122,13 +122,18 @@ export async function startHandlers(
     );
     return own;
   };
+  const builtIn = (plugin: string) => {
+    if (plugin === maintenancePlugin) return maintenance.target();
+    return plugin === agentPlugin ? ownTarget() : undefined;
+  };
   // Don't await the response. Each plugin enforces its own limits, and a busy plugin must not use
   // up the limits of this shared responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
-    void answerQuery(query, (plugin) => {
-      if (plugin === maintenancePlugin) return maintenance.target();
-      return plugin === agentPlugin ? ownTarget() : handlers.plugins.queryTarget(plugin, query);
-    });
+    void answerQuery(
+      query,
+      agent.config.node,
+      (plugin) => builtIn(plugin) ?? handlers.plugins.queryTarget(plugin, query),
+    );
     return undefined;
   });
   agent.onQuery(operatorsQuery, () =>
@@ -169,10 +174,11 @@ export async function startHandlers(
     },
     reload: () => configure(agent.config),
     async answerRequest(request) {
-      const responder = request.plugin === maintenancePlugin ? maintenance : handlers.plugins;
-      const outcome = isStatusRequest(request)
-        ? await (await ownTarget()).answer({ ...request, kind: 'request', from: agent.config.node })
-        : await responder.answerRequest(request);
+      const { node } = agent.config;
+      const target = builtIn(request.plugin);
+      const outcome = target
+        ? await (await target).answer({ ...request, kind: 'request', from: node, node })
+        : await handlers.plugins.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },
     actionFor(request) {

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
+import type { Reply } from '@tserf/client';
 import { byCodePoint, printable, shortList } from '@tserf/core/internal';
 import type { ServiceReport } from '../health/service-report.js';
 import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
@@ -115,19 +116,18 @@ export class Clearance {
 
   async #surveyGroup(services: readonly string[]): Promise<Obstacle | undefined> {
     const scope = { keys: services.map(serviceKey), services };
-    const input = { ...scope, protocol: 1 } as const;
     const replies = await askEach(
       this.#host,
       liveNames(this.#host),
       leaseProtocol.queries.survey,
-      input,
+      scope,
     );
     const surveys = new Map(
       [...replies].flatMap(([name, reply]) =>
         reply.status === 'ok' ? [[name, reply.output]] : [],
       ),
     );
-    if (!surveys.has(this.#node)) return silent(this.#node);
+    if (!surveys.has(this.#node)) return unanswered(this.#node, replies.get(this.#node));
     // Ignore preemptible holders, because maintenance preempts reconciliation just as a rollout
     // does. A node that is in the middle of reconciling reports `changing`.
     for (const { holder } of surveys.values())
@@ -184,7 +184,9 @@ export class Clearance {
   }
 }
 
-export function silent(node: string): Obstacle {
+export function unanswered(node: string, reply: Reply<unknown> | undefined): Obstacle {
+  if (reply?.status === 'error' && reply.code !== 'BUSY')
+    return { status: 'refused', reason: `${node} says: ${reply.message}` };
   const reason = `${node} is listed as alive but is not responding (is it a Serf agent or an embedded member?)`;
   return { status: 'unsettled', reason };
 }
@@ -228,8 +230,7 @@ function leaseAsker(host: MaintenanceHost): LeaseAsker {
   return {
     nowMs: () => host.clock.nowMs(),
     async askAgent(member, name, input) {
-      const message = { ...input, protocol: 1 };
-      const reply = await askOne(host, member, leaseProtocol.queries[name], message as never);
+      const reply = await askOne(host, member, leaseProtocol.queries[name], input as never);
       return reply === undefined ? { failure: 'silent' } : { reply: reply as never };
     },
   };

@@ -2,7 +2,7 @@ import { byCodePoint, nearestWord } from '@tserf/core/internal';
 import { commandLifetimeMs } from '@tserf/signing';
 import { leaseTtlMs } from '../leases/lease-table.js';
 import { titleOf, unreadableCommand } from './admission.js';
-import { Clearance, silent } from './clearance.js';
+import { Clearance, unanswered } from './clearance.js';
 import { type NodeCommand, parseNodeCommand } from './command.js';
 import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
 import {
@@ -91,8 +91,9 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
   if (!liveNames(host).includes(node))
     return { status: 'ready', afterMs: earlierMs, isLive: false };
 
-  const described = await askOne(host, node, describe, {});
-  if (described === undefined) return silent(node);
+  const reply = (await askEach(host, [node], describe, {})).get(node);
+  if (reply?.status !== 'ok') return unanswered(node, reply);
+  const described = reply.output;
   // A retirement must be dated after the node's first start. Otherwise the node would assume that
   // it was meant for an earlier machine with the same name.
   const afterMs = Math.max(earlierMs, verb === 'retire' ? described.firstStartMs : 0);

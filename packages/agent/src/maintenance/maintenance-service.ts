@@ -5,8 +5,7 @@ import type { Agent } from '../node/agent.js';
 import type { PluginRequest } from '../node/service.js';
 import { drainedServices } from '../node/tags/drain-tag.js';
 import { timelineEntry } from '../node/timeline.js';
-import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
-import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import { type BuiltInTarget, builtInTarget } from '../plugins/answer-query.js';
 import { realClock } from '../system/clock.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { MaintenanceHost } from './host.js';
@@ -34,7 +33,7 @@ interface MaintenanceParts
 export class MaintenanceService {
   readonly #agent: Agent;
   readonly #parts: MaintenanceParts;
-  #loading: Promise<{ maintenance: Maintenance; target: QueryTarget }> | undefined;
+  #loading: Promise<{ maintenance: Maintenance; target: BuiltInTarget }> | undefined;
   #expiry: Timer | undefined;
 
   constructor(agent: Agent, parts: MaintenanceParts) {
@@ -54,22 +53,14 @@ export class MaintenanceService {
     });
   }
 
-  /** Returns the target for `maintenanceProtocol` queries. */
-  async target(): Promise<QueryTarget> {
+  /** Returns the target for `maintenanceProtocol`. */
+  async target(): Promise<BuiltInTarget> {
     return (await this.#load()).target;
   }
 
   /** The permission that a client needs for a request. */
   actionFor({ name }: Pick<PluginRequest, 'name'>): Action {
     return name === 'list' ? 'read' : 'maintenance';
-  }
-
-  async answerRequest(request: PluginRequest): Promise<Outcome> {
-    const target = await this.target();
-    const declared = findCall(target.protocol, 'request', request.name);
-    if (declared === undefined)
-      return failure('NO_PLUGIN', 'this agent does not support this request');
-    return target.answer({ ...request, kind: 'request', from: this.#agent.config.node }, declared);
   }
 
   #whenLoaded(use: (maintenance: Maintenance) => void): void {

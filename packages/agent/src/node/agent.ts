@@ -8,7 +8,7 @@ import type {
   RequestOptions,
   Stats,
 } from '@tserf/client';
-import { callBody, requestOutput } from '@tserf/client/protocol';
+import { callBody, declaredInput, requestOutput } from '@tserf/client/protocol';
 import { type Cluster, ClusterError, type ClusterEvent, type TagChanges } from '@tserf/core';
 import { errorText, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
@@ -276,7 +276,8 @@ export class Agent<Config = unknown> extends ClusterOperations {
   ): Promise<OutputOf<Request>> {
     const { plugin, name } = request;
     const { handler = plugin } = options;
-    const reply = await this.answerRequest({ handler, plugin, name, ...callBody(input, options) });
+    const body = callBody(request, await declaredInput(request, input), options);
+    const reply = await this.answerRequest({ handler, plugin, name, ...body });
     return requestOutput(request, reply, options);
   }
 

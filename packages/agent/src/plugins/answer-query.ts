@@ -2,6 +2,7 @@ import type { Protocol } from '@tserf/client';
 import { decodeQuery, encodeFailure, parseWireName } from '@tserf/client/protocol';
 import type { QueryEvent } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
+import { printable } from '@tserf/core/internal';
 import { reasonOf } from '../system/reason-of.js';
 import {
   type CallShape,
@@ -10,6 +11,7 @@ import {
   findCall,
   type Implementation,
   type IncomingCall,
+  incompatible,
   isExpired,
   type Outcome,
   type ProtocolShape,
@@ -23,6 +25,8 @@ export interface QueryTarget {
   answer(call: IncomingCall, declared: CallShape): Promise<Outcome>;
 }
 
+export type BuiltInTarget = ReturnType<typeof builtInTarget>;
+
 /** Serves the agent's built-in requests and queries, none of which is signed. */
 export function builtInTarget(protocol: Protocol, functions: Implementation) {
   const dispatch = dispatcher(protocol, functions);
@@ -30,9 +34,13 @@ export function builtInTarget(protocol: Protocol, functions: Implementation) {
     signal: new AbortController().signal,
     authorize: async () => failure('REFUSED', "the agent's built-in queries cannot be signed"),
   };
+  const shape = protocolShape(protocol);
   return {
-    protocol: protocolShape(protocol),
+    protocol: shape,
     async answer(call: IncomingCall): Promise<Outcome> {
+      const { kind, name, node } = call;
+      if (findCall(shape, kind, name) === undefined)
+        return incompatible(node, `the ${kind} '${printable(name)}' of '${protocol.plugin}'`);
       if (isExpired(call))
         return failure('BUSY', 'the query expired before the agent could respond');
       return dispatch(call, hooks).catch((error) => failure('FAILED', reasonOf(error)));
@@ -44,10 +52,12 @@ export function builtInTarget(protocol: Protocol, functions: Implementation) {
  * Replies to a declared query, which is untrusted input. It never rejects, and logs nothing because
  * read-only clients can send invalid queries.
  *
+ * @param node The name of this node.
  * @param targetOf Finds the target on this node by plugin name.
  */
 export async function answerQuery(
   query: QueryEvent,
+  node: string,
   targetOf: (plugin: string) => QueryTarget | Promise<QueryTarget> | undefined,
 ): Promise<void> {
   const address = parseWireName(query.name);
@@ -63,13 +73,13 @@ export async function answerQuery(
   // The permission in the query name must match the declared permission, because the sender's agent
   // checked the client's token against the name.
   else if (declared?.permission !== permission)
-    outcome = failure(
-      'NO_PLUGIN',
-      `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' on that node`,
+    outcome = incompatible(
+      node,
+      `the query '${name}' of '${plugin}' with the permission '${permission}'`,
     );
   else {
     const deadline = isOneWay ? undefined : query.deadline;
-    const call = { ...content, kind: 'query', name, from: query.from, deadline } as const;
+    const call = { ...content, kind: 'query', name, from: query.from, node, deadline } as const;
     outcome = await target.answer(call, declared);
   }
   if (!isOneWay) await respond(query, outcome);

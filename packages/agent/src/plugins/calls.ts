@@ -1,14 +1,17 @@
 import type { CallError, CallSpec, Parsed, Permission, Protocol, Unparsed } from '@tserf/client';
 import {
+  type CallAddress,
   type CallBody,
   type CallKind,
   encodeSuccess,
   type Failure,
+  ignoredFields,
   parseInput,
   readInputLimitBytes,
   signedResource,
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
+import { printable, unsupportedText } from '@tserf/core/internal';
 
 /**
  * The context that a declared request or query function receives along with its validated input.
@@ -73,6 +76,8 @@ export interface IncomingCall extends CallBody {
   /** The handler that a request was addressed to. */
   readonly handler?: string | undefined;
   readonly from: string;
+  /** The name of this node. */
+  readonly node: string;
   /**
    * When the sender stops waiting, in milliseconds since the epoch. Requests and one-way queries
    * have none.
@@ -96,6 +101,11 @@ export const failure = (code: Failure['code'], message: string): Failure => ({
   code,
   message,
 });
+
+/** The reply to a call that needs something that this node's version lacks. */
+export function incompatible(node: string, what: string): Failure {
+  return failure('INCOMPATIBLE', unsupportedText(node, what));
+}
 
 /** The agent's decision about a signed call. */
 export type Authorization =
@@ -189,16 +199,24 @@ export function dispatcher(protocol: Protocol | undefined, functions: Implementa
 }
 
 async function dispatch(
-  spec: CallSpec,
+  spec: CallSpec & CallAddress,
   run: AnyCallFunction,
-  { json, bytes, from }: IncomingCall,
+  { version, json, bytes, from, node }: IncomingCall,
   { signal, disconnected, authorize }: CallHooks,
 ): Promise<Outcome> {
+  const subject = `the ${spec.kind} '${spec.name}' of '${spec.plugin}'`;
+  if (version !== spec.version)
+    return incompatible(
+      node,
+      `protocol version ${version} of ${subject}, only version ${spec.version}`,
+    );
   const isRead = spec.permission === 'read';
   const limitBytes = isRead ? readInputLimitBytes : inputLimitBytes;
   if (json.length + (isRead ? bytes.length : 0) > limitBytes)
     return failure('INVALID_INPUT', `invalid input: larger than ${limitBytes} bytes`);
   const input = await parseInput(spec.input, json);
+  const unknown = await unknownInput(spec, json);
+  if (unknown !== undefined) return incompatible(node, `'${unknown}' in ${subject}`);
   const authorization = spec.signed && (await authorize(signedResource(spec.signed, input)));
   if (authorization?.status === 'error') return authorization;
 
@@ -216,6 +234,16 @@ async function dispatch(
   const reply = encodeSuccess(spec.output && output, attached?.bytes);
   if (attached?.transfer) freeBytes(attached.bytes);
   return { status: 'ok', reply };
+}
+
+/**
+ * Returns a field of a valid input that this version would ignore. That is allowed only between
+ * agents, which must go on working together during an upgrade, and only if nobody has signed it.
+ */
+async function unknownInput(spec: CallSpec, json: Uint8Array): Promise<string | undefined> {
+  if (json.length === 0 || (spec.permission === 'member' && !spec.signed)) return undefined;
+  const [field] = await ignoredFields(spec.input, JSON.parse(new TextDecoder().decode(json)));
+  return field === undefined ? undefined : printable(field.slice(0, 100));
 }
 
 /**

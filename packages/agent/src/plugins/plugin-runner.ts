@@ -42,6 +42,7 @@ import {
   findCall,
   type IncomingCall,
   implementationProblem,
+  incompatible,
   isExpired,
   type Outcome,
 } from './calls.js';
@@ -305,7 +306,7 @@ export class PluginRunner {
     const { kind, name } = call;
     const declared = findCall(this.shape.protocol, kind, name);
     if (declared === undefined)
-      return failure('NO_PLUGIN', `${this.#label} has no ${kind} '${printable(name)}'`);
+      return incompatible(call.node, `the ${kind} '${printable(name)}' of '${this.shape.name}'`);
     const action = declared.signedAction ?? '';
     const signed = new SignedCall(this.#host.operators?.(), this.shape.name, action, call);
     const run = this.#answer(call, signed, signal, disconnected).catch((error) =>

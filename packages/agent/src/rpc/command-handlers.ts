@@ -5,6 +5,7 @@ import {
   bytes,
   count,
   eventResultsQuery,
+  extensionsVersion,
   type Fields,
   list,
   map,
@@ -18,7 +19,13 @@ import {
 } from '@tserf/client/protocol';
 import { type KeyReport, KeysError } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
+import {
+  errorText,
+  GoRegexError,
+  printable,
+  unsupportedText,
+  wireMember,
+} from '@tserf/core/internal';
 import { maySee } from '../auth/actions.js';
 import type { TokenBudget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
@@ -94,8 +101,13 @@ export const bodilessCommands: ReadonlySet<string> = new Set([
  */
 export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
   Object.entries<CommandHandler>({
-    handshake({ Version }, session) {
+    handshake({ Version, TserfVersion }, session) {
       if (number(Version) !== protocolVersion) return { error: refusals.unsupportedVersion };
+      const version = number(TserfVersion) || 1;
+      if (version !== extensionsVersion) {
+        const what = `version ${version} of tserf's RPC commands, only version ${extensionsVersion}`;
+        return { error: unsupportedText('this agent', what) };
+      }
       if (session.isHandshakeDone) return { error: refusals.handshakeDone };
       session.isHandshakeDone = true;
       return {};
@@ -276,11 +288,12 @@ async function refuseReload(): Promise<ReloadReport> {
 }
 
 function readPluginRequest(message: Fields): PluginRequest {
-  const { Handler, Plugin, Request, Input, Bytes, SignedCommand } = message;
+  const { Handler, Plugin, Request, Version, Input, Bytes, SignedCommand } = message;
   const request = {
     handler: text(Handler),
     plugin: text(Plugin),
     name: text(Request),
+    version: number(Version) || 1,
     json: bytes(Input) ?? new Uint8Array(),
     bytes: bytes(Bytes) ?? new Uint8Array(),
     signedCommand: text(SignedCommand),

@@ -17,6 +17,7 @@ import {
 } from '@tserf/client';
 import {
   callBody,
+  declaredInput,
   decodeReply,
   encodeFailure,
   encodeQuery,
@@ -334,13 +335,17 @@ export class TestHandler {
     if (plugin !== this.#definition.name)
       throw new CallError('NO_PLUGIN', `the plugin '${plugin}' does not run in this test`);
     const signedCommand = await signedCommandOf(request, input, options);
-    const body = callBody(input, { ...options, signedCommand });
+    const body = callBody(request, await declaredInput(request, input), {
+      ...options,
+      signedCommand,
+    });
     const outcome = await this.#runner.answer({
       ...body,
       kind: 'request',
       name,
       handler: options.handler,
       from: this.#node,
+      node: this.#node,
     });
     const reply = outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     return requestOutput(request, reply, options);
@@ -420,7 +425,8 @@ export class TestHandler {
     options: ArrivalOptions,
   ): Promise<Uint8Array | undefined> {
     const signedCommand = await signedCommandOf(query, input, options);
-    const payload = encodeQuery(callBody(input, { ...options, signedCommand }), false);
+    const body = callBody(query, await declaredInput(query, input), { ...options, signedCommand });
+    const payload = encodeQuery(body, false);
     return this.#queries.reply(wireName(query), payload, options.from ?? 'asker');
   }
 

@@ -99,7 +99,7 @@ export class TestOperator {
       throw new TypeError(`the ${call.kind} '${call.name}' is not declared as signed`);
     // Parse the input first, because the agent derives the resource from the validated input, with
     // defaults applied.
-    const parsed = await parseInput(call.input, callBody(input, {}).json);
+    const parsed = await parseInput(call.input, callBody(call, input, {}).json);
     return this.sign({
       action: call.signed.action,
       resource: signedResource(call.signed, parsed),

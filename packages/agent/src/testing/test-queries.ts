@@ -53,7 +53,11 @@ export class TestQueries {
     const respond = async (bytes: Payload) => {
       reply = Buffer.from(bytes ?? '');
     };
-    await answerQuery(new QueryEvent({ name, payload, from, respond }), this.#findTarget);
+    await answerQuery(
+      new QueryEvent({ name, payload, from, respond }),
+      this.#node,
+      this.#findTarget,
+    );
     return reply;
   }
 }

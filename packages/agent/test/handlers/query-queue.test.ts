@@ -19,7 +19,7 @@ function open(options: Partial<ConstructorParameters<typeof QueryQueue>[2]> = {}
   const queue = new QueryQueue({ answer } as PluginRunner, counters, settings);
   const send = (name: string, declared: Partial<CallShape> = {}, deadline?: number) =>
     queue.answer(
-      { kind: 'query', name, from: 'a', deadline, ...callBody({}, {}) },
+      { kind: 'query', name, from: 'a', node: 'a', deadline, ...callBody({ version: 1 }, {}, {}) },
       { kind: 'query', name, permission: 'member', signedAction: undefined, ...declared },
     );
   return { started, counters, send };

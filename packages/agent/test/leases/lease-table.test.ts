@@ -1,9 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { ServiceReport } from '../../src/health/service-report.js';
 import { LeaseTable, leaseTtlMs } from '../../src/leases/lease-table.js';
-import { type LeaseHolder, leaseProtocol } from '../../src/leases/protocol.js';
+import type { LeaseHolder } from '../../src/leases/protocol.js';
 
-const protocol = 1;
 let nowMs: number;
 let table: LeaseTable;
 
@@ -33,13 +32,13 @@ function holder(id: string, more: Partial<LeaseHolder> = {}): LeaseHolder {
 }
 
 const survey = (keys = ['a'], services = ['shop', 'blog']) =>
-  table.queries.survey({ protocol, keys, services });
+  table.queries.survey({ keys, services });
 const acquire = (token: string, by: LeaseHolder, keys = ['a'], services = ['shop', 'blog']) =>
-  table.queries.acquire({ protocol, token, keys, services, holder: by });
-const renew = (token: string, seq: number) => table.queries.renew({ protocol, token, seq });
+  table.queries.acquire({ token, keys, services, holder: by });
+const renew = (token: string, seq: number) => table.queries.renew({ token, seq });
 const wait = (token: string, by: LeaseHolder, seq = 0) =>
-  table.queries.wait({ protocol, token, seq, keys: ['a'], holder: by });
-const release = (token: string) => table.queries.release({ protocol, token });
+  table.queries.wait({ token, seq, keys: ['a'], holder: by });
+const release = (token: string) => table.queries.release({ token });
 
 async function lease(by: LeaseHolder, keys = ['a'], services = ['shop']): Promise<string> {
   const { offer } = survey();
@@ -179,12 +178,4 @@ test('offers, leases and waiters are bounded', async () => {
   await expect(acquire(survey().offer, holder('x'))).rejects.toMatchObject({ code: 'BUSY' });
   expect(() => wait(survey().offer, holder('y'))).toThrow('256 waiters');
   expect(await acquire(oldest, holder('x'))).toEqual({ status: 'expired' });
-});
-
-test('another protocol version is refused with advice', async () => {
-  const { input } = leaseProtocol.queries.renew;
-
-  const { issues } = await input['~standard'].validate({ protocol: 2, token: 't', seq: 0 });
-
-  expect(issues?.[0]?.message).toContain('run the same tserf version');
 });

@@ -17,7 +17,7 @@ async function leaseToRollout(
   { running: { leases } }: VirtualNode,
   isPreemptible = false,
 ): Promise<() => void> {
-  const scope = { protocol: 1, keys: [serviceKey('shop')], services: ['shop'] } as const;
+  const scope = { keys: [serviceKey('shop')], services: ['shop'] } as const;
   const token = leases.queries.survey(scope).offer;
   const holder = {
     id: 'r',
@@ -27,7 +27,7 @@ async function leaseToRollout(
     isPreemptible,
   };
   await leases.queries.acquire({ ...scope, token, holder });
-  return () => leases.queries.release({ protocol: 1, token });
+  return () => leases.queries.release({ token });
 }
 
 test.for(['start', 'retire'] as const)(

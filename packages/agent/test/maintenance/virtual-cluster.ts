@@ -229,7 +229,13 @@ export class VirtualCluster {
       const isLease = address.plugin === leaseProtocol.plugin;
       const protocol: Protocol = isLease ? leaseProtocol : maintenanceProtocol;
       const functions: Implementation = isLease ? running.leases : running.maintenance;
-      const call = { ...body, kind: 'query', name: address.name, from: query.from } as const;
+      const call = {
+        ...body,
+        kind: 'query',
+        name: address.name,
+        from: query.from,
+        node: name,
+      } as const;
       const outcome = await dispatcher(protocol, functions)(call, {} as never);
       const payload = outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
       yield { type: 'response', from: name, payload };

@@ -19,7 +19,7 @@ export function protocolSource(
       const { permission, signed } =
         typeof call === 'string' ? { permission: call, signed: '' } : call;
       const signing = signed && `signed: { action: '${signed}', resource: String }`;
-      return `${name}: { kind: '${kind}', plugin: '${plugin}', name: '${name}', permission: '${permission}', input: ${any}, output: ${any}, ${signing} }`;
+      return `${name}: { kind: '${kind}', plugin: '${plugin}', name: '${name}', version: 1, permission: '${permission}', input: ${any}, output: ${any}, ${signing} }`;
     });
   return `{ plugin: '${plugin}', traits: [], requests: { ${group('request', calls.requests)} }, queries: { ${group('query', calls.queries)} } }`;
 }
@@ -37,7 +37,7 @@ export async function callPlugin(
   name: string,
   input?: unknown,
 ) {
-  const request = { handler: plugin, plugin, name, ...callBody(input, {}) };
+  const request = { handler: plugin, plugin, name, ...callBody({ version: 1 }, input, {}) };
   const outcome = await handlers.plugins.answerRequest(request);
   if (outcome.status === 'error') throw new Error(outcome.message);
   return requestOutput(anyRequest(plugin, name), outcome.reply, {});

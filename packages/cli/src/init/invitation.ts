@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { deflateSync, inflateSync } from 'node:zlib';
 import { CommandError } from '@tserf/command';
+import { tserfVersion } from '@tserf/core/internal';
 import { isTrustFiles, type TrustFiles, withStamp } from '@tserf/signing';
 
 /** Everything a machine needs to join a cluster. */
@@ -48,6 +49,11 @@ export function decodeInvitation(text: string): Invitation {
   } catch (cause) {
     throw incomplete({ cause });
   }
+  const { version = 1 } = Object(value);
+  if (version !== 1)
+    throw new CommandError(
+      `the invitation is from a newer version of tserf: upgrade this machine, which has ${tserfVersion()}`,
+    );
   if (!isInvitation(value)) throw incomplete();
   if (!value.join.every(fitsInvitation))
     throw new CommandError(

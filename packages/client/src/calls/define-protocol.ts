@@ -73,6 +73,8 @@ export interface CallAddress<Kind extends CallKind = CallKind> {
   readonly kind: Kind;
   readonly plugin: string;
   readonly name: string;
+  /** The version of the protocol that declares the call. */
+  readonly version: number;
 }
 
 /** A request from a protocol, as passed to `client.call`. */
@@ -114,7 +116,7 @@ type WithInputs<Inputs> = { readonly [N in keyof Inputs]: CallSpec<Inputs[N] & S
  * A *request* goes from an RPC client to the plugin of the agent that the client is connected to. A *query* goes from a client or a
  * plugin to the plugins of members.
  *
- * @throws {TypeError} For an invalid name, permission or schema.
+ * @throws {TypeError} For an invalid name, version, permission or schema.
  * @example
  * ```ts
  * import { defineProtocol } from '@tserf/client';
@@ -146,6 +148,12 @@ export function defineProtocol<
    */
   readonly plugin: string;
   /**
+   * Sender and receiver must have the same version, or the call fails with `INCOMPATIBLE`. Raise it
+   * only for a change that the previous version would misread, not for a new call or a new optional
+   * field. A call taken from another protocol keeps that protocol's version. Default: 1.
+   */
+  readonly version?: number;
+  /**
    * Families of plugins that this one belongs to, such as `rollout`. Agents list them in their
    * handler records.
    */
@@ -153,13 +161,15 @@ export function defineProtocol<
   readonly requests?: WithInputs<RequestInputs> & WithOutputs<RequestOutputs>;
   readonly queries?: WithInputs<QueryInputs> & WithOutputs<QueryOutputs>;
 }): Protocol<Specs<RequestInputs, RequestOutputs>, Specs<QueryInputs, QueryOutputs>> {
-  const { plugin, traits = [], requests = {}, queries = {} } = declaration;
+  const { plugin, version = 1, traits = [], requests = {}, queries = {} } = declaration;
   for (const name of [plugin, ...traits]) checkName(name);
+  if (!isVersion(version))
+    throw new TypeError(`the 'version' of '${plugin}' must be a whole number from 1`);
   const protocol: Protocol = {
     plugin,
     traits,
-    requests: addressed('request', plugin, requests),
-    queries: addressed('query', plugin, queries),
+    requests: addressed('request', plugin, version, requests),
+    queries: addressed('query', plugin, version, queries),
   };
   return protocol as never;
 }
@@ -174,14 +184,23 @@ type Specs<Inputs, Outputs> = {
       : unknown);
 };
 
-function addressed<Kind extends CallKind>(kind: Kind, plugin: string, specs: CallSpecs) {
+function addressed<Kind extends CallKind>(
+  kind: Kind,
+  plugin: string,
+  version: number,
+  specs: CallSpecs,
+) {
   const entries = Object.entries(specs).map(([name, spec]) => {
     checkName(name);
     const problem = specProblem(spec);
     if (problem !== undefined) throw new TypeError(`${kind} '${name}' of '${plugin}': ${problem}`);
-    return [name, { ...spec, kind, plugin, name }] as const;
+    return [name, { version, ...spec, kind, plugin, name }] as const;
   });
   return Object.fromEntries(entries);
+}
+
+export function isVersion(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 1;
 }
 
 /** Valid names of plugins, traits, requests and queries. */
@@ -199,7 +218,7 @@ function checkName(name: unknown): void {
  */
 function specProblem(spec: CallSpec): string | undefined {
   const { permission, input, output, signed } = spec;
-  const known = ['permission', 'input', 'output', 'signed', 'kind', 'plugin', 'name'];
+  const known = ['permission', 'input', 'output', 'signed', 'kind', 'plugin', 'name', 'version'];
   const unknown = Object.keys(spec).find((key) => !known.includes(key));
   if (unknown !== undefined) return `unknown key '${unknown}'`;
   if (!permissions.includes(permission))

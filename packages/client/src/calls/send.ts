@@ -9,6 +9,7 @@ import type {
 import {
   type Attachments,
   callBody,
+  declaredInput,
   decodeReply,
   encodeQuery,
   type Failure,
@@ -105,9 +106,10 @@ interface SentQuery {
 const oneWayTimeoutMs = 3_000;
 
 export function askerOver(send: SendQuery): Asker {
-  function start(query: TwoWayQuery | OneWayQuery, input: unknown, options: AskOptions) {
+  async function start(query: TwoWayQuery | OneWayQuery, input: unknown, options: AskOptions) {
     const { nodes, timeoutMs, signal } = options;
-    const payload = encodeQuery(callBody(input, options), query.output === undefined);
+    const body = callBody(query, await declaredInput(query, input), options);
+    const payload = encodeQuery(body, query.output === undefined);
     return send(wireName(query), payload, {
       ...(nodes !== undefined && { filterNodes: nodes }),
       ...(timeoutMs !== undefined && { timeoutMs }),

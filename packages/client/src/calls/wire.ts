@@ -2,23 +2,27 @@
  * Wire format of declared requests and queries.
  *
  *   name of a query   _serf_tserf_plugin/PERMISSION/PLUGIN/NAME
- *   its payload       {"signedCommand":…,"isOneWay":…} \n INPUT AS JSON \n BYTES
+ *   its payload       {"version":…,"signedCommand":…,"isOneWay":…} \n INPUT AS JSON \n BYTES
  *   any reply         {"output":…} \n BYTES     or     {"code":…,"message":…} \n
  *
  * The permission is part of the name because the agent that checks a client's token may not have
  * the plugin. The receiving agent responds only if the permission matches the plugin's declaration.
- * A request carries the same parts as fields of `handler-request`.
+ * The version is omitted if it is 1. A request carries the same parts as fields of `handler-request`.
  */
+
+import { isDeepStrictEqual } from 'node:util';
 import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
 import {
   type CallAddress,
   type CallSpec,
   callName,
+  isVersion,
   type Parsed,
   type Permission,
   permissions,
   type Schema,
 } from './define-protocol.js';
+import { droppedFields, withoutDropped } from './dropped-fields.js';
 
 /** The prefix of every declared query's name. */
 export const declaredQueryPrefix = '_serf_tserf_plugin/';
@@ -33,7 +37,7 @@ const newline = 0x0a;
 const noBytes = new Uint8Array();
 
 /** A declared query's address, plus the permission that a client needs to send it. */
-export interface QueryAddress extends CallAddress<'query'> {
+export interface QueryAddress extends Omit<CallAddress<'query'>, 'version'> {
   readonly permission: Permission;
 }
 
@@ -66,6 +70,8 @@ export interface Attachments {
 
 /** The body of a request or query. A received body has not been validated yet. */
 export interface CallBody {
+  /** The sender's version of the protocol. */
+  readonly version: number;
   /** The input as JSON; empty for `undefined`. */
   readonly json: Uint8Array;
   readonly bytes: Uint8Array;
@@ -73,13 +79,18 @@ export interface CallBody {
   readonly signedCommand: string;
 }
 
-export function callBody(input: unknown, attachments: Attachments): CallBody {
+export function callBody(
+  { version }: Pick<CallAddress, 'version'>,
+  input: unknown,
+  attachments: Attachments,
+): CallBody {
   const { bytes = noBytes, signedCommand = '' } = attachments;
-  return { json: Buffer.from(JSON.stringify(input) ?? ''), bytes, signedCommand };
+  return { version, json: Buffer.from(JSON.stringify(input) ?? ''), bytes, signedCommand };
 }
 
 export function encodeQuery(body: CallBody, isOneWay: boolean): Uint8Array {
   const header = {
+    version: body.version === 1 ? undefined : body.version,
     signedCommand: body.signedCommand || undefined,
     isOneWay: isOneWay || undefined,
   };
@@ -95,9 +106,15 @@ export function decodeQuery(
   const second = first && splitLine(first.rest);
   const header = first && parseObject(first.line);
   if (second === undefined || header === undefined) return undefined;
-  const { signedCommand = '', isOneWay } = header;
-  if (typeof signedCommand !== 'string') return undefined;
-  return { json: second.line, bytes: second.rest, signedCommand, isOneWay: isOneWay === true };
+  const { version = 1, signedCommand = '', isOneWay } = header;
+  if (!isVersion(version) || typeof signedCommand !== 'string') return undefined;
+  return {
+    version,
+    json: second.line,
+    bytes: second.rest,
+    signedCommand,
+    isOneWay: isOneWay === true,
+  };
 }
 
 /**
@@ -106,12 +123,12 @@ export function decodeQuery(
  */
 type SignedAddress = CallAddress & { readonly handler?: string | undefined };
 
-export function bodyDigest(address: SignedAddress, body: CallBody): string {
+export function bodyDigest(address: Omit<SignedAddress, 'version'>, body: CallBody): string {
   const { kind, plugin, name, handler = plugin } = address;
   // Loaded lazily because most clients never sign, and the module slows down startup.
   const { createHash } = process.getBuiltinModule('node:crypto');
   return createHash('sha256')
-    .update(`${JSON.stringify([kind, plugin, handler, name, body.json.length])}\n`)
+    .update(`${JSON.stringify([kind, plugin, handler, name, body.version, body.json.length])}\n`)
     .update(body.json)
     .update(body.bytes)
     .digest('base64url');
@@ -119,12 +136,12 @@ export function bodyDigest(address: SignedAddress, body: CallBody): string {
 
 /**
  * Computes the `inputSha256` field of the signed command for a request or query. The digest binds
- * the signature to the plugin, the handler, the call, its input and its attached bytes.
+ * the signature to the plugin, the handler, the call, its version, input and its attached bytes.
  *
  * @returns A SHA-256 hash in base64url.
  */
 export function inputDigest(call: SignedAddress, input: unknown, bytes?: Uint8Array): string {
-  return bodyDigest(call, callBody(input, { bytes }));
+  return bodyDigest(call, callBody(call, input, { bytes }));
 }
 
 /**
@@ -145,6 +162,34 @@ export async function parseInput<S extends Schema>(
   const result = await validate(schema, input);
   if ('problem' in result) throw new CallError('INVALID_INPUT', `invalid input: ${result.problem}`);
   return result.value as Parsed<S>;
+}
+
+/**
+ * Returns the paths of the fields in `sent` that have no effect on what the schema makes of it.
+ * Invalid data has none.
+ */
+export async function ignoredFields(schema: Schema, sent: unknown): Promise<string[]> {
+  return (await withoutIgnored(schema, sent)).ignored;
+}
+
+/**
+ * Removes the fields that the sender's own schema ignores, so that the receiver can take any field
+ * that it doesn't know for an instruction from a newer version. A signed input stays as it is.
+ */
+export async function declaredInput(call: CallSpec, input: unknown): Promise<unknown> {
+  if (call.permission === 'member' || call.signed !== undefined || input === undefined)
+    return input;
+  return (await withoutIgnored(call.input, JSON.parse(JSON.stringify(input)))).rest;
+}
+
+async function withoutIgnored(schema: Schema, sent: unknown) {
+  const read = await validate(schema, sent);
+  const ignored = 'value' in read ? droppedFields(sent, read.value) : [];
+  if ('problem' in read || ignored.length === 0) return { rest: sent, ignored };
+  // A schema that transforms its input may use a field without keeping it.
+  const rest = withoutDropped(sent, read.value);
+  const isUnused = isDeepStrictEqual(await validate(schema, rest), read);
+  return isUnused ? { rest, ignored } : { rest: sent, ignored: [] };
 }
 
 /**
@@ -196,8 +241,8 @@ export async function decodeReply(
   if (parts === undefined || reply === undefined) return invalidReply('not JSON');
   if ('code' in reply) {
     const { message } = reply;
-    const code = callErrorCodes.find((each) => each === reply['code']);
-    if (code === undefined || typeof message !== 'string') return invalidReply('unknown error');
+    const code = callErrorCodes.find((each) => each === reply['code']) ?? 'FAILED';
+    if (typeof message !== 'string') return invalidReply('unknown error');
     return { status: 'error', code, message: message.slice(0, messageLimit) };
   }
   const result = schema ? await validate(schema, reply['output']) : { value: undefined };

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { DeclaredRequest, InputOf, OutputOf } from '../calls/define-protocol.js';
 import { type Asker, askerOver, type RequestOptions, requestOutput } from '../calls/send.js';
-import { callBody } from '../calls/wire.js';
+import { callBody, declaredInput } from '../calls/wire.js';
 import { bytes, fields, list, map, number, refusals, text } from '../protocol.js';
 import { RpcError } from '../wire/rpc-error.js';
 import { type CallOptions, Connection, type Link, protocolError } from './connection.js';
@@ -365,11 +365,12 @@ export class Client implements Asker, AsyncDisposable {
     input: InputOf<Request>,
     options: RequestOptions = {},
   ): Promise<OutputOf<Request>> {
-    const body = callBody(input, options);
+    const body = callBody(request, await declaredInput(request, input), options);
     const message = {
       Handler: options.handler ?? request.plugin,
       Plugin: request.plugin,
       Request: request.name,
+      Version: body.version,
       Input: body.json,
       Bytes: body.bytes,
       SignedCommand: body.signedCommand,

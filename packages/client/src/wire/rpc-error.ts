@@ -1,13 +1,18 @@
 export const callErrorCodes = [
-  /** The plugin is not running on that node, or does not declare this call. */
+  /** The plugin is not running on that node. */
   'NO_PLUGIN',
+  /**
+   * The node runs another version of tserf or of the plugin, which lacks this call, its protocol
+   * version or a field of its input. The call was not started.
+   */
+  'INCOMPATIBLE',
   /** The input is too large or does not match its schema. */
   'INVALID_INPUT',
   /** The signature was not accepted, or the plugin declined the call. */
   'REFUSED',
   /** Too many calls are waiting, so this one was not started. */
   'BUSY',
-  /** The plugin threw an error or timed out. */
+  /** The plugin threw an error or timed out, or replied with a code that this version lacks. */
   'FAILED',
   /** The reply does not match its schema. */
   'INVALID_REPLY',

@@ -182,7 +182,7 @@ async function signCall(
     to,
   }: Pick<RequestOptions, 'bytes' | 'handler'> & { input: unknown; to: Patterns },
 ): Promise<string | undefined> {
-  const body = callBody(input, { bytes });
+  const body = callBody(call, input, { bytes });
   const parsed = await parseInput(call.input, body.json);
   if (call.signed === undefined) return undefined;
   const { signCommand } = await import('./signer.js');

@@ -115,7 +115,7 @@ test('an expired signer cannot deploy even the first release of an app', async (
   await using handler = await TestHandler.start(deploy, { operators: [bob] });
   const commit = (resource: string) => {
     const envelope = committed(seal({ resource, version: '1', atMs: 1 }, (all) => bob.sign(all)));
-    return handler.ask(kind.protocol.queries.commit, { protocol: 1, envelope });
+    return handler.ask(kind.protocol.queries.commit, { envelope });
   };
 
   expect(await commit('shop')).toMatchObject({ output: { code: 'unauthorized' } });

@@ -135,6 +135,7 @@ export class CensusTaker {
       failure: inspected.replies.has(node.name)
         ? inspected.replies.get(node.name)?.failure
         : ('silent' as const),
+      mismatch: inspected.replies.get(node.name)?.mismatch ?? surveyed.get(node.name)?.mismatch,
       survey: surveyed.get(node.name)?.reply,
     }));
     const { nodes, unknown } = classify(findings, {
@@ -189,11 +190,10 @@ function whyNoTargets({
   replies,
   silent,
 }: MemberReplies<Answer<{ readonly status: string; readonly reason?: string }>>): string {
-  for (const [name, { reply, failure }] of replies) {
+  for (const [name, { mismatch }] of replies)
+    if (mismatch !== undefined) return `${name} says: ${mismatch}`;
+  for (const [name, { reply }] of replies)
     if (reply?.reason !== undefined) return `${name} says: ${reply.reason}`;
-    if (failure === 'incompatible')
-      return `${name} uses a different protocol version: upgrade tserf on all nodes`;
-  }
   const hint = silent.length === 0 ? '' : ` (${silent[0]} is not responding)`;
   return `no live member both matches these tags and runs the plugin${hint}: see "tserf members" and "tserf handlers"`;
 }

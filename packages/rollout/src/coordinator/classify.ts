@@ -2,7 +2,9 @@
 
 import { byCodePoint, nodesWithRelease, type ServiceReport } from '@tserf/agent/plugin';
 import { type ExpectedNode, possibleHolders } from '../host/expected-nodes.js';
-import { type NoReply, noReplyTexts } from '../host/host.js';
+import type { NoReply } from '../host/host.js';
+
+export const notResponding = 'it is not responding';
 
 /**
  * A member that is involved in a rollout, either because it is a target or because it runs the same
@@ -36,6 +38,8 @@ export interface Finding extends ExpectedNode {
     | undefined;
   /** Why it has not replied to `inspect`. A node that was not asked is `silent`. */
   readonly failure: NoReply | undefined;
+  /** Why this node's messages and those of the other node don't fit together. */
+  readonly mismatch?: string | undefined;
   readonly survey:
     | { readonly offer: string; readonly services: readonly ServiceReport[] }
     | undefined;
@@ -79,8 +83,9 @@ export function classify(findings: readonly Finding[], intent: Intent): Classifi
 
   function roleOf(node: Finding): CensusNode['role'] | 'unknown' | undefined {
     const { name, failure, survey } = node;
-    if (isTarget(node)) return node.isInMaintenance && skipsMaintenance ? 'absent' : 'target';
     if (failure === 'incompatible') return 'absent';
+    if (isTarget(node) && node.mismatch !== undefined) return 'absent';
+    if (isTarget(node)) return node.isInMaintenance && skipsMaintenance ? 'absent' : 'target';
     if (survey !== undefined) return survey.services.length > 0 ? 'bystander' : undefined;
 
     const mayHaveIt = node.plugins === undefined || holders.has(name);
@@ -128,5 +133,5 @@ function absenceOf(node: Finding): NonNullable<CensusNode['absence']> {
   if (node.isInMaintenance) return { state: 'skipped', reason: 'it is in maintenance' };
   if (node.status === 'left') return { state: 'skipped', reason: 'it has shut down' };
   if (node.status !== 'alive') return { state: 'skipped', reason: 'it has failed' };
-  return { state: 'unreachable', reason: `it ${noReplyTexts[node.failure ?? 'silent']}` };
+  return { state: 'unreachable', reason: node.mismatch ?? notResponding };
 }

@@ -21,6 +21,7 @@ import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progr
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
+import { notResponding } from './classify.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { retryMs, StepDriver } from './step-driver.js';
@@ -314,7 +315,11 @@ export class Participant implements PlanNode {
     const { host, spec } = this.#context;
     const verifies = this.state === 'queued';
     const input = { envelope: spec.envelope, verifies, ...this.steps.grant('admit') };
-    const { reply } = await host.ask(this.name, 'admit', input);
+    const { reply, mismatch } = await host.ask(this.name, 'admit', input);
+    if (mismatch !== undefined && this.state === 'queued') {
+      this.#exclude('unreachable', mismatch);
+      return 'answered';
+    }
     if (reply === undefined) return 'silent';
     if (reply.status === 'verifying') return 'verifying';
     if (reply.status === 'rejected' && reply.code === 'lease-expired') {
@@ -339,7 +344,7 @@ export class Participant implements PlanNode {
   /** Gives up on a target that has not started changing. It will reconcile later. */
   skip(): void {
     const status = this.#context.host.member(this.name)?.status;
-    if (status === 'alive') this.#exclude('unreachable', 'it is not responding');
+    if (status === 'alive') this.#exclude('unreachable', notResponding);
     else this.#exclude('skipped', status === 'failed' ? 'it has failed' : 'it has left');
   }
 

@@ -3,6 +3,7 @@ import { type Answer, askEach, type RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 import type { Census } from './census.js';
+import { notResponding } from './classify.js';
 import {
   Participant,
   type ParticipantContext,
@@ -114,11 +115,7 @@ export class Roster {
       await Promise.all(acquisitions);
       const live = this.targets.filter(({ state }) => state !== 'skipped');
       const leased = live.filter(({ wasGone }) => !wasGone);
-      if (2 * leased.length <= live.length)
-        throw new TserfError(
-          'UNREACHABLE',
-          `only ${leased.length} of ${live.length} live targets responded: find the others with "tserf status", or leave them out with -to`,
-        );
+      if (2 * leased.length <= live.length) throw noMajority(live);
     } catch (error) {
       await this.release();
       throw error;
@@ -236,4 +233,15 @@ export class Roster {
     node.needsLease = false;
     if (node.state === 'queued') node.skip();
   }
+}
+
+function noMajority(live: readonly Participant[]): TserfError {
+  const count = `only ${live.filter(({ wasGone }) => !wasGone).length} of ${live.length} live targets`;
+  const other = live.find(({ wasGone, progress }) => wasGone && progress?.reason !== notResponding);
+  return new TserfError(
+    'UNREACHABLE',
+    other === undefined
+      ? `${count} responded: find the others with "tserf status", or leave them out with -to`
+      : `${count} can take part (${other.name}: ${other.progress?.reason}): leave the others out with -to`,
+  );
 }

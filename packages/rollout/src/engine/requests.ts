@@ -1,6 +1,6 @@
 import { readJson, TserfError } from '@tserf/agent/plugin';
 import { signingOrder } from '../desired-state/signing-order.js';
-import { askAll, type NoReply, noReplyTexts } from '../host/host.js';
+import { askAll, type NoReply } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
@@ -33,8 +33,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     dryRun: ({ envelope, privateKey }) => parts.dryRuns.run(envelope, privateKey),
     verify: (input) => verifyEverywhere(parts, input),
     async progress({ coordinator: member, ...input }) {
-      const { reply, failure } = await host.ask(member, 'progress', input);
-      if (failure !== undefined) throw noReply(member, failure);
+      const { reply, failure, mismatch } = await host.ask(member, 'progress', input);
+      if (failure !== undefined) throw noReply(member, failure, mismatch);
       return reply && withProvenEnd(reply, { rollout: input.rollout, coordinator: member });
     },
     control: ({ command, coordinator: member }) => control(parts, command, member),
@@ -78,8 +78,8 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
   const verb = readJson(controlSchema, command.command)?.verb;
   if (verb === undefined) throw new TserfError('INVALID', 'the command is malformed');
   if (verb !== 'unlock') {
-    const { reply, failure } = await host.ask(coordinator, verb, { command });
-    if (failure !== undefined) throw noReply(coordinator, failure);
+    const { reply, failure, mismatch } = await host.ask(coordinator, verb, { command });
+    if (failure !== undefined) throw noReply(coordinator, failure, mismatch);
     if (reply.status === 'rejected')
       throw new TserfError('DENIED', `${coordinator} says: ${reply.message}`);
     return { nodes: sampleOf([coordinator]) };
@@ -138,7 +138,8 @@ function refusalOf(error: unknown): RollbackRefusal {
   throw error;
 }
 
-function noReply(coordinator: string, failure: NoReply): Error {
-  const what = noReplyTexts[failure];
+function noReply(coordinator: string, failure: NoReply, mismatch: string | undefined): Error {
+  if (mismatch !== undefined) return new TserfError('UNREACHABLE', `${coordinator}: ${mismatch}`);
+  const what = failure === 'no-plugin' ? 'does not run the plugin' : 'is not responding';
   return new TserfError('UNREACHABLE', `${coordinator}, which coordinates the rollout, ${what}`);
 }

@@ -148,8 +148,7 @@ function lineOf(
   }
   if (spec === undefined || desired === undefined) return undefined;
   const line = { name, desired, isCurrent: false };
-  if (answer?.failure === 'incompatible')
-    return { ...line, problem: 'it uses a different protocol version' };
+  if (answer?.mismatch !== undefined) return { ...line, problem: answer.mismatch };
   if (answer !== undefined) return undefined;
   // Without patterns, a spec selects all members, including Serf agents, which have no entry.
   const isExplicit = Object.keys(spec.to).length > 0;

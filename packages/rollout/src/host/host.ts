@@ -32,19 +32,13 @@ export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
 /**
  * `silent` means that there was no reply in time, `no-plugin` that the member does not run the
- * plugin, and `incompatible` that it uses a different protocol version.
+ * plugin, and `incompatible` that it runs another version, as `mismatch` explains.
  */
 export type NoReply = 'silent' | 'no-plugin' | 'incompatible';
 
-export const noReplyTexts: Readonly<Record<NoReply, string>> = {
-  silent: 'is not responding',
-  'no-plugin': 'does not run the plugin',
-  incompatible: 'uses a different protocol version',
-};
-
 export type Answer<Reply> =
-  | { readonly reply: Reply; readonly failure?: undefined }
-  | { readonly reply?: undefined; readonly failure: NoReply };
+  | { readonly reply: Reply; readonly failure?: undefined; readonly mismatch?: undefined }
+  | { readonly reply?: undefined; readonly failure: NoReply; readonly mismatch?: string };
 
 type LeaseQueries = (typeof leaseProtocol)['queries'];
 
@@ -96,7 +90,7 @@ export interface RolloutHost {
   askAgent<Name extends keyof LeaseQueries>(
     member: string,
     name: Name,
-    input: Omit<InputOf<LeaseQueries[Name]>, 'protocol'>,
+    input: InputOf<LeaseQueries[Name]>,
   ): Promise<Answer<OutputOf<LeaseQueries[Name]>>>;
   /** The lease table of this node's agent. */
   readonly leases: LocalLeases;

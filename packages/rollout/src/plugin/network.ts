@@ -8,7 +8,7 @@ import {
 import pLimit from 'p-limit';
 import type { Answer, Member, RolloutHost } from '../host/host.js';
 import type { RolloutProtocol } from '../protocol/kind.js';
-import { protocolVersion } from '../protocol/messages.js';
+import { clipReason } from '../protocol/limits.js';
 
 /** How long to wait for a reply. Members that run Serf instead of tserf never reply. */
 const replyLimitMs = 3_000;
@@ -56,10 +56,9 @@ export class Network {
     const { ask, log, signal } = this.#context;
     signal.throwIfAborted();
     if (this.member(member)?.status !== 'alive') return { failure: 'silent' };
-    const message = { ...input, protocol: protocolVersion };
     const options = { nodes: [member], timeoutMs: replyLimitMs, signal };
     try {
-      for await (const reply of ask(query as never, message as never, options))
+      for await (const reply of ask(query as never, input as never, options))
         return this.#answerOf(query, reply as Reply<never>);
     } catch (error) {
       // Treat a send error as a timeout, because the rollout must be able to finish even if a
@@ -74,8 +73,9 @@ export class Network {
     if (reply.status === 'ok') return { reply: reply.output };
     if (reply.code === 'NO_PLUGIN') return { failure: 'no-plugin' };
     this.#context.log.debug(`${reply.from} failed to handle '${name}': ${reply.message}`);
-    const isIncompatible = reply.code === 'INVALID_INPUT' || reply.code === 'INVALID_REPLY';
-    return { failure: isIncompatible ? 'incompatible' : 'silent' };
+    if (!['INCOMPATIBLE', 'INVALID_INPUT', 'INVALID_REPLY'].includes(reply.code))
+      return { failure: 'silent' };
+    return { failure: 'incompatible', mismatch: clipReason(reply.message) };
   }
 
   /**

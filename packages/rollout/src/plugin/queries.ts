@@ -7,7 +7,6 @@ import {
 import type { Transfer, TransferHost } from '../content/transfer.js';
 import type { Engine } from '../engine/engine.js';
 import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
-import { protocolVersion } from '../protocol/messages.js';
 import { viewOf } from './view.js';
 
 /** Timeout for `locate` queries. Members that run Serf instead of tserf never reply. */
@@ -44,18 +43,16 @@ export function transferHost(
     count: (counter, by) => context.count(counter, by),
     peers: async () => nodesWithPlugin(await context.inventory(), plugin).map(({ name }) => name),
     async *askHolders(nodes, manifest) {
-      const message = { manifest, protocol: protocolVersion } as const;
       const options = { nodes, timeoutMs: locateLimitMs, signal: context.signal };
-      for await (const reply of context.ask(protocol.queries.locate, message, options)) {
+      for await (const reply of context.ask(protocol.queries.locate, { manifest }, options)) {
         if (reply.status === 'ok') yield { from: reply.from, state: reply.output };
         else if (reply.code === 'NO_PLUGIN') yield { from: reply.from, state: 'missing' };
       }
     },
     async askBatch(member, request, { timeoutMs, signal }) {
-      const message = { ...request, protocol: protocolVersion } as const;
       const options = { nodes: [member], timeoutMs, signal };
       try {
-        for await (const reply of context.ask(protocol.queries.batch, message, options)) {
+        for await (const reply of context.ask(protocol.queries.batch, request, options)) {
           if (reply.status !== 'ok') return undefined;
           const { output: status, bytes } = reply;
           return status === 'sent' ? { status, bytes } : { status };

@@ -41,12 +41,6 @@ import { resourceStateSchema } from './status.js';
 import { viewSchema } from './view.js';
 
 /**
- * The version of the rollout protocol. Increment it only for changes that older members would
- * misinterpret, not for new optional fields.
- */
-export const protocolVersion = 1;
-
-/**
  * Maximum number of sources listed in a step. Nodes that are not listed fetch the content from the
  * listed nodes.
  */
@@ -154,13 +148,12 @@ const acknowledgmentSchema = z.discriminatedUnion('status', [only('ok'), rejecti
 
 export type Acknowledgment = Readonly<z.output<typeof acknowledgmentSchema>>;
 
-/** Declares a query between members, with the protocol version in its input. */
+/** Declares a query between members. */
 function message<Shape extends z.ZodRawShape, Output extends z.ZodType>(
   input: Shape,
   output: Output,
 ) {
-  const protocol = z.literal(protocolVersion, `must be ${protocolVersion} on this member`);
-  return { permission: 'member', input: z.object({ protocol, ...input }), output } as const;
+  return { permission: 'member', input: z.object(input), output } as const;
 }
 
 const controlMessage = message({ command: signedSchema }, acknowledgmentSchema);
@@ -396,10 +389,6 @@ type Messages = typeof engineMessages;
 
 export type MessageName = keyof Messages;
 
-/** A message without its protocol version, which the host adds. */
-export type MessageInput<Name extends MessageName> = Omit<
-  z.output<Messages[Name]['input']>,
-  'protocol'
->;
+export type MessageInput<Name extends MessageName> = z.output<Messages[Name]['input']>;
 
 export type MessageReply<Name extends MessageName> = z.output<Messages[Name]['output']>;

@@ -12,12 +12,7 @@ import {
   signedEvents,
 } from '../../../agent/test/auth/operators/fuzz.js';
 import type { TestKey } from '../../../signing/test/keys.js';
-import {
-  engineMessages,
-  type MessageName,
-  protocolVersion,
-  stepNames,
-} from '../../src/protocol/messages.js';
+import { engineMessages, type MessageName, stepNames } from '../../src/protocol/messages.js';
 import { type Envelope, specIdOf } from '../../src/protocol/spec.js';
 import { epochMs, second } from './world/clock.js';
 import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
@@ -56,7 +51,7 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
     const sealed = isInSpec ? damaged(original) : original;
     await node.rogue.lease(sealed);
     const [name, fields] = pick(inputsWith(sealed, node.rogue));
-    const whole = JSON.stringify({ ...fields, protocol: protocolVersion });
+    const whole = JSON.stringify(fields);
     const input = isInSpec ? whole : `${damagedCopy([Buffer.from(whole)])}`;
     if (!isInSpec && name === 'step') await node.rogue.admit(sealed);
     const isRead = await node.take(name, input).catch((cause) => {

@@ -129,7 +129,7 @@ describe('a command does not attach', () => {
       sinceMs: 0,
       isPreemptible: false,
     };
-    const scope = { protocol: 1 as const, keys: ['service:shop'], services: [] };
+    const scope = { keys: ['service:shop'], services: [] };
     const leases = web[1].agent?.leases.queries;
     await leases?.acquire({ ...scope, holder, token: leases.survey(scope).offer });
     const forged = { ...earlier, id, version: '2', end: undefined };

@@ -56,19 +56,12 @@ test.for<[MessageName, input: object, reply: unknown]>([
   ['historyDigests', { sinceMs: 0 }, { rollouts: 'd1' }],
   ['historyIds', { sinceMs: 0, log: 'rollouts' }, [id]],
   ['historyEntries', { ids: [id] }, [entry]],
-])(
-  '%s is accepted in version 1, even with unknown fields, and rejected in other versions',
-  ([message, fields, reply]) => {
-    const { input, output } = engineMessages[message];
+])('%s is accepted, even with unknown fields', ([message, fields, reply]) => {
+  const { input, output } = engineMessages[message];
 
-    expect(input.parse({ ...fields, protocol: 1, later: 'unknown' })).toEqual({
-      ...fields,
-      protocol: 1,
-    });
-    expect(output.parse(reply)).toEqual(reply);
-    expect(input.safeParse({ ...fields, protocol: 2 }).success).toBe(false);
-  },
-);
+  expect(input.parse({ ...fields, later: 'unknown' })).toEqual(fields);
+  expect(output.parse(reply)).toEqual(reply);
+});
 
 test('specs and proofs from version 1 are accepted', () => {
   const spec = readSpec(envelope) as Spec;

@@ -29,7 +29,7 @@ test("a pool in a worker thread lowers another node's availability", {
   const cluster = await TestCluster.start(path, { nodes: ['lb', 'web'], entry: { thread: true } });
   onTestFinished(() => cluster.stop());
 
-  const input = { protocol: 1 as const, keys: [], services: ['shop'] };
+  const input = { keys: [], services: ['shop'] };
   const survey = () =>
     cluster.node('lb').ask(leaseProtocol.queries.survey, input, { nodes: ['web'] });
   const services = [{ availability: 'down', reason: 'proxy on lb rejects it: no route' }];

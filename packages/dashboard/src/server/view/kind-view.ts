@@ -8,7 +8,6 @@ import {
 import {
   type HistoryEntry,
   isRolloutAction,
-  protocolVersion,
   type RolloutProtocol,
   rolloutProtocol,
   type View,
@@ -49,7 +48,7 @@ export class KindView {
     this.#host = host;
     this.#selfName = selfName;
     this.#protocol = rolloutProtocol(plugin);
-    this.reports = new Survey(host, this.#protocol.queries.view, { protocol: protocolVersion });
+    this.reports = new Survey(host, this.#protocol.queries.view, {});
     this.#history = new ReleaseHistory(host, this.#protocol);
   }
 

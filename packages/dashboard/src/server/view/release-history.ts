@@ -4,7 +4,6 @@ import {
   distinctLogs,
   fetchEntries,
   type HistoryEntry,
-  protocolVersion,
   type RolloutProtocol,
   type View,
   withoutCorrected,
@@ -36,9 +35,8 @@ export class ReleaseHistory {
 
   constructor(host: QueryHost, { queries }: RolloutProtocol) {
     this.#ask = (member, name, input) => {
-      const message = { ...input, protocol: protocolVersion };
       // The compiler can't correlate the types of the name, the input and the reply.
-      return askNode(host, queries[name], message as never, member) as Promise<never>;
+      return askNode(host, queries[name], input as never, member) as Promise<never>;
     };
   }
 

@@ -39,7 +39,7 @@ export class TemporaryDrains {
     const services = drained.filter((name) => name === (options.service ?? name));
     if (services.length === 0) return false;
     try {
-      const input = { protocol: 1 as const, keys: [], services };
+      const input = { keys: [], services };
       const limits = { nodes: [member.name], timeoutMs: replyLimitMs, signal };
       for await (const reply of ask(leaseProtocol.queries.survey, input, limits))
         if (reply.status === 'ok')

@@ -5,7 +5,6 @@ import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/
 import { Client } from '@tserf/client';
 import { CommandError } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
-import { protocolVersion } from '@tserf/rollout/protocol';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { command as history } from '../../../../rollout/src/commands/history.js';
 import { committed, seal } from '../../../../rollout/test/engine/world/rogue.js';
@@ -264,7 +263,7 @@ test('a bad secret is rolled back, and a grant restarts nothing', {
   const { stdout } = await invokeCommand(history, [], { env: first.env() });
   for (const title of ['secret set shop TOKEN', 'secret grant shop'])
     expect(stdout).toMatch(new RegExp(`ada +${title} +succeeded`));
-  const views = await first.ask(kind.protocol.queries.view, { protocol: protocolVersion });
+  const views = await first.ask(kind.protocol.queries.view, {});
   expect(JSON.stringify(views)).toContain('"name":"shop"');
   expect(JSON.stringify(views)).not.toContain('"name":"shop/');
 });
@@ -309,7 +308,7 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
     const spec = seal({ resource, version: '1', atMs }, (all) =>
       bob.sign({ ...all, action: 'secret' }),
     );
-    const message = { protocol: protocolVersion, envelope: committed(spec) } as const;
+    const message = { envelope: committed(spec) } as const;
     const options = { nodes: ['web-1'], timeoutMs };
     return cluster.node('balancer').ask(kind.protocol.queries.commit, message, options);
   };

@@ -2,11 +2,7 @@ import { leaseProtocol, reasonOf, type z } from '@tserf/agent/plugin';
 import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';
 import { inventoryProtocol } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Answer } from '../../../src/host/host.js';
-import {
-  engineMessages,
-  type MessageName,
-  protocolVersion,
-} from '../../../src/protocol/messages.js';
+import { engineMessages, type MessageName } from '../../../src/protocol/messages.js';
 import type { Machine, PluginName } from './machine.js';
 import { checkReply } from './step-monitor.js';
 import type { World } from './world.js';
@@ -76,7 +72,7 @@ export class Network {
         failure: agent && !to.plugins.includes(plugin as PluginName) ? 'no-plugin' : 'silent',
       };
     try {
-      const text = encode({ ...input, protocol: protocolVersion }, sizeLimits.queryBytes);
+      const text = encode(input, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
       if (reply?.status === 'granted') this.#world.monitor.leased(query);
