@@ -191,6 +191,7 @@ export { redactUrl } from './http-client/urls.js';
 
 // State on disk.
 
+export { unsupportedData } from './plugins/unsupported-data.js';
 export { listFormat, type StateFormat, validEntries } from './state/format.js';
 export type { StateDirectory } from './state/state-directory.js';
 export { type StateFile, StateFileError, type StateFileErrorCode } from './state/state-file.js';
@@ -246,6 +247,7 @@ export {
   syncDir,
   systemErrorText,
   type Timer,
+  tserfVersion,
   within,
   withSignal,
 } from '@tserf/core/internal';

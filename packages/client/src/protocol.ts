@@ -21,12 +21,12 @@ export {
   encodeQuery,
   encodeSuccess,
   type Failure,
-  ignoredFields,
   parseInput,
   parseWireName,
   type QueryAddress,
   readInputLimitBytes,
   signedResource,
+  unknownParts,
   wireName,
 } from './calls/wire.js';
 export { ObjectReader } from './wire/object-reader.js';

@@ -12,6 +12,7 @@
  * @module
  */
 
+export { commandJson, featureRefusal } from './commands/features.js';
 export {
   commandLifetimeMs,
   joinSignedText,

@@ -98,7 +98,7 @@ export class Clearance {
         this.#leases.push(lease);
         const result = await lease.keep();
         if (result.status === 'held') return waitingFor(result.by);
-        if (result.status === 'silent') return silent(name);
+        if (result.status === 'silent') return unanswered(name, undefined);
         leases.set(name, lease);
       }
       const reportOf = (name: string, service: string) => leases.get(name)?.report(service);

@@ -1,6 +1,6 @@
 // See docs/guides/maintenance.md, "Permissions".
 
-import type { AuditEntry, Verdict } from '@tserf/signing';
+import { type AuditEntry, featureRefusal, type Verdict } from '@tserf/signing';
 import { actionOf, type NodeCommand } from './command.js';
 import type { MaintenanceHost } from './host.js';
 import { isPostdated, type StoredRecord } from './record-table.js';
@@ -23,6 +23,8 @@ export async function judge(host: MaintenanceHost, command: NodeCommand): Promis
       'the command is dated over five minutes in the future (check the clocks of this node and of the signer)';
     return { result: 'refused', reason, verdict: {} };
   }
+  const lacking = featureRefusal(host.self, command.text, command);
+  if (lacking !== undefined) return { result: 'refused', reason: lacking, verdict: {} };
   const operators = host.operators();
   if (operators === undefined) return { result: 'accepted', verdict: {} };
   const verdict = await operators.verify(command.text, subjectOf(command));

@@ -5,13 +5,13 @@ import {
   type CallKind,
   encodeSuccess,
   type Failure,
-  ignoredFields,
   parseInput,
   readInputLimitBytes,
   signedResource,
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
-import { printable, unsupportedText } from '@tserf/core/internal';
+import { unsupportedText } from '@tserf/core/internal';
+import { unsupportedData } from './unsupported-data.js';
 
 /**
  * The context that a declared request or query function receives along with its validated input.
@@ -215,8 +215,13 @@ async function dispatch(
   if (json.length + (isRead ? bytes.length : 0) > limitBytes)
     return failure('INVALID_INPUT', `invalid input: larger than ${limitBytes} bytes`);
   const input = await parseInput(spec.input, json);
-  const unknown = await unknownInput(spec, json);
-  if (unknown !== undefined) return incompatible(node, `'${unknown}' in ${subject}`);
+  // Agents must go on working together during an upgrade, so they ignore what they don't know in
+  // each other's messages. What a client asks for, or an operator has signed, must be understood.
+  if (json.length > 0 && (spec.permission !== 'member' || spec.signed)) {
+    const sent: unknown = JSON.parse(new TextDecoder().decode(json));
+    const unsupported = await unsupportedData(node, spec.input, sent, subject);
+    if (unsupported !== undefined) return failure('INCOMPATIBLE', unsupported);
+  }
   const authorization = spec.signed && (await authorize(signedResource(spec.signed, input)));
   if (authorization?.status === 'error') return authorization;
 
@@ -234,16 +239,6 @@ async function dispatch(
   const reply = encodeSuccess(spec.output && output, attached?.bytes);
   if (attached?.transfer) freeBytes(attached.bytes);
   return { status: 'ok', reply };
-}
-
-/**
- * Returns a field of a valid input that this version would ignore. That is allowed only between
- * agents, which must go on working together during an upgrade, and only if nobody has signed it.
- */
-async function unknownInput(spec: CallSpec, json: Uint8Array): Promise<string | undefined> {
-  if (json.length === 0 || (spec.permission === 'member' && !spec.signed)) return undefined;
-  const [field] = await ignoredFields(spec.input, JSON.parse(new TextDecoder().decode(json)));
-  return field === undefined ? undefined : printable(field.slice(0, 100));
 }
 
 /**

@@ -6,6 +6,7 @@ import { callBody, parseInput, signedResource } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import {
   type AuditRecord,
+  commandJson,
   commandLifetimeMs,
   joinSignedText,
   parseAuditRecord,
@@ -73,7 +74,7 @@ export class TestOperator {
   /** Returns a signed command in the form that `context.operators.accept` expects. */
   sign(fields: Subject & CommandFields): string {
     const { atMs = Date.now() } = fields;
-    const json = JSON.stringify({
+    const json = commandJson({
       trustDomain,
       id: randomBytes(9).toString('base64url'),
       atMs,

@@ -13,7 +13,7 @@ import {
 } from '@tserf/command';
 import { askOperators, findSigner, type Unsigned } from '@tserf/command/signing';
 import { pause } from '@tserf/core/internal';
-import { commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';
+import { commandJson, commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';
 
 const { check, submit } = maintenanceProtocol.requests;
 
@@ -107,7 +107,7 @@ async function signerFor(
   return async (fields) => {
     const id = randomBytes(9).toString('base64url');
     const expiresMs = fields.atMs + commandLifetimeMs;
-    const json = JSON.stringify({ trustDomain: '', id, expiresMs, by, ...fields });
+    const json = commandJson({ trustDomain: '', id, expiresMs, by, ...fields });
     return joinSignedText(json, Buffer.alloc(0));
   };
 }

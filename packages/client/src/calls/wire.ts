@@ -165,11 +165,29 @@ export async function parseInput<S extends Schema>(
 }
 
 /**
- * Returns the paths of the fields in `sent` that have no effect on what the schema makes of it.
- * Invalid data has none.
+ * Returns the parts of JSON data that look as if a newer version had added them: the fields that
+ * the schema ignores and, with Zod, the keys and enum values that it rejects.
+ *
+ * @returns Paths such as `plan.pauseMs`, with the value if that is what is unknown: `verb=archive`.
  */
-export async function ignoredFields(schema: Schema, sent: unknown): Promise<string[]> {
-  return (await withoutIgnored(schema, sent)).ignored;
+export async function unknownParts(schema: Schema, sent: unknown): Promise<string[]> {
+  const { issues } = await schema['~standard'].validate(sent);
+  if (issues === undefined) return (await withoutIgnored(schema, sent)).ignored;
+  return issues.flatMap((issue) => {
+    const { code, keys = [], path = [] } = issue as ZodIssue;
+    const named = path.filter((step) => typeof step === 'string');
+    if (code === 'unrecognized_keys') return keys.map((key) => [...named, key].join('.'));
+    const value = path.reduce<unknown>((inner, step) => Object(inner)[step], sent);
+    return code === 'invalid_value' && typeof value === 'string'
+      ? `${named.join('.')}=${value}`
+      : [];
+  });
+}
+
+interface ZodIssue {
+  readonly code?: string;
+  readonly keys?: readonly string[];
+  readonly path?: readonly (string | number)[];
 }
 
 /**

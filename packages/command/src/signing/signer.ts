@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { errorText, expandHome } from '@tserf/core/internal';
 import {
   checkKey,
+  commandJson,
   commandLifetimeMs,
   joinSignedText,
   type OperatorsReport,
@@ -69,7 +70,7 @@ export async function findSigner(
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;
     const id = randomBytes(9).toString('base64url');
-    const message = JSON.stringify({
+    const message = commandJson({
       trustDomain,
       id,
       atMs,

@@ -80,6 +80,10 @@ export class FileResource implements Resource {
     return this.#service.healthFor(this.#paths);
   }
 
+  get knownContent() {
+    return fileContentSchema;
+  }
+
   async refuses({ content }: Spec): Promise<string | undefined> {
     const problem = this.#host.states.problem(this.#name);
     if (problem !== undefined) return problem;

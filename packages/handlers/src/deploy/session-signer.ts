@@ -1,6 +1,6 @@
 import type { Patterns, RpcClient, SignerContext } from '@tserf/command';
 import { findSigner } from '@tserf/command/signing';
-import { newTickets, type Subject } from '@tserf/signing';
+import { commandJson, newTickets, type Subject } from '@tserf/signing';
 import { kind } from './protocol.js';
 
 /** Signs the command that opens sessions on an app's nodes. */
@@ -26,6 +26,6 @@ export async function findSessionSigner(
   return async (terms, to) => {
     const { ticketKey, ticketFor } = newTickets();
     const fields = { ...terms, ...subject, to, ticketKey };
-    return { signedCommand: (await sign?.(fields)) ?? JSON.stringify(fields), ticketFor };
+    return { signedCommand: (await sign?.(fields)) ?? commandJson(fields), ticketFor };
   };
 }

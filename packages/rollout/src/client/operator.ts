@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { formatGoDuration, type LeaseHolder, pause, TserfError } from '@tserf/agent/plugin';
-import { commandLifetimeMs, splitSignedText } from '@tserf/signing';
+import { commandJson, commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
 import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
@@ -253,7 +253,7 @@ export class Operator {
 
   async #sign(fields: CommandFields): Promise<Signed> {
     const { sign } = this.#options;
-    if (sign === undefined) return { command: JSON.stringify(fields) };
+    if (sign === undefined) return { command: commandJson(fields) };
     const { json, signature } = splitSignedText(await sign(fields));
     return { command: json, signature: signature.toString('base64') };
   }

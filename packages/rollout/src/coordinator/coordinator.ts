@@ -57,12 +57,13 @@ export class Coordinator {
 
   /** Resumes rollouts that were interrupted by an agent restart. */
   resume(): void {
-    const { host, savedRollouts } = this.#parts;
+    const { host, savedRollouts, verifier } = this.#parts;
     for (const { value: saved } of savedRollouts.files) {
       const spec = readSpec(saved?.envelope);
       if (saved === undefined || spec === undefined) continue;
       const rollout = new Rollout(this.#parts, spec, saved);
-      this.#launch(rollout, rollout.resume(host.clockMs() - saved.savedMs));
+      const obstacle = verifier.unsupported(spec)?.message;
+      this.#launch(rollout, rollout.resume(host.clockMs() - saved.savedMs, obstacle));
     }
   }
 
@@ -192,7 +193,7 @@ export class Coordinator {
         'DENIED',
         'this cluster accepts only signed commands: use the command line',
       );
-    const rejection = await verifier.rejection(spec);
+    const rejection = await verifier.actionRejection(spec);
     if (rejection !== undefined) {
       await verifier.record(spec, 'refused', rejection.message);
       throw new TserfError('DENIED', rejection.message);

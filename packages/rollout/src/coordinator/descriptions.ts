@@ -9,7 +9,7 @@ import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
-import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
+import { actionOf, currentVersion,  type Spec } from '../protocol/spec.js';
 import { obstacleNote } from './downtime.js';
 import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
@@ -68,10 +68,18 @@ export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
 export function admissionFailure(
   roster: Roster,
   spec: Spec,
-  { kind }: RolloutHost,
+  host: RolloutHost,
 ): RolloutError | undefined {
+  const { kind } = host;
   const leased = roster.targets.filter(({ wasGone }) => !wasGone);
   const rejecting = roster.inState('rejected');
+  const lacking = rejecting.find(({ rejection }) => rejection?.code === 'unsupported');
+  if (lacking !== undefined && !mayLeaveOut(spec, host))
+    return new RolloutError(
+      'failed',
+      'rejected',
+      `${lacking.name} says: ${lacking.rejection?.message}. Upgrade tserf on that node first`,
+    );
   // Abort if at least half of the targets consider the spec to be dated in the future. Once
   // committed, it would override every spec signed before that date.
   const skewed = rejecting.filter(({ rejection }) => rejection?.code === 'clock-skew');
@@ -90,6 +98,14 @@ export function admissionFailure(
       `no live target has a release of ${spec.resource}: install one with "tserf ${kind.command}"`,
     );
   return undefined;
+}
+
+/**
+ * Whether a target that lacks a feature counts like any other that rejects the spec. Any member can
+ * claim to lack one, and that must not block a rollback or the revocation of a key.
+ */
+function mayLeaveOut({ plan, resource }: Spec, host: RolloutHost): boolean {
+  return plan.maxFailures === 'unlimited' || plan.allowRejections === true || host.action(resource) === 'admin';
 }
 
 /** Converts the planner's failure decision into an error for the operator. */

@@ -141,12 +141,16 @@ export class Rollout {
     }
   }
 
-  /** Prepares a saved rollout for `run`, after the agent was down for `awayMs`. */
-  async resume(awayMs: number): Promise<void> {
+  /**
+   * Prepares a saved rollout for `run`, after the agent was down for `awayMs`.
+   *
+   * @param obstacle Why this agent cannot go on with the rollout, as after a downgrade.
+   */
+  async resume(awayMs: number, obstacle?: string): Promise<void> {
     this.#state.restarts += 1;
     await this.#save();
-    if (awayMs > leaseTtlMs) {
-      const reason = 'the coordinator was down for so long that its leases expired';
+    if (awayMs > leaseTtlMs || obstacle !== undefined) {
+      const reason = obstacle ?? 'the coordinator was down for so long that its leases expired';
       this.#stopWith(new RolloutError('interrupted', 'coordinator-restarted', reason));
     }
     for (const node of this.#roster.all) {

@@ -1,5 +1,11 @@
 import { readJson, reasonOf } from '@tserf/agent/plugin';
-import type { AuditEntry, Expected, SignerExpiry, Verdict } from '@tserf/signing';
+import {
+  type AuditEntry,
+  type Expected,
+  featureRefusal,
+  type SignerExpiry,
+  type Verdict,
+} from '@tserf/signing';
 import type { RolloutHost } from '../host/host.js';
 import { rejected } from '../protocol/authorize.js';
 import {
@@ -60,6 +66,19 @@ export class Verifier {
     return verdict.isTooEarly ? undefined : rejectionOf(verdict);
   }
 
+  /**
+   * Like `rejection`, for a spec that this node is to act on rather than only store. It must then
+   * also understand the spec.
+   */
+  async actionRejection(spec: Spec): Promise<Rejection | undefined> {
+    return (await this.rejection(spec)) ?? this.unsupported(spec);
+  }
+
+  /** Checks that this node understands everything that a spec requires, apart from its content. */
+  unsupported(spec: Spec): Rejection | undefined {
+    return this.#unsupported(spec.envelope.spec, spec);
+  }
+
   /** Whether nodes will stop accepting a spec at some time, or already have. */
   async expires(spec: Spec): Promise<boolean> {
     if ((await this.#judge(spec)).signerExpiry === undefined) return false;
@@ -70,11 +89,15 @@ export class Verifier {
   /** Checks the renewal in a spec's envelope. */
   async renewalOf(spec: Spec): Promise<ValidRenewal | Rejection> {
     const { renewal } = spec.envelope;
-    if (renewal === undefined || readJson(renewalSchema, renewal.command)?.renews !== spec.id)
+    const fields = renewal && readJson(renewalSchema, renewal.command);
+    if (renewal === undefined || fields?.renews !== spec.id)
       return rejected('malformed', 'there is no renewal for this spec');
     const verdict = await this.#verdictOn(renewal, spec);
     const untilMs = verdict.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY;
-    const rejection = rejectionOf(verdict) ?? this.#ifExpired(verdict.signerExpiry);
+    const rejection =
+      rejectionOf(verdict) ??
+      this.#ifExpired(verdict.signerExpiry) ??
+      this.#unsupported(renewal, fields);
     return rejection ?? { status: 'valid', untilMs };
   }
 
@@ -100,8 +123,12 @@ export class Verifier {
     const control = readJson(controlSchema, signed.command);
     if (control?.verb !== verb || signed.command.includes('\n'))
       return rejected('malformed', 'the command is malformed');
-    const verdict = await this.#host.operators?.accept(signedText(signed), this.#subject(control));
-    return rejectionOf(verdict) ?? { ...control, by: verdict?.signer ?? control.by };
+    const expected = { ...this.#subject(control), understood: control };
+    const verdict = await this.#host.operators?.accept(signedText(signed), expected);
+    return (
+      rejectionOf(verdict) ??
+      this.#unsupported(signed, control) ?? { ...control, by: verdict?.signer ?? control.by }
+    );
   }
 
   /** Records in the audit log that this node is about to reconcile to a committed spec. */
@@ -154,6 +181,11 @@ export class Verifier {
     return this.#host.operators?.policy.signatures === 'require' ? this.#verify(spec) : {};
   }
 
+  #unsupported({ command }: Signed, understood: object): Rejection | undefined {
+    const refusal = featureRefusal(this.#host.self.name, command, understood);
+    return refusal === undefined ? undefined : rejected('unsupported', refusal);
+  }
+
   #ifExpired(expiry: SignerExpiry | undefined): Rejection | undefined {
     const hasExpired = expiry !== undefined && this.#host.clockMs() >= expiry.atMs;
     return hasExpired ? rejected('unauthorized', expiry.message) : undefined;
@@ -168,7 +200,7 @@ export class Verifier {
   }
 
   #expected(spec: Spec): Expected {
-    return { ...this.#subject(spec), check: () => this.#missingEvidence(spec) };
+    return { ...this.#subject(spec), understood: spec, check: () => this.#missingEvidence(spec) };
   }
 
   async #verify(spec: Spec): Promise<Verdict> {

@@ -66,7 +66,7 @@ export class DryRuns {
   async run(envelope: Envelope, privateKey: string): Promise<DryRun> {
     const spec = readDryRun(envelope);
     if (spec?.content === undefined) throw new TserfError('INVALID', 'the command is malformed');
-    const rejection = await this.#verifier.rejection(spec);
+    const rejection = await this.#verifier.actionRejection(spec);
     if (rejection !== undefined) throw new TserfError('DENIED', rejection.message);
     this.#running.add(spec);
     try {

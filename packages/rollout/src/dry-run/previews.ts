@@ -49,7 +49,7 @@ export class Previews {
     if (spec === undefined) return refusal('the spec is malformed');
     if (!isProven(spec, { type: 'preview', node: host.self.name }, message.proof))
       return refusal('the message is not signed with the key of the dry run');
-    const rejection = await verifier.rejection(spec);
+    const rejection = await verifier.actionRejection(spec);
     if (rejection !== undefined) return refusal(rejection.message);
     if (!this.#kept.has(spec.id) && this.#running.size >= keptLimit) return { status: 'running' };
     const { result } = this.#kept.get(spec.id) ?? this.#start(spec, message.sources);

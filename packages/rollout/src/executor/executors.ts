@@ -347,6 +347,8 @@ export class Executors {
    * about to get one of the resource's auxiliaries, such as its secrets.
    */
   async rejection(resource: ManagedResource, spec: Spec): Promise<Rejection | undefined> {
+    const unsupported = await resource.unsupported?.(spec, this.#host.self.name);
+    if (unsupported !== undefined) return rejected('unsupported', unsupported);
     const refusal = await resource.refuses(spec).catch(reasonOf);
     if (refusal === undefined) return undefined;
     for (const each of this.all) {
@@ -363,7 +365,12 @@ export class Executors {
     const resource = this.#host.resource(name);
     if (resource === undefined) return this.#host.whyMissing(name);
     if (desired === undefined) return undefined;
-    const rejection = await this.#parts.verifier.signatureRejection(desired);
-    return rejection?.message ?? resource.refuses(desired).catch(reasonOf);
+    const { verifier } = this.#parts;
+    const rejection = (await verifier.signatureRejection(desired)) ?? verifier.unsupported(desired);
+    return (
+      rejection?.message ??
+      (await resource.unsupported?.(desired, this.#host.self.name)) ??
+      resource.refuses(desired).catch(reasonOf)
+    );
   }
 }

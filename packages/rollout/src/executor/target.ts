@@ -109,7 +109,7 @@ export class Target {
   async step(message: MessageInput<'step'>): Promise<MessageReply<'step'>> {
     const spec = this.#executorOf(message)?.admission?.spec;
     if (spec === undefined) return unknownRollout;
-    const verdict = await this.#parts.verifier.rejection(spec);
+    const verdict = await this.#parts.verifier.actionRejection(spec);
     // Nothing is awaited from here on, so the state cannot change between authorizing the step and
     // starting it.
     const executor = this.#executorOf(message);
@@ -234,7 +234,7 @@ export class Target {
 
   async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {
     const { verifier, store, executors } = this.#parts;
-    const verdict = await verifier.rejection(spec);
+    const verdict = await verifier.actionRejection(spec);
     const rejection = this.#authorize('admit', spec, grant, verdict);
     if (rejection !== undefined) {
       if (rejection === verdict) await verifier.record(spec, 'refused', rejection.message);

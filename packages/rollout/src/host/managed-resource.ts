@@ -15,6 +15,8 @@ export interface ManagedResource {
    * because it comes from another member.
    */
   refuses(spec: Spec): Promise<string | undefined>;
+  /** Names what a newer version has added to the spec's content, if anything. */
+  unsupported?(spec: Spec, node: string): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
   hasMigration?(content: NonNullable<Spec['content']>): boolean;

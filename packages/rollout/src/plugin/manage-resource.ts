@@ -1,4 +1,4 @@
-import { TserfError } from '@tserf/agent/plugin';
+import { TserfError, unsupportedData } from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -59,6 +59,10 @@ export function manageResource(
       const problem = await problemWith(kind.content, spec.content);
       if (problem !== undefined) return `invalid spec content: ${problem}`;
       return resource.refuses?.(accepted(spec));
+    },
+    async unsupported({ content }, node) {
+      const schema = resource.knownContent ?? kind.content;
+      return schema && content && unsupportedData(node, schema, content, "the version's content");
     },
     async prepare(spec, engineStep) {
       const step = stepFor(spec, engineStep);

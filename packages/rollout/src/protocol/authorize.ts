@@ -48,5 +48,12 @@ export function rejected(code: Rejection['code'], message: string): Rejection {
 
 /** Whether a target that has rejected a spec would stay without it until someone intervenes. */
 export function isLasting({ code }: Rejection): boolean {
-  return ['malformed', 'bad-proof', 'unauthorized', 'clock-skew', 'refused'].includes(code);
+  return [
+    'malformed',
+    'bad-proof',
+    'unauthorized',
+    'clock-skew',
+    'refused',
+    'unsupported',
+  ].includes(code);
 }

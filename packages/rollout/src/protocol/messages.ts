@@ -94,6 +94,8 @@ const rejectionSchema = z.object({
     'superseded',
     /** The resource does not accept this content. */
     'refused',
+    /** The node's version of tserf lacks something that the command requires. */
+    'unsupported',
     /** The node cannot take part now, but will catch up after the rollout. */
     'not-ready',
     /** The commit is valid, but the node would forget it in a restart. */

@@ -2,7 +2,7 @@ import { z } from '@tserf/agent/plugin';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
-import { envelopeSchema, specSchema, specsLimit } from './spec.js';
+import { envelopeSchema, specSchema, specsLimit, tolerantSpecSchema } from './spec.js';
 
 /**
  * The states of a target in a rollout. See docs/internals/protocol/rollouts.md, "States of a
@@ -111,7 +111,7 @@ export const progressSchema = historyEntrySchema
   .pick({ id: true, resource: true, version: true, by: true, coordinator: true, beganMs: true })
   .extend({
     action: rolloutActionSchema,
-    spec: specSchema.extend({ id: z.string(), envelope: envelopeSchema }),
+    spec: tolerantSpecSchema.extend({ id: z.string(), envelope: envelopeSchema }),
     /** The other versions that the targets keep or return to, unless the rollout succeeds. */
     replaces: z.array(specSchema.shape.version).max(specsLimit).optional(),
     nodeCount: z.int().nonnegative(),

@@ -135,6 +135,20 @@ export const specSchema = assignmentSchema.extend({
 
 export type SpecFields = Readonly<z.output<typeof specSchema>>;
 
+/** Like `specSchema`, with a placeholder for each part of the plan that it cannot read. */
+export const tolerantSpecSchema = specSchema.extend({
+  plan: z.looseObject({}).transform((plan): Plan => {
+    const readable = Object.entries(planSchema.shape).flatMap(([name, schema]) =>
+      name in plan && schema.safeParse(plan[name]).success ? [[name, plan[name]]] : [],
+    );
+    return { canary: 0, batch: '1', maxFailures: 0, ...Object.fromEntries(readable) };
+  }),
+});
+
+const requiresPlanSchema = z.object({
+  requires: z.array(z.string()).refine((names) => names.includes('plan')),
+});
+
 export const signedSchema = z.object({
   /**
    * The exact JSON text that was signed. Members forward it unchanged, so unknown fields are
@@ -208,8 +222,18 @@ function parseEnvelope(envelope: Envelope | undefined): Spec | undefined {
   if (envelope === undefined) return undefined;
   if (jsonBytes({ ...envelope, renewal: undefined }) > envelopeLimitBytes) return undefined;
   const { command } = envelope.spec;
-  const fields = command.includes('\n') ? undefined : readJson(specSchema, command);
+  const fields = command.includes('\n') ? undefined : readFields(command);
   return fields && { ...fields, id: specIdOf(envelope.spec), envelope };
+}
+
+/**
+ * A node stores and forwards a spec even if a newer version has signed a plan that the node cannot
+ * read. It doesn't act on such a spec, because the spec requires what has been replaced here.
+ */
+function readFields(command: string): SpecFields | undefined {
+  const fields = readJson(specSchema, command);
+  if (fields !== undefined || !readJson(requiresPlanSchema, command)) return fields;
+  return readJson(tolerantSpecSchema, command);
 }
 
 export function specIdOf({ command }: Signed): string {

@@ -155,7 +155,8 @@ export class Reconciler {
       inBackground(this.#host, executor.markCommitted(desired));
     if (desired !== undefined && desired.content === undefined) {
       const isConfigured = this.#host.resource(executor.name) !== undefined;
-      if (actual !== undefined && isConfigured) void executor.forget(desired);
+      const isUnderstood = this.#parts.verifier.unsupported(desired) === undefined;
+      if (actual !== undefined && isConfigured && isUnderstood) void executor.forget(desired);
       return;
     }
     const spec = desired ?? actual;

@@ -1,4 +1,9 @@
-import type { Check, RunningCheck, SettingDigests } from '@tserf/agent/plugin';
+import {
+  type Check,
+  type RunningCheck,
+  type Schema,
+  type SettingDigests,
+} from '@tserf/agent/plugin';
 import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
@@ -24,6 +29,11 @@ export interface Resource<C extends Content = Content> {
    * the spec is excluded from the rollout, and the command exits with 1.
    */
   refuses?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
+  /**
+   * Describes the fields and enum values of the content that this version knows. A spec with any
+   * other stops its rollout before a node changes. Default: the kind's `content`.
+   */
+  readonly knownContent?: Schema<unknown, unknown> | undefined;
   /**
    * Fetches, validates and installs a version without changing anything that is in use. It runs on
    * all targets before the version is activated on any of them, and again on each target right

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SerfMember } from '@tserf/core';
 import { errorText, formatGoDuration, memberMismatch } from '@tserf/core/internal';
+import { featureRefusal } from '../commands/features.js';
 import {
   commandLifetimeMs,
   type SignedCommand,
@@ -32,6 +33,11 @@ export interface Expected extends Subject {
    * Additional resources that the command affects. The signer also needs the role for each of them.
    */
   readonly alsoFor?: readonly string[];
+  /**
+   * The command's own fields, as the caller has parsed them. `accept` refuses a command that
+   * requires any other field or value, even with `signatures: log`. Default: none.
+   */
+  readonly understood?: object | undefined;
   /** Requires a valid signature even with `signatures: log`. */
   readonly isStrict?: boolean;
 }
@@ -97,6 +103,12 @@ export class Operators {
    */
   async accept(text: string, expected: Expected): Promise<Verdict> {
     let verdict = await this.verify(text, expected);
+    const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
+    const lacking = featureRefusal(this.#host.self().name, text, expected.understood ?? {});
+    if (lacking !== undefined && (isTolerated || verdict.refusal === undefined)) {
+      await this.record({ ...expected, ...verdict, text, result: 'refused', reason: lacking });
+      return { ...verdict, refusal: lacking };
+    }
     const { command, signer = '', signerExpiry } = verdict;
     if (command !== undefined && verdict.refusal === undefined) {
       // Check the key's expiry against this node's clock, because the signer chooses the command's
@@ -108,7 +120,6 @@ export class Operators {
       verdict = { ...verdict, refusal };
     }
     const reason = verdict.refusal;
-    const isTolerated = this.policy.signatures === 'log' && !expected.isStrict;
     const result = reason === undefined ? 'accepted' : isTolerated ? 'tolerated' : 'refused';
     await this.record({ ...expected, ...verdict, text, result, reason });
     return isTolerated && reason !== undefined ? {} : verdict;

@@ -40,6 +40,9 @@ export const definableOptions: readonly string[] = [
   'command_timeout',
 ] satisfies (keyof AppOptions)[];
 
+/** The options of an app, whether or not a definition may set them. */
+export const optionNames = Object.keys(layerShape);
+
 /** A release must not keep the agent busy with its checks. */
 const minCheckIntervalMs = 1_000;
 

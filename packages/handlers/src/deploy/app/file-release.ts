@@ -1,5 +1,6 @@
 // Helpers shared by the runtimes that install files.
 
+import { reasonOf, TserfError, tserfVersion } from '@tserf/agent/plugin';
 import { isDeepStrictEqual } from 'node:util';
 import { firstItems } from '@tserf/agent/job';
 import {
@@ -20,12 +21,18 @@ export async function fetchDefinition(
 ): Promise<Definition | undefined> {
   const files = await step.fetchFiles();
   const bytes = await files.readFile(definitionFile, definitionLimitBytes);
-  const definition = bytes && (await parseDefinition(bytes));
+  const definition = bytes && (await parseDefinition(bytes).catch(blameVersion));
   if (isDeepStrictEqual(definition && Object.keys(definition), definedOptionsOf(version)))
     return definition;
   throw new StepError(
     `the spec does not match the release's ${definitionFile}: send the files with "tserf deploy"`,
   );
+}
+
+/** The command has validated the definition, so its version of tserf must know more than this one. */
+function blameVersion(cause: unknown): never {
+  const problem = `tserf ${tserfVersion()} on this node cannot read the release's ${definitionFile}`;
+  throw new TserfError('INVALID', `${problem}: ${reasonOf(cause)}`, { cause });
 }
 
 /**

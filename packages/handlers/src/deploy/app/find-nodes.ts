@@ -22,7 +22,7 @@ export interface AppNodes {
 
 interface UnreachableNode {
   readonly name: string;
-  readonly reason: string;
+  readonly reason: string; readonly isIncompatible?: boolean;
 }
 
 /**
@@ -57,7 +57,10 @@ export async function findAppNodes(
     [...outputs].flatMap(([name, output]) => (output === wanted ? name : []));
   const unreachable = listed.flatMap(({ name, isAlive }) => {
     const reason = isAlive ? unknown.get(name) : 'the node is down';
-    return reason === undefined ? [] : { name, reason };
+    const reply = replies.replies.get(name);
+    if (reason === undefined) return [];
+    const isIncompatible = reply?.status === 'error' && reply.code === 'INCOMPATIBLE';
+    return { name, reason, ...(isIncompatible && { isIncompatible }) };
   });
   return { configured: namesWith('configured'), orphaned: namesWith('orphaned'), unreachable };
 }

@@ -24,6 +24,7 @@ import {
   definedOptionsOf,
   isSameRelease,
   isSameVersion,
+  knownContentSchema,
   type Location,
   locationOf,
   type Release,
@@ -81,6 +82,10 @@ export class App implements Resource {
         version === parts.settings.active?.version,
       beforeStart: (settings, step) => this.#beforeStart(settings, step),
     });
+  }
+
+  get knownContent() {
+    return knownContentSchema;
   }
 
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {

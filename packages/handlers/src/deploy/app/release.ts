@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from '@tserf/agent/plugin';
 import { manifestOf, sha256Schema, type Version } from '@tserf/rollout';
-import { writtenDefinitionSchema } from './definition.js';
+import { optionNames, writtenDefinitionSchema } from './definition.js';
 import { nameSchema } from './names.js';
 import type { AppOptions } from './options.js';
 
@@ -27,6 +27,16 @@ export const imageContentSchema = z.strictObject({
    */
   isFromTag: z.literal(true).optional(),
 });
+
+/** All that this version knows in a spec's content, including the options of a definition. */
+export const knownContentSchema = z
+  .object({
+    ...filesContentSchema.shape,
+    ...imageContentSchema.shape,
+    defines: z.array(z.enum(optionNames)),
+  })
+  .partial()
+  .strict();
 
 const locationSchema = z.discriminatedUnion('runtime', [
   z.object({ runtime: z.literal('systemd') }),

@@ -32,8 +32,8 @@ export const jobsCommand = defineAgentCommand({
         { tries: 3 },
       ),
     );
-    const silent = [...unreachable.map(({ name }) => name), ...unknown.keys()];
-    return jobsResult(app, outputs, silent);
+    const missing = [...unreachable, ...[...unknown].map(([name, reason]) => ({ name, reason }))];
+    return jobsResult(app, outputs, missing);
   },
 });
 
@@ -41,13 +41,14 @@ export const jobsCommand = defineAgentCommand({
 export function jobsResult(
   app: string,
   byNode: ReadonlyMap<string, readonly JobReport[]>,
-  silent: readonly string[],
+  missing: readonly { readonly name: string; readonly reason: string }[],
 ): Result {
+  const silent = missing.map(({ name }) => name);
   const jobs = combined(byNode);
   const titles = ['JOB', 'SCHEDULE', 'LAST RUN', 'RESULT', 'NEXT RUN'];
   const lines = jobs.length > 0 ? [formatTable(titles, jobs.map(rowOf))] : [];
-  if (silent.length > 0)
-    lines.push(showValue(`Jobs and runs may be missing: no response from ${silent.join(', ')}`));
+  for (const { name, reason } of missing)
+    lines.push(showValue(`Jobs and runs of ${name} may be missing: ${reason}`));
   const ok = silent.length === 0 && jobs.every(({ lastRun }) => lastRun?.result !== 'failed');
   return {
     text: lines.join('\n') || `${app} has no jobs`,

@@ -17,6 +17,7 @@ import type { ChangeCause, FileKey, OpenedSecrets } from './stored-secrets.js';
 
 /** A grant changes nothing on a node. It takes effect when it is committed. */
 export const grantResource: Resource = {
+  knownContent: grantContentSchema,
   refuses: ({ content }) =>
     grantContentSchema.safeParse(content).success ? undefined : 'this node cannot read the grant',
   activate() {},
@@ -31,6 +32,10 @@ export class SecretsResource implements Resource {
 
   constructor(secrets: NodeSecrets) {
     this.#secrets = secrets;
+  }
+
+  get knownContent() {
+    return secretsContentSchema;
   }
 
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {

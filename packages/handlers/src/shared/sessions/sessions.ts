@@ -5,9 +5,15 @@ import {
   type HandlerContext,
   readJson,
   type Timer,
-  type z,
+  z,
 } from '@tserf/agent/plugin';
-import { type SignedCommand, type Subject, ticketRefusal, type Verdict } from '@tserf/signing';
+import {
+  featureRefusal,
+  type SignedCommand,
+  type Subject,
+  ticketRefusal,
+  type Verdict,
+} from '@tserf/signing';
 import type { Poll, PollReply, SessionEnd } from './protocol.js';
 import { defaultLimits, Session, type SessionIo, type SessionLimits } from './session.js';
 
@@ -125,13 +131,19 @@ export class Sessions {
     const ownRefusal = (known: Terms) => task.refusal?.(known) ?? this.#limitRefusal();
     if (operators === undefined) {
       if (!this.#isUnsigned()) return { refusal: "the agent has no 'operators' setting" };
-      return { refusal: terms === undefined ? unreadable : ownRefusal(terms) };
+      if (terms === undefined) return { refusal: whyUnreadable(self.name, text, task) };
+      return { refusal: featureRefusal(self.name, text, Object(terms)) ?? ownRefusal(terms) };
     }
     const check = (command: SignedCommand) =>
       terms === undefined
-        ? unreadable
+        ? whyUnreadable(self.name, text, task)
         : (ticketRefusal(command, self.name, ticket) ?? ownRefusal(terms));
-    return operators.accept(text, { ...task.subject, isStrict: true, check });
+    return operators.accept(text, {
+      ...task.subject,
+      isStrict: true,
+      understood: Object(terms),
+      check,
+    });
   }
 
   #limitRefusal(): string | undefined {
@@ -156,4 +168,12 @@ const unreadable = 'the command cannot be read';
 /** Parses a command's terms from its first line, which is the JSON that its signature covers. */
 function termsIn<Terms>(text: string, { termsSchema }: SessionTask<Terms>): Terms | undefined {
   return readJson(termsSchema, text.split('\n', 1).join(''));
+}
+
+/** Names the fields that this version cannot read, if the command requires them. */
+function whyUnreadable<Terms>(node: string, text: string, task: SessionTask<Terms>): string {
+  const fields = readJson(z.looseObject({}), text.split('\n', 1).join('')) ?? {};
+  const invalid = task.termsSchema.safeParse(fields).error?.issues.map(({ path }) => path[0]);
+  const readable = Object.entries(fields).filter(([name]) => !invalid?.includes(name));
+  return featureRefusal(node, text, Object.fromEntries(readable)) ?? unreadable;
 }

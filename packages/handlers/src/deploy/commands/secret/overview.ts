@@ -1,5 +1,5 @@
 import { readInventory } from '@tserf/agent/plugin';
-import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
+import { CommandError, didYouMean, type RpcClient, showValue } from '@tserf/command';
 import { askNodeStatuses } from '@tserf/rollout/commands';
 import type { Status } from '@tserf/rollout/protocol';
 import { findAppNodes } from '../../app/find-nodes.js';
@@ -41,6 +41,8 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
     const known = inventory.flatMap(({ services }) => services.map(({ name }) => name));
     throw new CommandError(`no node has an app '${app}'${didYouMean(app, known)}`);
   }
+  const erring = unreachable.find(({ isIncompatible }) => isIncompatible);
+  if (erring !== undefined) throw new CommandError(showValue(`${erring.name} says: ${erring.reason}`));
   const silent = absent.flatMap(({ name, isAlive }) => (isAlive ? name : []));
   const offline = absent.flatMap(({ name, isAlive }) => (isAlive ? [] : name));
   const isReleased = releases.some(({ version }) => version !== undefined);
