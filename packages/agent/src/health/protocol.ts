@@ -1,3 +1,4 @@
+import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
@@ -20,7 +21,7 @@ export const serviceStatusSchema = z.object({
    * `unknown` until the first result. `starting` after the agent starts, until a check passes or
    * `startup_grace` expires.
    */
-  state: z.enum(['up', 'down', 'starting', 'unknown']),
+  state: openEnum(['up', 'down', 'starting', 'unknown'], 'unknown'),
   /** Whether results alternate so often that the service is unreliable. It may be up or down. */
   isFlapping: z.boolean(),
   /** Reason for the most recent failure, even if the service has recovered since. */

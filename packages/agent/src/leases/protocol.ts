@@ -1,3 +1,4 @@
+import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { reportedPoolLimits } from '../health/pools/pool.js';
@@ -43,7 +44,7 @@ export type LeaseHolder = Readonly<z.output<typeof leaseHolderSchema>>;
 /** The schema of a `ServiceReport`. */
 const serviceReportSchema = z.object({
   name: serviceName,
-  availability: z.enum(availabilities),
+  availability: openEnum(availabilities, 'pending'),
   isBehind: z.boolean().optional(),
   behindOn: z.array(z.string().max(behindOnLimits.nameLength)).max(behindOnLimits.count).optional(),
   reason: z.string().max(reportReasonLimit).optional(),

@@ -1,3 +1,4 @@
+import { openEnum } from '../system/open-enum.js';
 import { defineProtocol, type OutputOf } from '@tserf/client';
 import { z } from 'zod';
 import { serviceLimit } from '../health/protocol.js';
@@ -36,6 +37,9 @@ const nodeRecordSchema = z.discriminatedUnion('type', [
   }),
   z.object({ ...recordFields, type: z.literal('retired') }),
 ]) satisfies z.ZodType<NodeRecord>;
+
+/** A type of record that a newer version has added. */
+const newerRecordSchema = z.object({ ...recordFields, type: openEnum(['unknown'], 'unknown') });
 
 /** Reasons why a command cannot be executed right now. */
 const obstacles = [
@@ -77,7 +81,7 @@ export const maintenanceProtocol = defineProtocol({
   plugin: maintenancePlugin,
   requests: {
     /** Lists the records that are in effect. */
-    list: { permission: 'read', input: z.object({}), output: z.array(nodeRecordSchema) },
+    list: { permission: 'read', input: z.object({}), output: z.array(nodeRecordSchema.or(newerRecordSchema)) },
     /**
      * Checks whether a command would be executed now, without changing anything. The command must
      * be dated after `afterMs`.

@@ -1,4 +1,5 @@
 // This is separate from timeline.ts, which every agent loads, because it needs zod.
+import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { agentPlugin } from './declared-queries.js';
@@ -12,7 +13,7 @@ export const timelineEntrySchema = z.object({
   atMs: z.int().nonnegative().max(8.64e15),
   handler: text,
   title: text,
-  level: z.enum(levels),
+  level: openEnum(levels, 'warning'),
   nodes: z.array(text).max(limits.nodes),
   by: text.optional(),
   details: z

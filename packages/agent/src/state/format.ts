@@ -1,9 +1,16 @@
+import { tserfVersion } from '@tserf/core/internal';
+import { NewerData } from './newer-data.js';
+
 /** Validates data, and throws if it is invalid. Any Zod schema will do. */
 interface Parser<Value> {
   parse(data: unknown): Value;
 }
 
-/** Describes a state file. On disk, the file is the JSON object `{ version, data }`. */
+/**
+ * Describes a state file. On disk, the file is the JSON object `{ version, tserf, data }`, where
+ * `tserf` is the version of tserf that wrote it. If that is newer than this one, unknown fields and
+ * unreadable entries of a list are not damage, and survive when the file is rewritten.
+ */
 export interface StateFormat<Value> {
   /** A file with any other version is unreadable. */
   readonly version: number;
@@ -50,10 +57,14 @@ export interface Decoded<Value> {
   readonly value: Value;
   /** Why the file is unreadable. It never quotes the file, which may contain secrets. */
   readonly damage?: string;
+  /** Set if a newer version of tserf wrote the file, and it is readable. */
+  readonly newer?: { readonly tserf: string; readonly data: NewerData<Value> };
 }
 
-export function encode<Value>({ version }: StateFormat<Value>, data: Value): string {
-  return `${JSON.stringify({ version, data })}\n`;
+export function encode<Value>({ version }: StateFormat<Value>, value: Value, newer?: Decoded<Value>['newer']): string {
+  const tserf = newer?.tserf ?? tserfVersion();
+  const data = newer === undefined ? value : newer.data.around(value);
+  return `${JSON.stringify({ version, tserf, data })}\n`;
 }
 
 /** @param text Undefined if the file doesn't exist. */
@@ -65,19 +76,33 @@ export function decode<Value>(
   if (text === undefined) return { value: empty };
   const content: unknown = attempt(() => JSON.parse(text));
   if (content === undefined) return { value: fallback, damage: 'it is not valid JSON' };
-  const { version, data } = Object(content);
+  const { version, tserf, data } = Object(content);
   if (!Number.isInteger(version)) return { value: fallback, damage: 'it has no format version' };
   if (version !== format.version) {
     const writer = version > format.version ? 'a newer' : 'an older';
     const damage = `${writer} version wrote it in format ${version}, and this one reads format ${format.version}`;
     return { value: fallback, damage };
   }
-  return (
-    attempt(() => ({ value: format.schema.parse(data) })) ?? {
-      value: attempt(() => format.salvage?.(data)) ?? fallback,
-      damage: 'it contains invalid data',
-    }
-  );
+  const parse = (each: unknown) => format.schema.parse(each);
+  const damaged = (damage: string) => ({
+    value: attempt(() => format.salvage?.(data)) ?? fallback,
+    damage,
+  });
+  if (!isNewer(tserf))
+    return attempt(() => ({ value: parse(data) })) ?? damaged('it contains invalid data');
+  const newer = attempt(() => new NewerData(data, parse));
+  if (newer !== undefined) return { value: newer.value, newer: { tserf, data: newer } };
+  return damaged(`tserf ${tserf} wrote data that tserf ${tserfVersion()} does not understand`);
+}
+
+/** A prerelease counts as the version that it leads to, so any other of those may be newer. */
+function isNewer(tserf: unknown): tserf is string {
+  if (typeof tserf !== 'string' || !/^[\w.+-]{1,64}$/.test(tserf) || tserf === tserfVersion())
+    return false;
+  const numbersOf = (version: string) => version.split(/\D/, 3).map(Number);
+  const own = numbersOf(tserfVersion());
+  const differences = numbersOf(tserf).map((number, index) => number - (own[index] ?? 0));
+  return (differences.find((difference) => difference !== 0) ?? 1) > 0;
 }
 
 function asList(data: unknown): unknown[] {

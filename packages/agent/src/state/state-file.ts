@@ -57,6 +57,7 @@ export class StateFile<Value> {
   #value: Value;
   /** Why the file that is on disk now is unreadable. */
   #damage: string | undefined;
+  #newer: Decoded<Value>['newer'];
   /** Whether a copy of the unreadable file exists. */
   #isKept = false;
   #queueLength = 0;
@@ -189,6 +190,13 @@ export class StateFile<Value> {
     return this.#damage !== undefined && this.#format.kind === 'cache';
   }
 
+  get #newerWarning(): string | undefined {
+    const count = this.#newer?.data.unreadableCount;
+    if (!count) return undefined;
+    const entries = count === 1 ? '1 entry' : `${count} entries`;
+    return `${this.path} has ${entries} from tserf ${this.#newer?.tserf} that this version keeps but cannot use (upgrade tserf again)`;
+  }
+
   #endWarning(): void {
     if (this.#damage === undefined) this.#host.warn(undefined);
   }
@@ -198,10 +206,11 @@ export class StateFile<Value> {
     return { value: fallback, damage: systemErrorText(error) };
   }
 
-  #accept({ value, damage }: Decoded<Value>): Value {
+  #accept({ value, damage, newer }: Decoded<Value>): Value {
+    this.#newer = newer;
     this.#damage = damage;
     this.#isKept = false;
-    if (this.#format.kind === 'record') this.#host.warn(this.problem);
+    if (this.#format.kind === 'record') this.#host.warn(this.problem ?? this.#newerWarning);
     else if (damage !== undefined)
       this.#host.warn(
         `cannot read ${this.path}: ${damage} (it is being rebuilt, and the original is kept as ${basename(this.path)}.unreadable-*)`,
@@ -239,7 +248,7 @@ export class StateFile<Value> {
 
   async #store(value: Value | undefined): Promise<void> {
     const { storage } = this.#host;
-    const text = value === undefined ? undefined : encode(this.#format, value);
+    const text = value === undefined ? undefined : encode(this.#format, value, this.#newer);
     if (this.#damage !== undefined && !this.#isKept) {
       await storage.keep(this.path);
       this.#isKept = true;
@@ -248,6 +257,7 @@ export class StateFile<Value> {
     const write = (kind === 'record' && storage.writeRecord) || storage.write;
     await write(this.path, text, mode);
     if (this.#isDamagedCache) setTimeout(() => this.#endWarning(), rebuiltWarningMs).unref();
+    if (text === undefined) this.#newer = undefined;
     this.#damage = undefined;
     this.#saveFailure = undefined;
   }

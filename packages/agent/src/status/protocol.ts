@@ -1,3 +1,4 @@
+import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { siteSchema } from '../health/pools/protocol.js';
@@ -31,7 +32,7 @@ const serviceInstanceSchema = z.object({
    * - `offline`: the node has failed or shut down.
    * - `maintenance`: the node is in maintenance, whether or not it is running.
    */
-  state: z.enum(instanceStates),
+  state: openEnum(instanceStates, 'unknown'),
   /** Explains the state, if its name doesn't say enough. */
   reason: z.string().optional(),
   version: z.string().optional(),
@@ -61,7 +62,7 @@ const serviceSummarySchema = z.object({
    * - `undeployed`: no node has a release.
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
-  state: z.enum(serviceStates),
+  state: openEnum(serviceStates, 'unknown'),
   /** When this agent first saw this state. */
   sinceMs: time,
   /**
@@ -89,7 +90,7 @@ const nodeSummarySchema = z.object({
    * `stopped` means that the node shut down without being removed. `maintenance` takes precedence
    * over all other states.
    */
-  state: z.enum(nodeStates),
+  state: openEnum([...nodeStates, 'unknown'], 'unknown'),
   /**
    * When the node became absent, when its maintenance started, or when this agent first saw it
    * alive.
@@ -127,7 +128,7 @@ export const clusterStatusSchema = z.object({
      * `critical`: an outage. `warning`: a degraded, starting or unknown service, a missing node, or
      * a warning. `notice`: maintenance, or a service without a check.
      */
-    level: z.enum(['critical', 'warning', 'notice', 'ok']),
+    level: openEnum(['critical', 'warning', 'notice', 'ok'], 'warning'),
     /** One sentence, such as `notes is down.` */
     text: z.string(),
   }),
@@ -158,7 +159,7 @@ const inventoryNodeSchema = z.object({
       z.object({
         name: z.string(),
         /** `empty` means that the service is configured, but has no release. */
-        condition: z.enum(publishedConditions),
+        condition: openEnum(publishedConditions, 'starting'),
         /** Whether the node lacks part of the service's desired state. */
         isBehind: z.boolean().optional(),
         version: z.string().optional(),

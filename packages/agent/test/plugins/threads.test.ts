@@ -209,7 +209,7 @@ test('a plugin in a thread saves its state, and reports an unreadable record', a
   });
 
   await vi.waitFor(() => expect(cluster.log.join('\n')).toContain('STATE_UNREADABLE'), 120_000);
-  expect(readFileSync(join(dir, 'good.json'), 'utf8')).toBe('{"version":1,"data":42}\n');
+  expect(JSON.parse(readFileSync(join(dir, 'good.json'), 'utf8'))).toMatchObject({ data: 42 });
   expect(readFileSync(join(dir, 'bad.json'), 'utf8')).toBe('{"version":');
   await vi.waitFor(() =>
     expect(cluster.handlers.plugins.warnings()).toMatchObject([

@@ -132,7 +132,7 @@ export const kindSchema = kindNamesSchema
 export const resourceNodeSchema = localViewSchema.extend({
   name,
   state: z
-    .enum([...localViewSchema.shape.state.options, 'unknown'])
+    .enum([...localViewSchema.shape.state.out.options, 'unknown'])
     .describe('`unknown` means that the node has not replied.'),
 });
 
@@ -180,10 +180,11 @@ export const entrySchema = z.object({
     'incomplete',
     'canceled',
     'interrupted',
+    'unknown',
     'sent',
     'received',
     'dropped',
-    ...timelineEntrySchema.shape.level.options,
+    ...timelineEntrySchema.shape.level.out.options,
   ]),
   name: name.optional().describe('The service, resource, event, query or handler.'),
   title: name

@@ -108,6 +108,7 @@ function lineOf(entry: Entry): readonly string[] {
       forget: `forget ${resource}`,
       remove: `remove ${resource}, keeping its data`,
       purge: `remove ${resource}, deleting its data`,
+      unknown: `${command} ${target.join(' ')} (unknown action)`,
     }[action];
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;

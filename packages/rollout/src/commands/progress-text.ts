@@ -229,6 +229,8 @@ function summaryOf(progress: Progress): string {
     return `${title} was stopped, because its migration was interrupted; no node has changed`;
   if (end?.code === 'migration-failed')
     return `${title} failed${progress.migration ? ' in its migration' : `: ${reason}`}; no node has changed`;
+  if (end?.result === 'unknown')
+    return `${title} ended with a result that this version of tserf doesn't know: ${reason}`;
   if (end?.result === 'interrupted') return `${title} was interrupted: ${reason}`;
   const effect = effectOf(progress);
   if (end?.code === 'pause-expired') return `${title} was canceled because ${reason}; ${effect}`;
@@ -259,6 +261,7 @@ function effectOf({ nodes, action }: Progress): string {
 /** Describes what will happen next if the user does nothing. */
 function outlookOf(progress: Progress): readonly string[] {
   const { nodes, end, version, action, spec } = progress;
+  if (end?.result === 'unknown') return [];
   if (action === 'rollback' && !isInEffect(end?.result))
     return [
       `The rollback has not taken effect: ${fallbackText(progress)}. To retry, repeat the rollback.`,

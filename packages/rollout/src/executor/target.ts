@@ -147,7 +147,8 @@ export class Target {
     const { store, history } = this.#parts;
     const [reply = unknownRollout] = await store.learn([envelope]);
     const isStored = store.all.some(({ id }) => id === entry?.id && id === specIdOf(envelope.spec));
-    if (isStored && entry !== undefined && isInEffect(entry.result)) await history.add(entry);
+    const isPlausible = isInEffect(entry?.result) || entry?.result === 'unknown';
+    if (isStored && entry !== undefined && isPlausible) await history.add(entry);
     return reply;
   }
 

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
-import { z } from '@tserf/agent/plugin';
+import { z, openEnum } from '@tserf/agent/plugin';
 import { changeCountsSchema } from './content.js';
 import { impactSchema } from './impact.js';
 import {
@@ -45,7 +45,7 @@ export const previewSchema = z.object({
    * - `failed`, `rejected`: the node would count toward the plan's `maxFailures`.
    * - `excluded`, `unreachable`, `skipped`: the rollout would go on without the node.
    */
-  result: z.enum([
+  result: openEnum([
     'unchanged',
     'accepted',
     'validated',
@@ -54,7 +54,9 @@ export const previewSchema = z.object({
     'excluded',
     'unreachable',
     'skipped',
-  ]),
+    /** A newer version has given a result that this one doesn't know. */
+    'unknown',
+  ], 'unknown'),
   reason: reasonSchema.optional(),
   output: outputSchema.optional(),
   impact: impactSchema.optional(),

@@ -1,4 +1,4 @@
-import { z } from '@tserf/agent/plugin';
+import { z, openEnum } from '@tserf/agent/plugin';
 import {
   idSchema,
   nameSchema,
@@ -23,7 +23,7 @@ export const historyEntrySchema = z.object({
   id: idSchema,
   resource: resourceSchema,
   /** `remove` keeps the resource's data, and `purge` deletes it too. */
-  action: z.enum([...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge']),
+  action: openEnum([...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge', 'unknown'], 'unknown'),
   /** `current` for a restart, a `forget` or a removal. */
   version: versionNameSchema,
   /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
@@ -33,8 +33,11 @@ export const historyEntrySchema = z.object({
   coordinator: nameSchema,
   beganMs: z.number(),
   endedMs: z.number(),
-  /** `incomplete` means that the change is in effect, but not on all live targets. */
-  result: z.enum(['succeeded', 'incomplete', 'failed', 'canceled', 'interrupted']),
+  /**
+   * `incomplete` means that the change is in effect, but not on all live targets. `unknown` stands
+   * for a result, or an action, that a newer version has added.
+   */
+  result: openEnum(['succeeded', 'incomplete', 'failed', 'canceled', 'interrupted', 'unknown'], 'unknown'),
   reason: reasonSchema.optional(),
   /** The nodes that now have the version or, without a success, those on which it didn't work. */
   nodes: nodeSampleSchema,
@@ -51,8 +54,10 @@ export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
 
 export type HistoryLog = z.output<typeof historyLogSchema>;
 
+const digest = z.string().max(64).optional();
+
 /** A digest of each non-empty log. It is equal on members that store the same entries. */
-export const historyDigestsSchema = z.partialRecord(historyLogSchema, z.string().max(64));
+export const historyDigestsSchema = z.object({ rollouts: digest, reconciliations: digest });
 
 export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
 

@@ -3,7 +3,7 @@
 import { z } from '@tserf/agent/plugin';
 import { reasonSchema } from './limits.js';
 
-export const impactSchema = z.discriminatedUnion('type', [
+const knownImpactSchema = z.discriminatedUnion('type', [
   /** The new version starts beside the old one, which costs no capacity. */
   z.object({ type: z.literal('overlap') }),
   /** The service is drained and restarted. There is an obstacle if it could otherwise overlap. */
@@ -16,6 +16,9 @@ export const impactSchema = z.discriminatedUnion('type', [
   /** There is no drain, and only the resource's own commands decide whether visitors notice. */
   z.object({ type: z.literal('unknown') }),
 ]);
+
+/** An impact that a newer version has added is read as a restart, which promises the least. */
+export const impactSchema = knownImpactSchema.catch({ type: 'restart' });
 
 /** What a node expects its next change to do to its service. */
 export type Impact = Readonly<z.output<typeof impactSchema>>;

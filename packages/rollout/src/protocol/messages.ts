@@ -16,7 +16,7 @@
  *       release ───────────────────────▶
  */
 
-import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern, z, openEnum } from '@tserf/agent/plugin';
 import {
   batchReplySchema,
   batchRequestSchema,
@@ -59,7 +59,7 @@ const haltTypeSchema = z.enum(['halt', 'halt-unless-serving']);
 export type HaltType = z.output<typeof haltTypeSchema>;
 
 /** Where a halted step has left its node. */
-const haltResultSchema = z.enum(['untouched', 'undone', 'undo-failed']);
+const haltResultSchema = openEnum(['untouched', 'undone', 'undo-failed'], 'undo-failed');
 
 export type HaltResult = z.output<typeof haltResultSchema>;
 
@@ -71,7 +71,7 @@ export const interruptedTwice =
 
 const rejectionSchema = z.object({
   status: z.literal('rejected'),
-  code: z.enum([
+  code: openEnum([
     /** The spec or command cannot be parsed. */
     'malformed',
     /** The node has no such resource. */
@@ -101,7 +101,7 @@ const rejectionSchema = z.object({
     /** The commit is valid, but the node would forget it in a restart. */
     'not-saved',
     'not-paused',
-  ]),
+  ], 'refused'),
   message: reasonSchema,
 });
 
@@ -181,7 +181,7 @@ export const engineMessages = {
         service: z.string().regex(serviceNamePattern).optional(),
         digest: digestSchema,
         /** `expected` means that the member has no version yet, but a committed spec selects it. */
-        release: z.enum(['installed', 'expected', 'none']).optional(),
+        release: openEnum(['installed', 'expected', 'none'], 'expected').optional(),
         /** Undefined if the resource has no migration on this member. */
         migration: migratorStateSchema.optional(),
         /** The specs that the next one must override on this member. */
@@ -212,7 +212,7 @@ export const engineMessages = {
          * - `other`: the node has a different version, or needs to be changed for another reason.
          * - `nothing`: the node has no version to restart.
          */
-        holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
+        holds: openEnum(['intact', 'damaged', 'other', 'nothing'], 'other'),
         /** What is wrong with a `damaged` version. */
         damage: reasonSchema.optional(),
         /** A guess, because the version has not been prepared. */

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Migrations".
 
-import { z } from '@tserf/agent/plugin';
+import { z, openEnum } from '@tserf/agent/plugin';
 import { hashOfJson } from './hash.js';
 import { nameSchema } from './limits.js';
 
@@ -20,14 +20,14 @@ export function versionKey({ version, content }: { version: string; content?: un
 }
 
 /** The state of the last migration that a node has started. `interrupted` ones never finished. */
-export const migratorStateSchema = z.enum(['idle', 'running', 'interrupted']);
+export const migratorStateSchema = openEnum(['idle', 'running', 'interrupted'], 'running');
 
 export type MigratorState = z.output<typeof migratorStateSchema>;
 
 export const startedMigrationSchema = z.object({
   node: nameSchema,
   /** `unknown` means that the migration was interrupted, or that its node stopped responding. */
-  state: z.enum(['running', 'succeeded', 'failed', 'unknown']),
+  state: openEnum(['running', 'succeeded', 'failed', 'unknown'], 'unknown'),
 });
 
 /** A rollout's migration, once it has started, or is skipped because the version has migrated. */

@@ -1,4 +1,4 @@
-import { z } from '@tserf/agent/plugin';
+import { z, openEnum } from '@tserf/agent/plugin';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
@@ -60,9 +60,12 @@ export const progressPageSize = 250;
  */
 export const outputsLimit = 3;
 
+/** A target's state as its coordinator reports it, which may run a newer version. */
+export const reportedStateSchema = openEnum([...nodeStates, 'unknown'], 'unknown');
+
 const nodeProgressSchema = z.object({
   name: nameSchema,
-  state: z.enum(nodeStates),
+  state: reportedStateSchema,
   /** What the node is doing, such as `fetching 40 %`. */
   phase: reasonSchema.optional(),
   reason: reasonSchema.optional(),
@@ -73,8 +76,7 @@ export type NodeProgress = Readonly<z.output<typeof nodeProgressSchema>>;
 
 export const outcomeSchema = z.object({
   result: historyEntrySchema.shape.result,
-  code: z
-    .enum([
+  code: openEnum([
       'node-failed',
       'migration-failed',
       'migration-interrupted',
@@ -98,7 +100,9 @@ export const outcomeSchema = z.object({
       'traffic-not-moved',
       /** The spec is committed, but most targets have not confirmed it. */
       'unconfirmed',
-    ])
+      /** A newer version has given a code that this one doesn't know. */
+      'unknown',
+    ], 'unknown')
     .optional(),
   reason: reasonSchema.optional(),
 });

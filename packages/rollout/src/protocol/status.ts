@@ -28,7 +28,7 @@ const stateSchema = z.object({
   /** The rollout that holds the node's lease. */
   leasedTo: rolloutRefSchema.optional(),
   /** That rollout's action, once the node has admitted it. */
-  action: rolloutActionSchema.optional(),
+  action: rolloutActionSchema.optional().catch(undefined),
   /** A rollout of an auxiliary resource, or of another resource of the same service. */
   relatedRollout: leaseHolderSchema.shape.cancel,
   /** Why the node lacks the desired version, how it has drifted, or why its service is down. */

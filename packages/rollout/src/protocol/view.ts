@@ -1,7 +1,7 @@
-import { z } from '@tserf/agent/plugin';
+import { reportedStateSchema } from './progress.js';
+import { z, openEnum } from '@tserf/agent/plugin';
 import { historyDigestsSchema, historyEntrySchema, rolloutActionSchema } from './history.js';
 import { migrationSchema } from './migration.js';
-import { nodeStates } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -39,9 +39,8 @@ export const kindNamesSchema = z.object({
 export const localViewSchema = z.object({
   version: name.optional(),
   desired: name.optional(),
-  state: z.enum(['current', 'changing', 'behind']),
-  reconciliation: z
-    .enum(['waiting', 'failed'])
+  state: openEnum(['current', 'changing', 'behind'], 'behind'),
+  reconciliation: openEnum(['waiting', 'failed'], 'waiting')
     .optional()
     .describe('Why the node does not have the desired version yet. `problem` has the details.'),
   problem: text.optional(),
@@ -65,7 +64,7 @@ export const specViewSchema = z.object({
 /** A rollout in progress, or the most recent one. */
 export const rolloutViewSchema = z.object({
   id: name,
-  action: rolloutActionSchema,
+  action: openEnum(rolloutActionSchema.options, 'update'),
   version: name,
   by: name,
   at: time,
@@ -74,14 +73,13 @@ export const rolloutViewSchema = z.object({
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
     .describe('The rollout plan, with all values given as node counts.'),
-  counts: z
-    .partialRecord(z.enum(nodeStates), z.int())
+  counts: z.preprocess(withUnknownCount, z.partialRecord(reportedStateSchema.out, z.int()))
     .describe('How many targets are in each state.'),
   nodes: z
     .array(
       z.object({
         name,
-        state: z.enum(nodeStates),
+        state: reportedStateSchema,
         phase: text.optional().describe('What the node is doing, such as `fetching 40 %`.'),
         reason: text.optional(),
         output: text
@@ -130,3 +128,13 @@ export const viewSchema = z.object({
 
 /** One node's contribution to a dashboard. See {@link viewSchema}. */
 export type View = z.output<typeof viewSchema>;
+
+/** Adds up the counts of the states that a newer version has added. */
+function withUnknownCount(counts: Readonly<Record<string, number>>): Record<string, number> {
+  const sums = new Map<string, number>();
+  for (const [name, count] of Object.entries(counts ?? {})) {
+    const state = reportedStateSchema.safeParse(name).data ?? name;
+    sums.set(state, (sums.get(state) ?? 0) + count);
+  }
+  return Object.fromEntries(sums);
+}

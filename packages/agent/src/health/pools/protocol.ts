@@ -1,3 +1,4 @@
+import { openEnum } from '../../system/open-enum.js';
 import { isIP } from 'node:net';
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
@@ -10,7 +11,7 @@ const name = z.string().regex(serviceNamePattern);
 const node = z.string().min(1).max(512);
 const reason = z.string().overwrite((text) => printable(text).slice(0, poolLimits.reasonLength));
 const service = name.optional();
-const header = { name, service, state: z.enum(poolStates), reason: reason.optional() };
+const header = { name, service, state: openEnum(poolStates, 'unknown'), reason: reason.optional() };
 
 const serverSchema = z.object({
   node,
@@ -30,7 +31,7 @@ const isOrigin = (url: string) =>
 /** A `PoolSite`. */
 export const siteSchema = z.object({
   url: z.string().max(300).refine(isOrigin, 'expected an origin, such as https://example.com'),
-  state: z.enum(poolStates),
+  state: openEnum(poolStates, 'unknown'),
   reason: reason.optional(),
   warning: reason.optional(),
   hint: reason.optional(),
@@ -56,7 +57,7 @@ export function checkedReading(reading: PoolReading): PoolReading {
 
 const unusedSchema = z.object({
   node,
-  state: z.enum(['excluded', 'rejected', 'unselected']),
+  state: openEnum(['excluded', 'rejected', 'unselected'], 'rejected'),
   reason: reason.optional(),
 });
 

@@ -1,3 +1,4 @@
+import { openEnum } from '../../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
@@ -44,10 +45,10 @@ const entrySchema = z.object({
     .array(
       z.object({
         name: z.string().regex(serviceNamePattern),
-        condition: z.enum(publishedConditions),
+        condition: openEnum(publishedConditions, 'starting'),
         isBehind: z.boolean().optional(),
         settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
-        doubt: z.enum(doubts).optional(),
+        doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
         version: z
           .string()
@@ -74,7 +75,7 @@ export type Entry = Readonly<z.output<typeof entrySchema>>;
 export const sharedEntrySchema = z.object({
   entry: entrySchema,
   absence: z
-    .object({ cause: z.enum(['failed', 'stopped']), forMs: z.int().nonnegative().max(1e12) })
+    .object({ cause: openEnum(['failed', 'stopped'], 'failed'), forMs: z.int().nonnegative().max(1e12) })
     .optional(),
 });
 

@@ -1,4 +1,4 @@
-import { listFormat, type StateFile, z } from '@tserf/agent/plugin';
+import { listFormat, type StateFile, z, openEnum } from '@tserf/agent/plugin';
 import { isSameRelease, isSameVersion, type Release, releaseSchema } from './release.js';
 
 const listedSchema = releaseSchema.extend({
@@ -6,7 +6,7 @@ const listedSchema = releaseSchema.extend({
    * A release passes through the first four states in order. It is `good` once it has been healthy,
    * until the node rolls back from it. A `found` release was on disk without being in the list.
    */
-  state: z.enum(['installing', 'prepared', 'tried', 'good', 'found']),
+  state: openEnum(['installing', 'prepared', 'tried', 'good', 'found'], 'tried'),
 });
 
 export type ListedRelease = Readonly<z.output<typeof listedSchema>>;

@@ -8,27 +8,27 @@
  * responses, which may be large.
  */
 
-import {
-  byCodePoint,
-  type HandlerContext,
-  type IncomingRequest,
-  type InventoryNode,
-  RequestError,
-  readJson,
-  z,
-} from '@tserf/agent/plugin';
-import { type Ledger, type LedgerData, ledgerSchema, withoutFuture } from '../alerts/ledger.js';
+import { byCodePoint, type HandlerContext, type IncomingRequest, type InventoryNode, RequestError, readJson, z, openEnum, validEntries } from '@tserf/agent/plugin';
+import { type Ledger, type LedgerData, ledgerSchema, withoutFuture, entryLimit } from '../alerts/ledger.js';
 import { byTurn, fitnesses, type Peer } from './turns.js';
 
 const stateSchema = z.object({
-  fitness: z.enum(fitnesses),
+  fitness: openEnum(fitnesses, 'starting'),
   isSending: z.boolean(),
   /** The hash of the node's ledger. */
   digest: z.string().max(64),
 });
 
 const requestSchema = stateSchema.extend({ isInReturn: z.boolean() });
-const responseSchema = stateSchema.extend({ ledger: ledgerSchema.optional() });
+/** A peer with a newer version may have alerts about a type of subject that only it can send. */
+const peerLedgerSchema = ledgerSchema.extend({
+  entries: z
+    .array(z.unknown())
+    .max(entryLimit)
+    .transform((entries) => validEntries(ledgerSchema.shape.entries.element, entries)),
+});
+
+const responseSchema = stateSchema.extend({ ledger: peerLedgerSchema.optional() });
 
 type SyncResponse = SenderState & { readonly ledger: LedgerData | undefined };
 

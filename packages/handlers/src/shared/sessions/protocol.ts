@@ -1,7 +1,7 @@
 // A session is work that one signed command starts on a node, such as `tserf exec`. The CLI polls
 // it until it has finished.
 
-import { z } from '@tserf/agent/plugin';
+import { z, openEnum } from '@tserf/agent/plugin';
 
 /** Starts, reads or stops a session. Polls may be lost or duplicated. */
 export const pollSchema = z.object({
@@ -22,7 +22,7 @@ export const pollSchema = z.object({
 export type Poll = z.output<typeof pollSchema>;
 
 const endSchema = z.object({
-  result: z.enum(['succeeded', 'failed', 'refused']),
+  result: openEnum(['succeeded', 'failed', 'refused'], 'failed'),
   reason: z.string().optional(),
 });
 
