@@ -91,7 +91,7 @@ test('bytes that contain newlines survive the round trip', async () => {
   });
 });
 
-test.each(['', 'null\n', '{"output":"7"}\n', '{"code":"MINE","message":""}\n', '{"output":7}'])(
+test.each(['', 'null\n', '{"output":"7"}\n', '{"code":"FAILED"}\n', '{"output":7}'])(
   'the reply %j is invalid',
   async (reply) => {
     expect(await decodeReply(run, Buffer.from(reply))).toMatchObject({ code: 'INVALID_REPLY' });
@@ -124,4 +124,10 @@ test('an empty list of nodes sends nothing', async () => {
   await ask(run, 'db', { nodes: [] }).next();
   await tell(done, 'db', { nodes: [] });
   expect(sent).toEqual([]);
+});
+
+test('an error with a code from a newer version keeps its message', async () => {
+  const reply = Buffer.from('{"code":"OVERHEATED","message":"too hot"}\n');
+
+  expect(await decodeReply(run, reply)).toEqual({ status: 'error', code: 'FAILED', message: 'too hot' });
 });

@@ -311,3 +311,33 @@ test('a resource is not checked while its service has no release, and its rollou
 
   expect(result.stdout).toContain('file 1 succeeded on 1 node');
 });
+
+test.for(['a', 'c'])('no node changes if %s does not know a part of the content', async (old) => {
+  const activated: string[] = [];
+  const colors = defineRolloutKind({ plugin: 'colors', noun: 'color' });
+  const knownContent = (node: string) =>
+    z.object(node === old ? { color: z.string() } : { color: z.string(), shade: z.string() });
+  await using cluster = await TestCluster.start(
+    defineRolloutPlugin({
+      kind: colors,
+      resource: (_name, { self }) => ({
+        knownContent: knownContent(self.name),
+        activate: () => void activated.push(self.name),
+      }),
+    }),
+    { nodes: ['a', 'b', 'c'], options: { unsigned: true } },
+  );
+  const paint = defineRolloutCommand(colors, {
+    flags: {},
+    update: () => ({ content: { color: 'red', shade: 'dark' } }),
+  });
+
+  const env = cluster.node('b').env();
+  const result = await invokeCommand(paint, ['wall', '1', '-max-failures=1'], { env });
+
+  expect(result).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(`${old} runs tserf \\S+, and does not support 'shade'`),
+  });
+  expect(activated).toEqual([]);
+});

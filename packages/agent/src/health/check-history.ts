@@ -42,7 +42,7 @@ const fileSchema = z.object({
 
 type SavedHistory = z.output<typeof fileSchema> | undefined;
 
-const format: StateFormat<SavedHistory> = {
+export const checkHistoryFormat: StateFormat<SavedHistory> = {
   version: 1,
   kind: 'cache',
   schema: fileSchema,
@@ -168,7 +168,7 @@ export class CheckHistory {
   /** Returns undefined if the directory cannot be created. */
   #open(): StateFile<SavedHistory> | undefined {
     try {
-      return this.#host.stateFiles.openSync(join(this.#host.dir, 'check-history.json'), format);
+      return this.#host.stateFiles.openSync(join(this.#host.dir, 'check-history.json'), checkHistoryFormat);
     } catch (error) {
       this.#host.problem(`cannot save the check history of services: ${reasonOf(error)}`);
       return undefined;

@@ -205,10 +205,12 @@ async function dispatch(
   { signal, disconnected, authorize }: CallHooks,
 ): Promise<Outcome> {
   const subject = `the ${spec.kind} '${spec.name}' of '${spec.plugin}'`;
-  if (version !== spec.version)
+  // A declaration that was written without `defineProtocol` has no version.
+  const { version: ownVersion = 1 } = spec;
+  if (version !== ownVersion)
     return incompatible(
       node,
-      `protocol version ${version} of ${subject}, only version ${spec.version}`,
+      `protocol version ${version} of ${subject}, only version ${ownVersion}`,
     );
   const isRead = spec.permission === 'read';
   const limitBytes = isRead ? readInputLimitBytes : inputLimitBytes;

@@ -38,9 +38,10 @@ export function listFormat<Entry>({
   ...format
 }: Pick<StateFormat<unknown>, 'version' | 'kind' | 'remedy' | 'mode'> & {
   readonly entry: Parser<Entry>;
-}): StateFormat<readonly Entry[]> {
+}): StateFormat<readonly Entry[]> & { readonly entry: Parser<Entry> } {
   return {
     ...format,
+    entry,
     schema: { parse: (data) => asList(data).map((each) => entry.parse(each)) },
     empty: [],
     salvage: (data) => validEntries(entry, data),

@@ -1,8 +1,9 @@
 // @module-tag slow
+import { poolsQuery } from '../../src/health/pools/protocol.js';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Client, defineProtocol, inputDigest, type Protocol, type Reply } from '@tserf/client';
+import { Client, defineProtocol, inputDigest, type Protocol, type Reply, type TwoWayQuery } from '@tserf/client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { TestKey } from '../../../signing/test/keys.js';
@@ -205,7 +206,28 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
 
   test('does not answer a query that claims a lower permission', async () => {
     const forged = { ...queries.act, permission: 'read' } as const;
-    expect(await only(client.ask(forged, 'throw', there))).toMatchObject({ code: 'NO_PLUGIN' });
+    expect(await only(client.ask(forged, 'throw', there))).toMatchObject({ code: 'INCOMPATIBLE' });
+  });
+
+  test('says so if it lacks a call or its protocol version', async () => {
+    await using own = await connect(node);
+    const lacks = (what: string) => ({
+      code: 'INCOMPATIBLE',
+      message: expect.stringMatching(`^${node} runs tserf \\S+, and does not support ${what}`),
+    });
+
+    expect(await only(client.ask({ ...queries.who, version: 2 }, 'hi', there))).toMatchObject(
+      lacks("protocol version 2 of the query 'who' of 'store', only version 1"),
+    );
+    await expect(own.call({ ...requests.echo, version: 2 }, 'hi')).rejects.toMatchObject(
+      lacks('protocol version 2'),
+    );
+    expect(await only(client.ask({ ...queries.who, name: 'why' }, 'hi', there))).toMatchObject(
+      lacks("the query 'why'"),
+    );
+    await expect(own.call({ ...requests.echo, plugin: 'tserf' }, 'hi')).rejects.toMatchObject(
+      lacks("the request 'echo' of 'tserf'"),
+    );
   });
 
   test('limits the input size for read-only clients', async () => {
@@ -393,4 +415,19 @@ test('only requests for plugins may be larger than 1 MiB', async () => {
   await expect(
     other.call(requests.echo, '', { bytes: new Uint8Array(18 * 1_024 * 1_024) }),
   ).rejects.toThrow();
+});
+
+test("a field that only the sender's version knows is refused, unless agents exchange it", async () => {
+  const input = z.object({ service: z.string().optional(), isVerbose: z.boolean() });
+  const options = { nodes: ['main'] };
+  const ask = (query: TwoWayQuery, sent: object) => only(client.ask(query, sent as never, options));
+
+  expect(await ask({ ...servicesQuery, input }, { isVerbose: true })).toMatchObject({
+    code: 'INCOMPATIBLE',
+    message: expect.stringContaining("does not support 'isVerbose' in the query 'services'"),
+  });
+  expect(await ask(servicesQuery, { isVerbose: true })).toMatchObject({ status: 'ok' });
+  expect(await ask({ ...poolsQuery, input }, { service: 'db', isVerbose: true })).toMatchObject({
+    status: 'ok',
+  });
 });

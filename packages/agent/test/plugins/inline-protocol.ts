@@ -19,7 +19,7 @@ export function protocolSource(
       const { permission, signed } =
         typeof call === 'string' ? { permission: call, signed: '' } : call;
       const signing = signed && `signed: { action: '${signed}', resource: String }`;
-      return `${name}: { kind: '${kind}', plugin: '${plugin}', name: '${name}', version: 1, permission: '${permission}', input: ${any}, output: ${any}, ${signing} }`;
+      return `${name}: { kind: '${kind}', plugin: '${plugin}', name: '${name}', permission: '${permission}', input: ${any}, output: ${any}, ${signing} }`;
     });
   return `{ plugin: '${plugin}', traits: [], requests: { ${group('request', calls.requests)} }, queries: { ${group('query', calls.queries)} } }`;
 }

@@ -1,3 +1,5 @@
+import { openEnum } from '../../src/system/open-enum.js';
+import { tserfVersion } from '@tserf/core/internal';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +29,7 @@ function setUp(text?: string) {
   return { dir, path, ...reporter, write, start, texts };
 }
 
-const stored = (data: readonly number[]) => `${JSON.stringify({ version: 2, data })}\n`;
+const stored = (data: readonly number[]) => `${JSON.stringify({ version: 2, tserf: tserfVersion(), data })}\n`;
 
 test('concurrent updates build on each other, and survive a restart', async () => {
   const { path, start, warn } = setUp();
@@ -170,4 +172,47 @@ test('the check history saves an outage that begins during a write', async () =>
   const after = open();
   after.restore();
   expect(after.services.get('web')?.isDown).toBe(true);
+});
+
+describe('after a downgrade', () => {
+  const entry = z.object({ name: z.string(), state: openEnum(['good', 'tried'], 'tried') });
+  const releases = listFormat({ version: 1, kind: 'record', entry });
+  const writtenBy = (tserf: string, data: unknown) => JSON.stringify({ version: 1, tserf, data });
+  const newer = [
+    { name: ['unreadable'] },
+    { name: '1', state: 'pinned' },
+    { name: '2', state: 'good', size: 5 },
+  ];
+
+  test('a list is usable, and keeps the entries, values and fields of the newer version', async () => {
+    const { path, start, texts, warn } = setUp(writtenBy('99.0.0', newer));
+    const [third, fourth] = [{ name: '3', state: 'good' }, { name: '4', state: 'good' }] as const;
+
+    await (await start().open(path, releases)).update((list) => [...list, third]);
+    const file = await start().open(path, releases);
+    await file.update((list) => [...list, fourth]);
+
+    expect(file.value.slice(0, 2)).toEqual([{ name: '1', state: 'tried' }, { name: '2', state: 'good' }]);
+    expect(texts()).toEqual([`${writtenBy('99.0.0', [...newer, third, fourth])}\n`]);
+    expect(JSON.stringify(warn.mock.lastCall)).toContain('has 1 entry from tserf 99.0.0');
+  });
+
+  test('an object keeps its unknown fields, except in a part that was replaced', async () => {
+    const schema = z.object({ active: entry, spare: entry, healthy: z.array(entry) });
+    const [unreadable, one, two] = newer;
+    const data = { owner: 'ada', active: two, spare: two, healthy: [unreadable, one] };
+    const { path, start, texts } = setUp(writtenBy('99.0.0', data));
+    const active = { name: '3', state: 'good' } as const;
+    const file = await start().open(path, { version: 1, kind: 'record', schema, empty: {} as never });
+
+    await file.update((value) => ({ ...value, active }));
+
+    expect(JSON.parse(texts().join('')).data).toEqual({ ...data, active });
+  });
+
+  test.for([tserfVersion(), '0.0.9'])('an unreadable entry from tserf %s is damage', async (tserf) => {
+    const { path, start } = setUp(writtenBy(tserf, newer));
+
+    expect((await start().open(path, releases)).problem).toContain('it contains invalid data');
+  });
 });

@@ -1,11 +1,8 @@
-// Finds out what a schema has made of JSON from another version of tserf. See
-// docs/internals/protocol/compatibility.md.
-
 type Container = Readonly<Record<string, unknown>>;
 
 /** Returns the paths of the fields that `sent` has and `read` lacks, such as `plan.pauseMs`. */
 export function droppedFields(sent: unknown, read: unknown): string[] {
-  if (!isContainer(sent) || !isContainer(read)) return [];
+  if (sent === read || !isContainer(sent) || !isContainer(read)) return [];
   return Object.entries(sent).flatMap(([key, value]) =>
     Object.hasOwn(read, key)
       ? droppedFields(value, read[key]).map((path) => `${key}.${path}`)
@@ -15,7 +12,7 @@ export function droppedFields(sent: unknown, read: unknown): string[] {
 
 /** Returns a copy of `sent` without its {@link droppedFields}. */
 export function withoutDropped(sent: unknown, read: unknown): unknown {
-  if (!isContainer(sent) || !isContainer(read)) return sent;
+  if (sent === read || !isContainer(sent) || !isContainer(read)) return sent;
   const kept = Object.entries(sent)
     .filter(([key]) => Object.hasOwn(read, key))
     .map(([key, value]) => [key, withoutDropped(value, read[key])] as const);

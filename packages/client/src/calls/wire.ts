@@ -80,7 +80,7 @@ export interface CallBody {
 }
 
 export function callBody(
-  { version }: Pick<CallAddress, 'version'>,
+  { version = 1 }: Pick<CallAddress, 'version'>,
   input: unknown,
   attachments: Attachments,
 ): CallBody {

@@ -60,7 +60,7 @@ export type Applied = Readonly<z.output<typeof appliedSchema>>;
 export type Journal = Readonly<z.output<typeof journalSchema>>;
 export type PushState = Readonly<z.output<typeof stateSchema>>;
 
-const format: StateFormat<PushState | undefined> = {
+export const pushStateFormat: StateFormat<PushState | undefined> = {
   version: 1,
   kind: 'record',
   schema: stateSchema,
@@ -75,7 +75,7 @@ export class PushStates {
 
   static async open(context: Pick<HandlerContext, 'dir' | 'stateDirectory'>): Promise<PushStates> {
     const dir = join(context.dir, 'managed');
-    return new PushStates(dir, await context.stateDirectory(dir, format));
+    return new PushStates(dir, await context.stateDirectory(dir, pushStateFormat));
   }
 
   private constructor(dir: string, states: StateDirectory<PushState | undefined>) {

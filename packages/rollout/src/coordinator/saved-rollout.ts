@@ -1,4 +1,4 @@
-import { type StateDirectory, z } from '@tserf/agent/plugin';
+import { type StateDirectory, z, type StateFormat } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { nodeSampleSchema } from '../protocol/limits.js';
 import { outcomeSchema } from '../protocol/progress.js';
@@ -49,8 +49,14 @@ export type SavedRollout = z.output<typeof savedRolloutSchema>;
 /** The running rollouts, by ID. */
 export type SavedRollouts = StateDirectory<SavedRollout | undefined>;
 
+/** Losing one is like losing the coordinator: its targets return to the desired state. */
+export const savedRolloutFormat: StateFormat<SavedRollout | undefined> = {
+  version: 1,
+  kind: 'cache',
+  schema: savedRolloutSchema.optional(),
+  empty: undefined,
+};
+
 export function openSavedRollouts(host: RolloutHost): Promise<SavedRollouts> {
-  // Losing one is like losing the coordinator: its targets return to the desired state.
-  const schema = savedRolloutSchema.optional();
-  return host.stateDirectory('running', { version: 1, kind: 'cache', schema, empty: undefined });
+  return host.stateDirectory('running', savedRolloutFormat);
 }

@@ -16,7 +16,7 @@ const recordSchema = z.object({
 
 type MigrationRecord = Readonly<z.output<typeof recordSchema>>;
 
-const format: StateFormat<MigrationRecord> = {
+export const migrationsFormat: StateFormat<MigrationRecord> = {
   version: 1,
   kind: 'record',
   schema: recordSchema,
@@ -33,7 +33,7 @@ export class Migrations {
   readonly #records: StateDirectory<MigrationRecord>;
 
   static async open(host: RolloutHost): Promise<Migrations> {
-    return new Migrations(await host.stateDirectory('migrations', format));
+    return new Migrations(await host.stateDirectory('migrations', migrationsFormat));
   }
 
   private constructor(records: StateDirectory<MigrationRecord>) {
@@ -42,7 +42,7 @@ export class Migrations {
 
   /** What this node knows. It is incomplete while the resource has a `problem`. */
   of(resource: string): MigrationRecord {
-    return this.#records.find(resource)?.salvaged ?? format.empty;
+    return this.#records.find(resource)?.salvaged ?? migrationsFormat.empty;
   }
 
   /** Why a resource's record is unreadable. */

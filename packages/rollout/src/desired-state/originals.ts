@@ -5,7 +5,7 @@ import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec
 /** Number of originals retained per resource. */
 const keptLimit = 50;
 
-const format = listFormat({ version: 1, kind: 'cache', entry: signedSchema });
+export const originalsFormat = listFormat({ version: 1, kind: 'cache', entry: signedSchema });
 
 /**
  * Stores the signed specs in which operators vouched for the content of recent versions. Rolling
@@ -16,7 +16,7 @@ export class Originals {
   readonly #kept: StateDirectory<readonly Signed[]>;
 
   static async open(host: RolloutHost): Promise<Originals> {
-    return new Originals(await host.stateDirectory('originals', format));
+    return new Originals(await host.stateDirectory('originals', originalsFormat));
   }
 
   private constructor(kept: StateDirectory<readonly Signed[]>) {

@@ -41,7 +41,7 @@ const auditedLimit = 1_000;
  */
 const expiredLimit = 1_000;
 
-const format = listFormat({
+export const specsFormat = listFormat({
   version: 1,
   kind: 'record',
   entry: storedEnvelopeSchema,
@@ -90,7 +90,7 @@ export class SpecStore {
   #savedDigest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
-    const file = await host.stateFile('specs.json', format);
+    const file = await host.stateFile('specs.json', specsFormat);
     const originals = await Originals.open(host);
     const migrations = await Migrations.open(host);
     const store = new SpecStore(host, verifier, { file, originals, migrations });

@@ -347,7 +347,7 @@ export class Executors {
    * about to get one of the resource's auxiliaries, such as its secrets.
    */
   async rejection(resource: ManagedResource, spec: Spec): Promise<Rejection | undefined> {
-    const unsupported = await resource.unsupported?.(spec, this.#host.self.name);
+    const unsupported = await resource.unsupported?.(spec, this.#host.self.name).catch(reasonOf);
     if (unsupported !== undefined) return rejected('unsupported', unsupported);
     const refusal = await resource.refuses(spec).catch(reasonOf);
     if (refusal === undefined) return undefined;
@@ -369,7 +369,7 @@ export class Executors {
     const rejection = (await verifier.signatureRejection(desired)) ?? verifier.unsupported(desired);
     return (
       rejection?.message ??
-      (await resource.unsupported?.(desired, this.#host.self.name)) ??
+      (await resource.unsupported?.(desired, this.#host.self.name).catch(reasonOf)) ??
       resource.refuses(desired).catch(reasonOf)
     );
   }

@@ -10,7 +10,7 @@ import {
 } from '../protocol/history.js';
 import type { MessageReply } from '../protocol/messages.js';
 
-const format = listFormat({ version: 1, kind: 'cache', entry: historyEntrySchema });
+export const historyFormat = listFormat({ version: 1, kind: 'cache', entry: historyEntrySchema });
 
 const entriesLimit = 500;
 
@@ -22,7 +22,7 @@ export class HistoryStore {
   readonly #file: StateFile<readonly HistoryEntry[]>;
 
   static async open(host: RolloutHost): Promise<HistoryStore> {
-    return new HistoryStore(await host.stateFile('history.json', format));
+    return new HistoryStore(await host.stateFile('history.json', historyFormat));
   }
 
   private constructor(file: StateFile<readonly HistoryEntry[]>) {

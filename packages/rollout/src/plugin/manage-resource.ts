@@ -62,7 +62,11 @@ export function manageResource(
     },
     async unsupported({ content }, node) {
       const schema = resource.knownContent ?? kind.content;
-      return schema && content && unsupportedData(node, schema, content, "the version's content");
+      if (schema === undefined || content === undefined) return undefined;
+      // The engine adds the manifest, so a kind doesn't have to declare it.
+      const { manifest: _, ...own } = content;
+      const data = (await problemWith(schema, own)) === undefined ? own : content;
+      return unsupportedData(node, schema, data, "the version's content");
     },
     async prepare(spec, engineStep) {
       const step = stepFor(spec, engineStep);

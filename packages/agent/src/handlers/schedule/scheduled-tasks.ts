@@ -66,7 +66,7 @@ const recordSchema = z.object({
 
 type TaskRecord = Readonly<z.output<typeof recordSchema>>;
 
-const recordsFormat = listFormat({ version: 1, kind: 'cache', entry: recordSchema });
+export const scheduleFormat = listFormat({ version: 1, kind: 'cache', entry: recordSchema });
 
 interface Entry {
   record: TaskRecord;
@@ -102,7 +102,7 @@ export class ScheduledTasks {
    */
   static async open(context: HandlerContext, name: string): Promise<ScheduledTasks> {
     checkName(name);
-    const file = await context.stateFile(`${name}.schedule.json`, recordsFormat);
+    const file = await context.stateFile(`${name}.schedule.json`, scheduleFormat);
     return new ScheduledTasks(context, `${name}.schedule`, file);
   }
 

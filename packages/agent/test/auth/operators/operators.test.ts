@@ -161,3 +161,15 @@ test('the first audit record after a power failure starts on a new line', async 
   const [, record = ''] = readFileSync(join(dir, 'audit'), 'utf8').split('\n');
   expect(JSON.parse(record)).toMatchObject({ result: 'refused' });
 });
+
+test.for(['require', 'log'] as const)(
+  "a command that requires an unknown field is refused with 'signatures: %s'",
+  async (signatures) => {
+    const node = await startNode(signatures);
+
+    const refusal = await node.refusal(ada.sign({ delayMs: 5, requires: ['delayMs'] }));
+
+    expect(refusal).toContain("does not support 'delayMs'");
+    expect(node.records()).toMatchObject([{ result: 'refused', reason: refusal }]);
+  },
+);

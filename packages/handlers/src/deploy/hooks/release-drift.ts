@@ -11,7 +11,7 @@ import { isShared } from '../app/shared-dirs.js';
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
 
 /** A record, because without this list a repair would undo the build. */
-const expectedFormat = listFormat({
+export const expectedFormat = listFormat({
   version: 1,
   kind: 'record',
   entry: z.object({ path: z.string(), kind: z.string() }),
