@@ -192,10 +192,10 @@ export { redactUrl } from './http-client/urls.js';
 // State on disk.
 
 export { unsupportedData } from './plugins/unsupported-data.js';
-export { openEnum } from './system/open-enum.js';
 export { listFormat, type StateFormat, validEntries } from './state/format.js';
 export type { StateDirectory } from './state/state-directory.js';
 export { type StateFile, StateFileError, type StateFileErrorCode } from './state/state-file.js';
+export { openEnum } from './system/open-enum.js';
 
 // Processes, threads and files.
 

@@ -129,5 +129,9 @@ test('an empty list of nodes sends nothing', async () => {
 test('an error with a code from a newer version keeps its message', async () => {
   const reply = Buffer.from('{"code":"OVERHEATED","message":"too hot"}\n');
 
-  expect(await decodeReply(run, reply)).toEqual({ status: 'error', code: 'FAILED', message: 'too hot' });
+  expect(await decodeReply(run, reply)).toEqual({
+    status: 'error',
+    code: 'FAILED',
+    message: 'too hot',
+  });
 });

@@ -168,7 +168,10 @@ export class CheckHistory {
   /** Returns undefined if the directory cannot be created. */
   #open(): StateFile<SavedHistory> | undefined {
     try {
-      return this.#host.stateFiles.openSync(join(this.#host.dir, 'check-history.json'), checkHistoryFormat);
+      return this.#host.stateFiles.openSync(
+        join(this.#host.dir, 'check-history.json'),
+        checkHistoryFormat,
+      );
     } catch (error) {
       this.#host.problem(`cannot save the check history of services: ${reasonOf(error)}`);
       return undefined;

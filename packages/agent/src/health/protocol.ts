@@ -1,7 +1,7 @@
-import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
+import { openEnum } from '../system/open-enum.js';
 
 /** Maximum number of services per plugin, and per node in a reply. */
 export const serviceLimit = 1_000;

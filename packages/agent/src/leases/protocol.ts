@@ -1,4 +1,3 @@
-import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { reportedPoolLimits } from '../health/pools/pool.js';
@@ -6,6 +5,7 @@ import { behindOnLimits, reportReasonLimit } from '../health/service-report.js';
 import { availabilities } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
+import { openEnum } from '../system/open-enum.js';
 import { leaseLimits } from './limits.js';
 
 const token = z.string().min(1).max(64);

@@ -1,10 +1,10 @@
-import { openEnum } from '../system/open-enum.js';
 import { defineProtocol, type OutputOf } from '@tserf/client';
 import { z } from 'zod';
 import { serviceLimit } from '../health/protocol.js';
 import { maintenancePlugin } from '../node/declared-queries.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
+import { openEnum } from '../system/open-enum.js';
 import { maintenanceLimits } from './command.js';
 
 /** Number of records per fetch, chosen so that they fit in one reply. */
@@ -81,7 +81,11 @@ export const maintenanceProtocol = defineProtocol({
   plugin: maintenancePlugin,
   requests: {
     /** Lists the records that are in effect. */
-    list: { permission: 'read', input: z.object({}), output: z.array(nodeRecordSchema.or(newerRecordSchema)) },
+    list: {
+      permission: 'read',
+      input: z.object({}),
+      output: z.array(nodeRecordSchema.or(newerRecordSchema)),
+    },
     /**
      * Checks whether a command would be executed now, without changing anything. The command must
      * be dated after `afterMs`.

@@ -1,7 +1,8 @@
 // This is separate from timeline.ts, which every agent loads, because it needs zod.
-import { openEnum } from '../system/open-enum.js';
+
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
+import { openEnum } from '../system/open-enum.js';
 import { agentPlugin } from './declared-queries.js';
 import { kept, levels, limits, type TimelineEntry } from './timeline.js';
 

@@ -38,7 +38,7 @@ export function listFormat<Entry>({
   ...format
 }: Pick<StateFormat<unknown>, 'version' | 'kind' | 'remedy' | 'mode'> & {
   readonly entry: Parser<Entry>;
-}): StateFormat<readonly Entry[]> & { readonly entry: Parser<Entry> } {
+}): StateFormat<readonly Entry[]> & { readonly entry: { parse(data: unknown): Entry } } {
   return {
     ...format,
     entry,
@@ -62,7 +62,11 @@ export interface Decoded<Value> {
   readonly newer?: { readonly tserf: string; readonly data: NewerData<Value> };
 }
 
-export function encode<Value>({ version }: StateFormat<Value>, value: Value, newer?: Decoded<Value>['newer']): string {
+export function encode<Value>(
+  { version }: StateFormat<Value>,
+  value: Value,
+  newer?: Decoded<Value>['newer'],
+): string {
   const tserf = newer?.tserf ?? tserfVersion();
   const data = newer === undefined ? value : newer.data.around(value);
   return `${JSON.stringify({ version, tserf, data })}\n`;

@@ -1,9 +1,9 @@
-import { openEnum } from '../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { siteSchema } from '../health/pools/protocol.js';
 import { instanceStates, publishedConditions, serviceStates } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
+import { openEnum } from '../system/open-enum.js';
 import { nodeStates } from './node-states.js';
 
 /** Milliseconds since the epoch, by the clock of the agent that was asked. */

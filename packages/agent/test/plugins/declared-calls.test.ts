@@ -1,13 +1,21 @@
 // @module-tag slow
-import { poolsQuery } from '../../src/health/pools/protocol.js';
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Client, defineProtocol, inputDigest, type Protocol, type Reply, type TwoWayQuery } from '@tserf/client';
+import {
+  Client,
+  defineProtocol,
+  inputDigest,
+  type Protocol,
+  type Reply,
+  type TwoWayQuery,
+} from '@tserf/client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { TestKey } from '../../../signing/test/keys.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
+import { poolsQuery } from '../../src/health/pools/protocol.js';
 import { servicesQuery, warningsQuery } from '../../src/health/protocol.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { timelineQuery } from '../../src/node/timeline-protocol.js';

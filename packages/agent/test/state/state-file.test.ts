@@ -1,14 +1,14 @@
-import { openEnum } from '../../src/system/open-enum.js';
-import { tserfVersion } from '@tserf/core/internal';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { tserfVersion } from '@tserf/core/internal';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { CheckHistory } from '../../src/health/check-history.js';
 import { listFormat } from '../../src/state/format.js';
 import { StateFiles } from '../../src/state/state-files.js';
 import { diskStorage } from '../../src/state/storage.js';
+import { openEnum } from '../../src/system/open-enum.js';
 
 const record = listFormat({ version: 2, kind: 'record', entry: z.int() });
 const cache = listFormat({ version: 2, kind: 'cache', entry: z.int() });
@@ -29,7 +29,8 @@ function setUp(text?: string) {
   return { dir, path, ...reporter, write, start, texts };
 }
 
-const stored = (data: readonly number[]) => `${JSON.stringify({ version: 2, tserf: tserfVersion(), data })}\n`;
+const stored = (data: readonly number[]) =>
+  `${JSON.stringify({ version: 2, tserf: tserfVersion(), data })}\n`;
 
 test('concurrent updates build on each other, and survive a restart', async () => {
   const { path, start, warn } = setUp();
@@ -186,13 +187,19 @@ describe('after a downgrade', () => {
 
   test('a list is usable, and keeps the entries, values and fields of the newer version', async () => {
     const { path, start, texts, warn } = setUp(writtenBy('99.0.0', newer));
-    const [third, fourth] = [{ name: '3', state: 'good' }, { name: '4', state: 'good' }] as const;
+    const [third, fourth] = [
+      { name: '3', state: 'good' },
+      { name: '4', state: 'good' },
+    ] as const;
 
     await (await start().open(path, releases)).update((list) => [...list, third]);
     const file = await start().open(path, releases);
     await file.update((list) => [...list, fourth]);
 
-    expect(file.value.slice(0, 2)).toEqual([{ name: '1', state: 'tried' }, { name: '2', state: 'good' }]);
+    expect(file.value.slice(0, 2)).toEqual([
+      { name: '1', state: 'tried' },
+      { name: '2', state: 'good' },
+    ]);
     expect(texts()).toEqual([`${writtenBy('99.0.0', [...newer, third, fourth])}\n`]);
     expect(JSON.stringify(warn.mock.lastCall)).toContain('has 1 entry from tserf 99.0.0');
   });
@@ -203,16 +210,24 @@ describe('after a downgrade', () => {
     const data = { owner: 'ada', active: two, spare: two, healthy: [unreadable, one] };
     const { path, start, texts } = setUp(writtenBy('99.0.0', data));
     const active = { name: '3', state: 'good' } as const;
-    const file = await start().open(path, { version: 1, kind: 'record', schema, empty: {} as never });
+    const file = await start().open(path, {
+      version: 1,
+      kind: 'record',
+      schema,
+      empty: {} as never,
+    });
 
     await file.update((value) => ({ ...value, active }));
 
     expect(JSON.parse(texts().join('')).data).toEqual({ ...data, active });
   });
 
-  test.for([tserfVersion(), '0.0.9'])('an unreadable entry from tserf %s is damage', async (tserf) => {
-    const { path, start } = setUp(writtenBy(tserf, newer));
+  test.for([tserfVersion(), '0.0.9'])(
+    'an unreadable entry from tserf %s is damage',
+    async (tserf) => {
+      const { path, start } = setUp(writtenBy(tserf, newer));
 
-    expect((await start().open(path, releases)).problem).toContain('it contains invalid data');
-  });
+      expect((await start().open(path, releases)).problem).toContain('it contains invalid data');
+    },
+  );
 });

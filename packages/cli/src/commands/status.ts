@@ -90,7 +90,11 @@ async function readRollouts(client: RpcClient, status: ClusterStatus) {
       {},
       { nodes: isBroadcast ? undefined : nodes, timeoutMs: queryTimeoutMs },
     );
-  const { outputs, unknown } = outputsOf(await askMembers(live, ask, { tries: 1, isBroadcast }));
+  const asked = await askMembers(live, ask, { tries: 1, isBroadcast });
+  const { outputs, unknown } = outputsOf(asked);
+  const [mismatch] = [...asked.replies.values()].flatMap((reply) =>
+    reply.status === 'error' && reply.code === 'INCOMPATIBLE' ? reply.message : [],
+  );
   const byId = new Map<string, RunningRollout>();
   for (const { holder, services } of [...outputs.values()].flat()) {
     // A preemptible lease belongs to a single reconciling node, not to a rollout.
@@ -113,6 +117,7 @@ async function readRollouts(client: RpcClient, status: ClusterStatus) {
   return {
     rollouts: [...byId.values()].sort((a, b) => a.sinceMs - b.sinceMs),
     silent: [...unknown.keys()].filter((name) => servers.has(name)).sort(),
+    mismatch,
   };
 }
 

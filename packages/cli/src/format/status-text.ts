@@ -15,6 +15,8 @@ export interface StatusReport {
   readonly rollouts: readonly RunningRollout[];
   /** The live nodes with services that did not list their rollouts. */
   readonly silent: readonly string[];
+  /** What one of them has replied instead, if it runs an incompatible version. */
+  readonly mismatch?: string | undefined;
 }
 
 export interface RunningRollout {
@@ -74,7 +76,7 @@ export function statusLines(
   columns: number | undefined,
   paint: Paint,
 ): string[] {
-  const { status, isSerfAgent, rollouts, silent } = report;
+  const { status, isSerfAgent, rollouts, silent, mismatch } = report;
   const paragraph = (text: string, color: Color) =>
     wrapWords(showValue(text), columns || Number.POSITIVE_INFINITY).map(paint[color]);
   const table = (rows: readonly Row[]) =>
@@ -89,7 +91,9 @@ export function statusLines(
   const hasVersions = status.services.some(({ versions }) => versions.length > 0);
   const attention = attentionRows(report);
   const unlisted = attention.length - nodeLimit;
-  const silenceNote = `No response from ${shortList(silent, 1)}, so a running rollout may be missing.`;
+  const silence =
+    mismatch === undefined ? `No response from ${shortList(silent, 1)}` : showValue(mismatch);
+  const silenceNote = `${silence}, so a running rollout may be missing.`;
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
     table(status.services.map((service) => serviceRow(service, hasVersions))),
@@ -174,7 +178,8 @@ function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
     const { name, state, sinceMs, isOverdue } = node;
     if (state === 'maintenance') return [maintenanceRow(node, atMs)];
     if (state === 'alive') return [];
-    const what = `${state === 'failed' ? 'failed' : 'shut down'}${ago(sinceMs)}`;
+    const words = { failed: 'failed', stopped: 'shut down', unknown: 'entered an unknown state' };
+    const what = `${words[state]}${ago(sinceMs)}`;
     const remedy = `start it, or: ${remove(name)}`;
     return [{ cells: [name, isOverdue ? `${what}, overdue` : what, remedy], color: 'yellow' }];
   });

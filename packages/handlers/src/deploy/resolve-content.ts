@@ -37,7 +37,7 @@ export async function resolveContent(
     if (silent.length > 0)
       throw new TserfError(
         'UNREACHABLE',
-        `cannot look up ${app} ${version}: no response from ${silent.join(', ')}`,
+        `cannot look up ${app} ${version}: ${kept.mismatch ?? `no response from ${silent.join(', ')}`}`,
       );
   };
   requireReplies(kept.silent);

@@ -1,6 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { tserfVersion } from '@tserf/agent/plugin';
-import { featureRefusal, parseTrust, splitSignedText, unwrapPayload, verifyCommand } from '@tserf/signing';
+import {
+  featureRefusal,
+  parseTrust,
+  splitSignedText,
+  unwrapPayload,
+  verifyCommand,
+} from '@tserf/signing';
 import { describe, expect, test } from 'vitest';
 import { parseNodeCommand } from '../../../agent/src/maintenance/command.js';
 import { decode } from '../../../agent/src/state/format.js';
@@ -20,7 +26,10 @@ const calls = await declaredCalls();
 
 function recorded<Kind extends keyof Fixture>(version: string, kind: Kind): Fixture[Kind][] {
   const text = readFileSync(new URL(`${version}/${kind}.jsonl`, recordedUrl), 'utf8');
-  return text.trim().split('\n').map((line) => JSON.parse(line));
+  return text
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
 }
 
 const callNamed = (name: string) => calls.get(name) ?? expect.unreachable(`${name} is gone`);
@@ -69,7 +78,11 @@ describe.for(versions)('this version reads what tserf %s', (version) => {
 
   test('replied', async () => {
     for (const { name, payload } of recorded(version, 'replies'))
-      expectKept(name, await decodeReply(callNamed(name), Buffer.from(payload)), JSON.parse(payload));
+      expectKept(
+        name,
+        await decodeReply(callNamed(name), Buffer.from(payload)),
+        JSON.parse(payload),
+      );
   });
 
   test('put into the content of its specs', () => {

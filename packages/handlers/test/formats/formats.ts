@@ -75,7 +75,9 @@ export async function declaredCalls() {
     ...Object.values(queries),
   ]);
   // All kinds of rollout share the same calls, so one copy of each is enough.
-  const distinct = calls.filter((call) => call === calls.find(({ name, input }) => name === call.name && input === call.input));
+  const distinct = calls.filter(
+    (call) => call === calls.find(({ name, input }) => name === call.name && input === call.input),
+  );
   return new Map(distinct.map((call) => [`${call.plugin} ${call.kind} ${call.name}`, call]));
 }
 

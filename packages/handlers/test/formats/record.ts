@@ -36,7 +36,12 @@ const handWritten: Readonly<Record<string, readonly unknown[]>> = {
     {
       firstStartMs: 1,
       isRetiring: true,
-      records: maintenanceCommands.map((text) => ({ text, by: 'ada', trustedUntilMs: 2, isReplaced: true })),
+      records: maintenanceCommands.map((text) => ({
+        text,
+        by: 'ada',
+        trustedUntilMs: 2,
+        isReplaced: true,
+      })),
     },
   ],
 };

@@ -28,7 +28,19 @@ const examples: Readonly<Record<string, readonly unknown[]>> = {
 const candidates: readonly unknown[] = [
   ...['shop', '1', 'TOKEN', '/srv/shop', '644', '127.0.0.1', 'https://example.com', '5s'],
   ...[sha256, sha256.slice(0, 40), sha256.slice(0, 32), sha256.slice(0, 16), `sha256:${sha256}`],
-  ...[key, `age1${'q'.repeat(58)}`, 'AAAA', 'tcp://127.0.0.1:80', '1'.repeat(60), 1, 0, 200, true, false, null],
+  ...[
+    key,
+    `age1${'q'.repeat(58)}`,
+    'AAAA',
+    'tcp://127.0.0.1:80',
+    '1'.repeat(60),
+    1,
+    0,
+    200,
+    true,
+    false,
+    null,
+  ],
 ];
 
 /**
@@ -51,7 +63,9 @@ function proposalsFor(schema: z.ZodType, path: readonly string[]): unknown[] {
     samplesOf(inner as z.ZodType, [...path, ...step]);
   switch (def.type) {
     case 'object': {
-      const fields = Object.entries(def.shape).map(([name, each]) => [name, of(each, name)] as const);
+      const fields = Object.entries(def.shape).map(
+        ([name, each]) => [name, of(each, name)] as const,
+      );
       const isRequired = (name: string) => def.shape[name]?._zod.optin === undefined;
       return combined(fields, isRequired);
     }
@@ -61,7 +75,10 @@ function proposalsFor(schema: z.ZodType, path: readonly string[]): unknown[] {
       return [...(lists.find((each) => schema.safeParse(each[0]).success) ?? []), []];
     }
     case 'tuple':
-      return combined(def.items.map((item, index) => [`${index}`, of(item)]), () => true).map(Object.values);
+      return combined(
+        def.items.map((item, index) => [`${index}`, of(item)]),
+        () => true,
+      ).map(Object.values);
     case 'record': {
       const values = of(def.valueType);
       const filled = of(def.keyType).map((name) => ({ [String(name)]: values[0] }));

@@ -17,6 +17,7 @@ const resultTexts: Readonly<Record<Group['result'], string>> = {
   rejected: 'would reject it',
   excluded: 'would be excluded',
   unreachable: 'unreachable',
+  unknown: "a result that this version of tserf doesn't know",
   skipped: 'would be skipped',
 };
 

@@ -87,7 +87,9 @@ async function show(
   if (entries.some(isPostdated)) lines.push('', postdatedNote);
   const text = lines.join('\n') || 'No changes in this period';
   const json = entries.map((entry) => historyJson(entry, entry.command));
-  const silences = new Set(histories.flatMap(({ silent }) => noResponseFrom(silent) ?? []));
+  const silences = new Set(
+    histories.flatMap(({ silent, mismatch }) => noResponseFrom(silent, mismatch) ?? []),
+  );
   const notes = [...silences].map((silence) => `Entries may be missing: ${showValue(silence)}`);
   if (omitted > 0) notes.push(`${omitted} older entries were omitted: choose a shorter -since`);
   return notes.length === 0 ? { text, json } : { text, json, note: notes.join('. '), exitCode: 1 };

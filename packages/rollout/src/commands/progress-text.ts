@@ -29,6 +29,7 @@ const stateLabels: Readonly<Record<NodeState, string>> = {
   skipped: 'skipped',
   unreachable: 'unreachable',
   rejected: 'rejected',
+  unknown: 'unknown state',
 };
 
 /** In a rollback, "rolled back" would suggest the opposite of what has happened to the node. */

@@ -81,12 +81,14 @@ export async function verifyAll(
   const id = randomUUID();
   try {
     for (let misses = 0; ; await pause(100)) {
-      const { running, silent } = await requests.verify({ resource, id });
+      const { running, silent, mismatch } = await requests.verify({ resource, id });
       if (running.count + silent.count === 0) return;
       progress.show(`Verifying on ${countNodes(running.count + silent.count)}`);
       if (running.count === 0) misses += 1;
       if (misses === verifyTries)
-        throw new CommandError(`no response from ${silent.names.map(showValue).join(', ')}`);
+        throw new CommandError(
+          showValue(mismatch ?? `no response from ${silent.names.join(', ')}`),
+        );
     }
   } finally {
     progress.clear();

@@ -9,7 +9,7 @@ import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
-import { actionOf, currentVersion,  type Spec } from '../protocol/spec.js';
+import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
 import { obstacleNote } from './downtime.js';
 import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
@@ -105,7 +105,11 @@ export function admissionFailure(
  * claim to lack one, and that must not block a rollback or the revocation of a key.
  */
 function mayLeaveOut({ plan, resource }: Spec, host: RolloutHost): boolean {
-  return plan.maxFailures === 'unlimited' || plan.allowRejections === true || host.action(resource) === 'admin';
+  return (
+    plan.maxFailures === 'unlimited' ||
+    plan.allowRejections === true ||
+    host.action(resource) === 'admin'
+  );
 }
 
 /** Converts the planner's failure decision into an error for the operator. */

@@ -1,4 +1,4 @@
-import { type StateDirectory, z, type StateFormat } from '@tserf/agent/plugin';
+import { type StateDirectory, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { nodeSampleSchema } from '../protocol/limits.js';
 import { outcomeSchema } from '../protocol/progress.js';

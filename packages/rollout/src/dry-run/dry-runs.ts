@@ -43,6 +43,7 @@ const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
   accepted: 'waiting',
   unchanged: 'unchanged',
   skipped: 'skipped',
+  unknown: 'unreachable',
 };
 
 /** The coordinator's side of dry runs. Error messages are shown to the operator. */

@@ -93,7 +93,7 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
       ? `${name} says: ${reply.message}`.slice(0, 500)
       : [],
   );
-  const refusal = rejection ?? noResponseFrom(sampleOf(asked.unknown));
+  const refusal = rejection ?? noResponseFrom(sampleOf(asked.unknown), asked.mismatch);
   if (applied.length === 0)
     throw new TserfError('CONFLICT', refusal ?? 'the rollout no longer holds any leases');
   return { nodes: sampleOf(applied.sort()), refusal };

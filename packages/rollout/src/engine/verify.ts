@@ -23,9 +23,9 @@ export async function verifyLocally(
 export async function verifyEverywhere(
   { host }: EngineParts,
   input: MessageInput<'verify'>,
-): Promise<{ running: NodeSample; silent: NodeSample }> {
+): Promise<{ running: NodeSample; silent: NodeSample; mismatch: string | undefined }> {
   // The client repeats the request until all have finished.
-  const { replies, unknown } = await askAll(host, 'verify', input, { tries: 1 });
+  const { replies, unknown, mismatch } = await askAll(host, 'verify', input, { tries: 1 });
   const running = [...replies].flatMap(([name, { status }]) => (status === 'running' ? name : []));
-  return { running: sampleOf(running.sort()), silent: sampleOf(unknown) };
+  return { running: sampleOf(running.sort()), silent: sampleOf(unknown), mismatch };
 }

@@ -17,8 +17,14 @@ export async function collectHistory(
   readonly entries: HistoryEntry[];
   readonly omitted: number;
   readonly silent: NodeSample;
+  readonly mismatch: string | undefined;
 }> {
-  const { replies, unknown } = await askAll(host, 'historyDigests', { sinceMs }, { tries: 2 });
+  const { replies, unknown, mismatch } = await askAll(
+    host,
+    'historyDigests',
+    { sinceMs },
+    { tries: 2 },
+  );
   const ask: AskForHistory = async (...request) => (await host.ask(...request)).reply;
   const { entries, failed } = await fetchEntries(ask, distinctLogs([...replies]), { sinceMs });
   const silent = new Set([...unknown, ...failed.flatMap(({ members }) => members)]);
@@ -27,5 +33,6 @@ export async function collectHistory(
     entries: sorted.slice(-resultLimit),
     omitted: Math.max(0, sorted.length - resultLimit),
     silent: sampleOf([...silent].sort()),
+    mismatch,
   };
 }

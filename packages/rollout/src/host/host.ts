@@ -22,6 +22,7 @@ import type { Operators } from '@tserf/signing';
 import type { Auxiliaries } from '../protocol/auxiliary.js';
 import type { HolderSearch } from '../protocol/content.js';
 import type { HistoryEntry } from '../protocol/history.js';
+import { clipReason } from '../protocol/limits.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
 import type { Version } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
@@ -201,6 +202,8 @@ export async function askAll<Name extends MessageName>(
 ): Promise<{
   readonly replies: ReadonlyMap<string, MessageReply<Name>>;
   readonly unknown: readonly string[];
+  /** Set if one of them runs an incompatible version. */
+  readonly mismatch: string | undefined;
 }> {
   const peers = nodesWithPlugin(await host.inventory(), host.kind.plugin);
   const expected = new Set([host.self.name, ...peers.map((node) => node.name)]);
@@ -209,11 +212,14 @@ export async function askAll<Name extends MessageName>(
   });
   const replies = new Map<string, MessageReply<Name>>();
   const unknown = asked.silent.filter((member) => expected.has(member));
-  for (const [member, { reply, failure }] of asked.replies) {
-    if (reply !== undefined) replies.set(member, reply);
-    else if (failure === 'incompatible') unknown.push(member);
+  let mismatch: string | undefined;
+  for (const [member, answer] of asked.replies) {
+    if (answer.reply !== undefined) replies.set(member, answer.reply);
+    if (answer.failure !== 'incompatible') continue;
+    unknown.push(member);
+    mismatch ??= clipReason(`${member} says: ${answer.mismatch}`);
   }
-  return { replies, unknown: unknown.sort() };
+  return { replies, unknown: unknown.sort(), mismatch };
 }
 
 export function shuffled<Value>(host: RolloutHost, values: readonly Value[]): Value[] {

@@ -14,6 +14,7 @@ export function announcementText(entry: HistoryEntry): string {
       forget: `forgetting ${resource}`,
       remove: `removal of ${resource}`,
       purge: `removal of ${resource} and its data`,
+      unknown: `change of ${resource}`,
     }[action];
   const count = nodes.count === 1 ? nodes.names[0] : `${nodes.count} nodes`;
   const where = nodes.count === 0 ? '' : ` on ${count}`;

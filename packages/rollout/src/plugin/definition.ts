@@ -60,7 +60,12 @@ export interface Rollouts {
   find(
     resource: string,
     version: string,
-  ): Promise<{ readonly content: Content | undefined; readonly silent: readonly string[] }>;
+  ): Promise<{
+    readonly content: Content | undefined;
+    readonly silent: readonly string[];
+    /** Set if one of those members runs an incompatible version. */
+    readonly mismatch?: string | undefined;
+  }>;
   /** Queries all members for the state of their resources. */
   status(): Promise<Status>;
   /**

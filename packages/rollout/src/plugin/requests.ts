@@ -81,9 +81,14 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
 
 /** Returns a version's content, if any member has retained it. */
 export async function findContent(host: RolloutHost, resource: string, version: string) {
-  const { replies, unknown } = await askAll(host, 'find', { resource, version }, { tries: 2 });
+  const { replies, unknown, mismatch } = await askAll(
+    host,
+    'find',
+    { resource, version },
+    { tries: 2 },
+  );
   const found = [...replies.values()].find(({ content }) => content !== undefined);
-  return { content: found?.content, silent: unknown };
+  return { content: found?.content, silent: unknown, mismatch };
 }
 
 /** Lets the plugin check an update and resolve its content, which may take minutes. */

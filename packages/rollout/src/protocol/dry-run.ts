@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 import { changeCountsSchema } from './content.js';
 import { impactSchema } from './impact.js';
 import {
@@ -45,18 +45,21 @@ export const previewSchema = z.object({
    * - `failed`, `rejected`: the node would count toward the plan's `maxFailures`.
    * - `excluded`, `unreachable`, `skipped`: the rollout would go on without the node.
    */
-  result: openEnum([
-    'unchanged',
-    'accepted',
-    'validated',
-    'failed',
-    'rejected',
-    'excluded',
-    'unreachable',
-    'skipped',
-    /** A newer version has given a result that this one doesn't know. */
+  result: openEnum(
+    [
+      'unchanged',
+      'accepted',
+      'validated',
+      'failed',
+      'rejected',
+      'excluded',
+      'unreachable',
+      'skipped',
+      /** A newer version has given a result that this one doesn't know. */
+      'unknown',
+    ],
     'unknown',
-  ], 'unknown'),
+  ),
   reason: reasonSchema.optional(),
   output: outputSchema.optional(),
   impact: impactSchema.optional(),

@@ -1,4 +1,4 @@
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 import {
   idSchema,
   nameSchema,
@@ -23,7 +23,10 @@ export const historyEntrySchema = z.object({
   id: idSchema,
   resource: resourceSchema,
   /** `remove` keeps the resource's data, and `purge` deletes it too. */
-  action: openEnum([...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge', 'unknown'], 'unknown'),
+  action: openEnum(
+    [...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge', 'unknown'],
+    'unknown',
+  ),
   /** `current` for a restart, a `forget` or a removal. */
   version: versionNameSchema,
   /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
@@ -37,7 +40,10 @@ export const historyEntrySchema = z.object({
    * `incomplete` means that the change is in effect, but not on all live targets. `unknown` stands
    * for a result, or an action, that a newer version has added.
    */
-  result: openEnum(['succeeded', 'incomplete', 'failed', 'canceled', 'interrupted', 'unknown'], 'unknown'),
+  result: openEnum(
+    ['succeeded', 'incomplete', 'failed', 'canceled', 'interrupted', 'unknown'],
+    'unknown',
+  ),
   reason: reasonSchema.optional(),
   /** The nodes that now have the version or, without a success, those on which it didn't work. */
   nodes: nodeSampleSchema,

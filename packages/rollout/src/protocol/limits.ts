@@ -45,7 +45,11 @@ export function sampleText({ count, names }: NodeSample): string {
 }
 
 /** Says that these nodes did not reply. Returns undefined if there are none. */
-export function noResponseFrom(nodes: NodeSample): string | undefined {
+export function noResponseFrom(nodes: NodeSample, mismatch?: string): string | undefined {
+  if (mismatch !== undefined)
+    return nodes.count === 1
+      ? mismatch
+      : clipReason(`no usable response from ${sampleText(nodes)} (${mismatch})`);
   return nodes.count === 0 ? undefined : clipReason(`no response from ${sampleText(nodes)}`);
 }
 

@@ -16,7 +16,7 @@
  *       release ───────────────────────▶
  */
 
-import { serviceNamePattern, z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, serviceNamePattern, z } from '@tserf/agent/plugin';
 import {
   batchReplySchema,
   batchRequestSchema,
@@ -71,37 +71,40 @@ export const interruptedTwice =
 
 const rejectionSchema = z.object({
   status: z.literal('rejected'),
-  code: openEnum([
-    /** The spec or command cannot be parsed. */
-    'malformed',
-    /** The node has no such resource. */
-    'not-a-target',
-    /** The node has not admitted this rollout, or the member does not coordinate it. */
-    'unknown-rollout',
-    /** The message is not signed with the rollout key. */
-    'bad-proof',
-    /**
-     * The command was not signed by an operator with the role, or the signature has expired or was
-     * already used.
-     */
-    'unauthorized',
-    /** The command is dated in the future, according to the node's clock. */
-    'clock-skew',
-    'lease-expired',
-    /** The rollout has already finished. */
-    'finished',
-    /** A newer spec has been committed. */
-    'superseded',
-    /** The resource does not accept this content. */
+  code: openEnum(
+    [
+      /** The spec or command cannot be parsed. */
+      'malformed',
+      /** The node has no such resource. */
+      'not-a-target',
+      /** The node has not admitted this rollout, or the member does not coordinate it. */
+      'unknown-rollout',
+      /** The message is not signed with the rollout key. */
+      'bad-proof',
+      /**
+       * The command was not signed by an operator with the role, or the signature has expired or was
+       * already used.
+       */
+      'unauthorized',
+      /** The command is dated in the future, according to the node's clock. */
+      'clock-skew',
+      'lease-expired',
+      /** The rollout has already finished. */
+      'finished',
+      /** A newer spec has been committed. */
+      'superseded',
+      /** The resource does not accept this content. */
+      'refused',
+      /** The node's version of tserf lacks something that the command requires. */
+      'unsupported',
+      /** The node cannot take part now, but will catch up after the rollout. */
+      'not-ready',
+      /** The commit is valid, but the node would forget it in a restart. */
+      'not-saved',
+      'not-paused',
+    ],
     'refused',
-    /** The node's version of tserf lacks something that the command requires. */
-    'unsupported',
-    /** The node cannot take part now, but will catch up after the rollout. */
-    'not-ready',
-    /** The commit is valid, but the node would forget it in a restart. */
-    'not-saved',
-    'not-paused',
-  ], 'refused'),
+  ),
   message: reasonSchema,
 });
 

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Migrations".
 
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 import { hashOfJson } from './hash.js';
 import { nameSchema } from './limits.js';
 

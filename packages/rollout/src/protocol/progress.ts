@@ -1,4 +1,4 @@
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
@@ -43,6 +43,8 @@ export const nodeStates = [
   'unreachable',
   /** The node rejected the spec, and will not reconcile to it. */
   'rejected',
+  /** The coordinator runs a newer version, and has reported a state that this one doesn't know. */
+  'unknown',
 ] as const;
 
 /** A target's state in a rollout. */
@@ -61,7 +63,7 @@ export const progressPageSize = 250;
 export const outputsLimit = 3;
 
 /** A target's state as its coordinator reports it, which may run a newer version. */
-export const reportedStateSchema = openEnum([...nodeStates, 'unknown'], 'unknown');
+export const reportedStateSchema = openEnum(nodeStates, 'unknown');
 
 const nodeProgressSchema = z.object({
   name: nameSchema,
@@ -76,7 +78,8 @@ export type NodeProgress = Readonly<z.output<typeof nodeProgressSchema>>;
 
 export const outcomeSchema = z.object({
   result: historyEntrySchema.shape.result,
-  code: openEnum([
+  code: openEnum(
+    [
       'node-failed',
       'migration-failed',
       'migration-interrupted',
@@ -102,8 +105,9 @@ export const outcomeSchema = z.object({
       'unconfirmed',
       /** A newer version has given a code that this one doesn't know. */
       'unknown',
-    ], 'unknown')
-    .optional(),
+    ],
+    'unknown',
+  ).optional(),
   reason: reasonSchema.optional(),
 });
 

@@ -183,7 +183,11 @@ export const engineRequests = {
   verify: {
     permission: 'plugin',
     input: z.object({ resource: resource.optional(), id: idSchema }),
-    output: z.object({ running: nodeSampleSchema, silent: nodeSampleSchema }),
+    output: z.object({
+      running: nodeSampleSchema,
+      silent: nodeSampleSchema,
+      mismatch: reasonSchema.optional(),
+    }),
   },
   /**
    * Returns a page of a rollout's progress from any coordinator, or null if that coordinator no
@@ -292,6 +296,8 @@ export const rolloutRequests = {
       omitted: z.int().nonnegative(),
       /** The live members whose entries could not be fetched. */
       silent: nodeSampleSchema,
+      /** Set if one of them runs an incompatible version. */
+      mismatch: reasonSchema.optional(),
     }),
   },
 } as const;

@@ -1,7 +1,7 @@
-import { reportedStateSchema } from './progress.js';
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 import { historyDigestsSchema, historyEntrySchema, rolloutActionSchema } from './history.js';
 import { migrationSchema } from './migration.js';
+import { reportedStateSchema } from './progress.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -73,7 +73,8 @@ export const rolloutViewSchema = z.object({
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
     .describe('The rollout plan, with all values given as node counts.'),
-  counts: z.preprocess(withUnknownCount, z.partialRecord(reportedStateSchema.out, z.int()))
+  counts: z
+    .preprocess(withUnknownCount, z.partialRecord(reportedStateSchema.out, z.int()))
     .describe('How many targets are in each state.'),
   nodes: z
     .array(

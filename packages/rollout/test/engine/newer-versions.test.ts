@@ -15,32 +15,39 @@ const additions = [
   ['window', { window: 'night' }],
 ] as const;
 
-test.for(additions)('a spec with an unknown %s is kept, but not acted on', async ([path, fields]) => {
-  const { world, clock, web, ops, client, versions } = await runningCluster(2);
-  world.isContentEverywhere = true;
-  const before = versions();
-  const sealed = seal(
-    { version: '9', to: { role: 'web' }, atMs: Math.floor(ops.clockMs()), ...(fields as object) },
-    (all) => ada.sign(all),
-  );
-  const rogue = new Rogue(web[0]);
-  const lacks = (node: string) => expect.stringMatching(`^${node} runs tserf .* support '${path}'`);
+test.for(additions)(
+  'a spec with an unknown %s is kept, but not acted on',
+  async ([path, fields]) => {
+    const { world, clock, web, ops, client, versions } = await runningCluster(2);
+    world.isContentEverywhere = true;
+    const before = versions();
+    const sealed = seal(
+      { version: '9', to: { role: 'web' }, atMs: Math.floor(ops.clockMs()), ...(fields as object) },
+      (all) => ada.sign(all),
+    );
+    const rogue = new Rogue(web[0]);
+    const lacks = (node: string) =>
+      expect.stringMatching(`^${node} runs tserf .* support '${path}'`);
 
-  await rogue.lease(sealed);
-  expect(await rogue.admit(sealed)).toMatchObject({ code: 'unsupported', message: lacks('web-1') });
-  await rogue.release();
-  expect(await rogue.send('commit', { envelope: committed(sealed) })).toEqual({ status: 'ok' });
-  await clock.run(minute);
-  web[1].crash(1_000);
-  await clock.run(minute);
+    await rogue.lease(sealed);
+    expect(await rogue.admit(sealed)).toMatchObject({
+      code: 'unsupported',
+      message: lacks('web-1'),
+    });
+    await rogue.release();
+    expect(await rogue.send('commit', { envelope: committed(sealed) })).toEqual({ status: 'ok' });
+    await clock.run(minute);
+    web[1].crash(1_000);
+    await clock.run(minute);
 
-  expect(versions()).toEqual(before);
-  const { resources } = await world.finish(client.requests.status({}));
-  expect(resources[0]?.nodes).toMatchObject([
-    { desired: '9', isCurrent: false, problem: lacks('web-1') },
-    { desired: '9', isCurrent: false, problem: lacks('web-2') },
-  ]);
-});
+    expect(versions()).toEqual(before);
+    const { resources } = await world.finish(client.requests.status({}));
+    expect(resources[0]?.nodes).toMatchObject([
+      { desired: '9', isCurrent: false, problem: lacks('web-1') },
+      { desired: '9', isCurrent: false, problem: lacks('web-2') },
+    ]);
+  },
+);
 
 test('a coordinator starts nothing for a plan that it does not understand', async () => {
   const { deploy, versions } = await runningCluster(2);

@@ -1,10 +1,10 @@
-import { openEnum } from '../../system/open-enum.js';
 import { isIP } from 'node:net';
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
+import { openEnum } from '../../system/open-enum.js';
 import { type PoolReading, poolLimits, poolStates, serverStates } from './pool.js';
 
 const name = z.string().regex(serviceNamePattern);

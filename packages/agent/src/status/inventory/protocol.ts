@@ -1,4 +1,3 @@
-import { openEnum } from '../../system/open-enum.js';
 import { defineProtocol } from '@tserf/client';
 import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
@@ -9,6 +8,7 @@ import { areValidDigests } from '../../health/setting-digests.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
+import { openEnum } from '../../system/open-enum.js';
 
 /**
  * Maximum number of nodes in an inventory, and of services across all nodes. Pools and the servers
@@ -75,7 +75,10 @@ export type Entry = Readonly<z.output<typeof entrySchema>>;
 export const sharedEntrySchema = z.object({
   entry: entrySchema,
   absence: z
-    .object({ cause: openEnum(['failed', 'stopped'], 'failed'), forMs: z.int().nonnegative().max(1e12) })
+    .object({
+      cause: openEnum(['failed', 'stopped'], 'failed'),
+      forMs: z.int().nonnegative().max(1e12),
+    })
     .optional(),
 });
 

@@ -65,11 +65,13 @@ function releaseStory(entry: Entry): Story {
     forget: 'Forgetting',
     remove: 'Removal of',
     purge: 'Removal and data deletion of',
+    unknown: 'Change of',
   };
   const hasVersion = ['update', 'rollback', 'reconcile'].includes(action);
   const subject = releaseName(name, hasVersion ? version : '');
   const what = entry.title === undefined ? `${actions[action]} ${subject}` : `"${entry.title}"`;
   if (type === 'started') return ['updating', `${what} started`];
+  if (type === 'unknown') return ['problem', `${what} ended with an unknown result`];
   if (type === 'interrupted') return ['problem', `${what} was interrupted`];
   if (type === 'incomplete') return ['problem', `${what} is incomplete`];
   if (type === 'canceled') return ['hollow', `${what} was canceled`];

@@ -81,4 +81,5 @@ export const resultWords = {
   failed: 'failed',
   canceled: 'was canceled',
   interrupted: 'was interrupted',
+  unknown: 'ended with an unknown result',
 };

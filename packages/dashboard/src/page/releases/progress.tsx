@@ -21,6 +21,7 @@ const looks: Record<NodeState, Look> = {
   reverting: { mark: 'updating', text: 'rolling back' },
   unhealthy: { mark: 'problem', text: 'unhealthy' },
   failed: { mark: 'problem', text: 'failed' },
+  unknown: { mark: 'problem', text: 'unknown state' },
   'still-down': { mark: 'problem', text: 'still down' },
   'undo-failed': { mark: 'failed', text: 'rollback failed' },
   undone: { mark: 'hollow', text: 'rolled back' },

@@ -1,8 +1,8 @@
 // Helpers shared by the runtimes that install files.
 
-import { reasonOf, TserfError, tserfVersion } from '@tserf/agent/plugin';
 import { isDeepStrictEqual } from 'node:util';
 import { firstItems } from '@tserf/agent/job';
+import { reasonOf, TserfError, tserfVersion } from '@tserf/agent/plugin';
 import {
   type FileChange,
   type Files,

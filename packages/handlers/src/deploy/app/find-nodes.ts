@@ -22,7 +22,8 @@ export interface AppNodes {
 
 interface UnreachableNode {
   readonly name: string;
-  readonly reason: string; readonly isIncompatible?: boolean;
+  readonly reason: string;
+  readonly isIncompatible?: boolean;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { listFormat, type StateFile, z, openEnum } from '@tserf/agent/plugin';
+import { listFormat, openEnum, type StateFile, type z } from '@tserf/agent/plugin';
 import { isSameRelease, isSameVersion, type Release, releaseSchema } from './release.js';
 
 const listedSchema = releaseSchema.extend({

@@ -1,4 +1,4 @@
-import { defineProtocol, z, openEnum } from '@tserf/agent/plugin';
+import { defineProtocol, openEnum, z } from '@tserf/agent/plugin';
 import { appNameSchema, processNameSchema } from '../app/names.js';
 
 const reportSchema = z.object({
@@ -8,7 +8,10 @@ const reportSchema = z.object({
   isRunning: z.boolean(),
   nextMs: z.int().optional(),
   lastRun: z
-    .object({ scheduledAt: z.int(), result: openEnum(['succeeded', 'failed', 'unknown'], 'unknown') })
+    .object({
+      scheduledAt: z.int(),
+      result: openEnum(['succeeded', 'failed', 'unknown'], 'unknown'),
+    })
     .optional(),
 });
 

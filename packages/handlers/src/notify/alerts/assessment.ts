@@ -107,6 +107,7 @@ function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): 
     case 'maintenance':
       return [];
     case 'alive':
+    case 'unknown':
       return warnings.map(({ name: warning }) => ({
         subject: { type: 'warning', warning, node },
         urgency: 'now',

@@ -8,8 +8,24 @@
  * responses, which may be large.
  */
 
-import { byCodePoint, type HandlerContext, type IncomingRequest, type InventoryNode, RequestError, readJson, z, openEnum, validEntries } from '@tserf/agent/plugin';
-import { type Ledger, type LedgerData, ledgerSchema, withoutFuture, entryLimit } from '../alerts/ledger.js';
+import {
+  byCodePoint,
+  type HandlerContext,
+  type IncomingRequest,
+  type InventoryNode,
+  openEnum,
+  RequestError,
+  readJson,
+  validEntries,
+  z,
+} from '@tserf/agent/plugin';
+import {
+  entryLimit,
+  type Ledger,
+  type LedgerData,
+  ledgerSchema,
+  withoutFuture,
+} from '../alerts/ledger.js';
 import { byTurn, fitnesses, type Peer } from './turns.js';
 
 const stateSchema = z.object({

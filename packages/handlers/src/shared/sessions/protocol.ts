@@ -1,7 +1,7 @@
 // A session is work that one signed command starts on a node, such as `tserf exec`. The CLI polls
 // it until it has finished.
 
-import { z, openEnum } from '@tserf/agent/plugin';
+import { openEnum, z } from '@tserf/agent/plugin';
 
 /** Starts, reads or stops a session. Polls may be lost or duplicated. */
 export const pollSchema = z.object({

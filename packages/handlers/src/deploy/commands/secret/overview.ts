@@ -42,7 +42,8 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
     throw new CommandError(`no node has an app '${app}'${didYouMean(app, known)}`);
   }
   const erring = unreachable.find(({ isIncompatible }) => isIncompatible);
-  if (erring !== undefined) throw new CommandError(showValue(`${erring.name} says: ${erring.reason}`));
+  if (erring !== undefined)
+    throw new CommandError(showValue(`${erring.name} says: ${erring.reason}`));
   const silent = absent.flatMap(({ name, isAlive }) => (isAlive ? name : []));
   const offline = absent.flatMap(({ name, isAlive }) => (isAlive ? [] : name));
   const isReleased = releases.some(({ version }) => version !== undefined);
