@@ -79,7 +79,7 @@ function overheard(query: string) {
   const texts = nat.recorded.streams.map((pieces) => `${Buffer.concat(pieces)}`);
   return texts
     .filter((text) => text.includes(`/member/${query}`))
-    .flatMap((text) => /\n(\{.*"protocol":1.*\})\n/.exec(text)?.[1] ?? [])
+    .flatMap((text) => /\{\}\n(\{.*\})\n/.exec(text)?.[1] ?? [])
     .map((input) => JSON.parse(input));
 }
 
