@@ -272,5 +272,6 @@ export function command(
   { signer = ada, atMs = Date.now(), forMs = hour, allowDowntime = false }: CommandOptions = {},
 ): string {
   const action = verb === 'retire' ? 'retire' : 'maintenance';
-  return signer.sign({ action, resource: node, verb, atMs, untilMs: atMs + forMs, allowDowntime });
+  const untilMs = verb === 'start' ? atMs + forMs : undefined;
+  return signer.sign({ action, resource: node, verb, atMs, untilMs, allowDowntime });
 }

@@ -26,7 +26,8 @@ export async function submitMaintenance(
     const checked = await check({ node, verb, allowDowntime }, undefined as never);
     if (checked.status !== 'ready') return checked;
     const atMs = Math.max(Math.floor(epochMs + clock.nowMs), checked.afterMs + 1);
-    const fields = { id: clock.newId(), verb, atMs, untilMs: atMs + forMs, allowDowntime };
+    const untilMs = verb === 'start' ? atMs + forMs : undefined;
+    const fields = { id: clock.newId(), verb, atMs, untilMs, allowDowntime };
     text = ada.sign({ action: actionOf({ verb }), resource: node, ...fields });
     if (!allowDowntime && via.member(node)?.status === 'alive')
       monitor.guardedCommands.set(text, { agent, sinceMs: clock.nowMs });
