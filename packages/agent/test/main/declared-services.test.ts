@@ -12,7 +12,6 @@ import { registerPlugin } from '../../src/plugins/load-plugin.js';
 import { TestCluster, TestHandler } from '../../src/testing/index.js';
 import { eventually } from '../running.js';
 
-const protocol = 1;
 const emptyShop = [{ name: 'shop', condition: 'empty', isDrained: true }] as const;
 const holder = { id: 'x', coordinator: 'web', description: '', sinceMs: 0, isPreemptible: false };
 
@@ -128,7 +127,7 @@ test('a reload that restarts the plugin keeps the tag, and one that removes it d
 /** Leases the local node, and returns what the plugin then sees. */
 async function leaseSelf({ ask, self, services, leases }: HandlerContext) {
   const { survey, acquire } = leaseProtocol.queries;
-  const subject = { protocol, keys: ['shop'], services: ['shop'] } as const;
+  const subject = { keys: ['shop'], services: ['shop'] } as const;
   const options = { nodes: [self.name], timeoutMs: 30_000 };
   await services.declare(emptyShop);
   for await (const surveyed of ask(survey, subject, options)) {
@@ -174,13 +173,13 @@ test('an agent without plugins grants leases to other members', async () => {
   await using cluster = await TestCluster.start(plugin, { nodes });
   const lb = cluster.node('lb');
   const { survey, acquire, release } = leaseProtocol.queries;
-  const subject = { protocol, keys: ['shop'], services: ['shop'] } as const;
+  const subject = { keys: ['shop'], services: ['shop'] } as const;
   const options = { nodes: ['web'], timeoutMs: 30_000 };
 
   const [surveyed] = await lb.ask(survey, subject, options);
   const token = surveyed?.status === 'ok' ? surveyed.output.offer : '';
   const [acquired] = await lb.ask(acquire, { ...subject, token, holder }, options);
-  const [released] = await lb.ask(release, { protocol, token }, options);
+  const [released] = await lb.ask(release, { token }, options);
 
   expect(acquired).toMatchObject({ output: { status: 'granted', services: [] } });
   expect(released).toMatchObject({ status: 'ok', output: null });

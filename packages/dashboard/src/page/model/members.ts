@@ -87,6 +87,7 @@ function conditionOf(
   { state }: Node,
   { instances, troubles, releases }: Pick<Member, 'instances' | 'troubles' | 'releases'>,
 ): Condition {
+  if (state === 'unknown') return 'problem';
   if (state !== 'alive') return state ?? 'removed';
   if (troubles.length > 0) return 'problem';
   if (releases.some(({ here }) => here.state === 'changing')) return 'updating';
