@@ -22,11 +22,14 @@ test.for([
   ['plan.pauseMs', { plan: { canary: 1, pauseMs: 5 } }, { plan: { canary: 1 } }],
   ['plan.batch', { plan: { batch: 'auto' } }, { plan: { batch: '1' } }],
   ['before.0.except', { before: [{ except: 'a' }] }, { before: [{}] }],
-] as const)('a node that has not read %s refuses, and names its version', ([path, fields, read]) => {
-  expect(refusal(fields, read)).toMatch(
-    new RegExp(`^web-1 runs tserf \\d\\S+, and does not support '${path}', which the command`),
-  );
-});
+] as const)(
+  'a node that has not read %s refuses, and names its version',
+  ([path, fields, read]) => {
+    expect(refusal(fields, read)).toMatch(
+      new RegExp(`^web-1 runs tserf \\d\\S+, and does not support '${path}', which the command`),
+    );
+  },
+);
 
 test('a node may add defaults, and ignore what is informational', () => {
   const fields = { plan: { canary: 1 }, info: { commit: 'abc' } };
