@@ -42,6 +42,7 @@ const fileSchema = z.object({
 
 type SavedHistory = z.output<typeof fileSchema> | undefined;
 
+/** @public Exported for the test of recorded formats. */
 export const checkHistoryFormat: StateFormat<SavedHistory> = {
   version: 1,
   kind: 'cache',

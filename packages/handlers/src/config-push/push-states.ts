@@ -60,6 +60,7 @@ export type Applied = Readonly<z.output<typeof appliedSchema>>;
 export type Journal = Readonly<z.output<typeof journalSchema>>;
 export type PushState = Readonly<z.output<typeof stateSchema>>;
 
+/** @public Exported for the test of recorded formats. */
 export const pushStateFormat: StateFormat<PushState | undefined> = {
   version: 1,
   kind: 'record',

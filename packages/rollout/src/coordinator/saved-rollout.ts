@@ -49,7 +49,11 @@ export type SavedRollout = z.output<typeof savedRolloutSchema>;
 /** The running rollouts, by ID. */
 export type SavedRollouts = StateDirectory<SavedRollout | undefined>;
 
-/** Losing one is like losing the coordinator: its targets return to the desired state. */
+/**
+ * Losing one is like losing the coordinator: its targets return to the desired state.
+ *
+ * @public Exported for the test of recorded formats.
+ */
 export const savedRolloutFormat: StateFormat<SavedRollout | undefined> = {
   version: 1,
   kind: 'cache',

@@ -16,6 +16,7 @@ const recordSchema = z.object({
 
 type MigrationRecord = Readonly<z.output<typeof recordSchema>>;
 
+/** @public Exported for the test of recorded formats. */
 export const migrationsFormat: StateFormat<MigrationRecord> = {
   version: 1,
   kind: 'record',

@@ -5,6 +5,7 @@ import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec
 /** Number of originals retained per resource. */
 const keptLimit = 50;
 
+/** @public Exported for the test of recorded formats. */
 export const originalsFormat = listFormat({ version: 1, kind: 'cache', entry: signedSchema });
 
 /**

@@ -41,6 +41,7 @@ const auditedLimit = 1_000;
  */
 const expiredLimit = 1_000;
 
+/** @public Exported for the test of recorded formats. */
 export const specsFormat = listFormat({
   version: 1,
   kind: 'record',

@@ -10,6 +10,7 @@ import {
 } from '../protocol/history.js';
 import type { MessageReply } from '../protocol/messages.js';
 
+/** @public Exported for the test of recorded formats. */
 export const historyFormat = listFormat({ version: 1, kind: 'cache', entry: historyEntrySchema });
 
 const entriesLimit = 500;

@@ -66,6 +66,7 @@ const recordSchema = z.object({
 
 type TaskRecord = Readonly<z.output<typeof recordSchema>>;
 
+/** @public Exported for the test of recorded formats. */
 export const scheduleFormat = listFormat({ version: 1, kind: 'cache', entry: recordSchema });
 
 interface Entry {

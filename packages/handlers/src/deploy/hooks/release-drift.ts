@@ -10,7 +10,11 @@ import { isShared } from '../app/shared-dirs.js';
  */
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
 
-/** A record, because without this list a repair would undo the build. */
+/**
+ * A record, because without this list a repair would undo the build.
+ *
+ * @public Exported for the test of recorded formats.
+ */
 export const expectedFormat = listFormat({
   version: 1,
   kind: 'record',
