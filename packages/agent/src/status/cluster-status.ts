@@ -97,6 +97,7 @@ interface Node {
   readonly tags: Tags;
   readonly services: readonly LocalService[];
   readonly plugins: readonly string[] | undefined;
+  readonly tserfVersion: string | undefined;
   readonly warnings: readonly NodeWarning[];
   readonly pools: readonly PublishedPool[];
   readonly isEphemeral: boolean;
@@ -149,6 +150,7 @@ function nodesOf(facts: StatusFacts): Node[] {
         services: withDownServices(known?.services ?? [], tags),
         // A live node with a tombstone has come back, and its new entry has not arrived yet.
         plugins: known?.isRemoved ? undefined : known && (known.plugins ?? []),
+        tserfVersion: known?.isRemoved ? undefined : known?.tserfVersion,
         warnings: absence === undefined ? withHungWarning(known?.warnings ?? [], tags) : [],
         pools: known?.pools ?? [],
         isEphemeral,
@@ -180,7 +182,7 @@ function withHungWarning(warnings: readonly NodeWarning[], tags: Tags): readonly
 }
 
 function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
-  const { absence, maintenance } = node;
+  const { absence, maintenance, tserfVersion } = node;
   const state = maintenance ? 'maintenance' : (absence?.cause ?? 'alive');
   return {
     name: node.name,
@@ -189,6 +191,7 @@ function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
     isAlive: absence === undefined,
     isOverdue: state === 'stopped' && absence !== undefined && isOverdue(absence, facts),
     isEphemeral: node.isEphemeral,
+    ...(tserfVersion !== undefined && { tserfVersion }),
     services: node.services.map(({ name }) => name),
     warnings: node.warnings.map(({ name, message }) => ({
       name,

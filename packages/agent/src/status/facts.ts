@@ -38,6 +38,7 @@ export interface StatusMember {
 /** An agent's inventory entry, whether or not the agent is still a member. */
 export interface KnownNode {
   readonly node: string;
+  readonly tserfVersion?: string | undefined;
   readonly services: readonly LocalService[];
   readonly pools?: readonly PublishedPool[] | undefined;
   readonly plugins?: readonly string[];

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberEvent } from '@tserf/core';
+import { tserfVersion } from '@tserf/core/internal';
 import type { Balancer } from '../health/pools/balancers.js';
 import type { Warning } from '../health/protocol.js';
 import type { Agent } from '../node/agent.js';
@@ -158,6 +159,7 @@ export class NodeStatus {
       warnings: () => warnings.published,
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
       self: agent.config.node,
+      tserfVersion: tserfVersion(),
       log: agent.log,
       supervise: agent.supervise,
       clock: realClock,

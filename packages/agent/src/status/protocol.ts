@@ -101,6 +101,11 @@ const nodeSummarySchema = z.object({
   /** Whether the node has been `stopped` for longer than the grace period. */
   isOverdue: z.boolean(),
   isEphemeral: z.boolean(),
+  /**
+   * The version of tserf that the agent runs, or last ran. Omitted for a member without an inventory
+   * entry, such as a Serf agent.
+   */
+  tserfVersion: z.string().optional(),
   services: z.array(z.string()),
   /** Empty unless the node is alive. `sinceMs` is when this agent first saw the warning. */
   warnings: z.array(warningSchema.extend({ sinceMs: time })),

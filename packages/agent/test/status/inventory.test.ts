@@ -31,6 +31,8 @@ class Network {
   readonly agents = new Map<string, TestAgent>();
   readonly statuses = new Map<string, string>();
   readonly warnings: string[] = [];
+  /** The version of the agents that start from now on. */
+  tserfVersion = '1.0.0';
   losesGossip = false;
   transferredEntries = 0;
 
@@ -44,6 +46,7 @@ class Network {
       {
         ...this.#askerOf(self),
         self,
+        tserfVersion: this.tserfVersion,
         log,
         supervise,
         signal: stopping.signal,
@@ -149,6 +152,19 @@ test('every agent learns of a new version, and agents that agree transfer nothin
   network.transferredEntries = 0;
   await network.pass(10 * minuteMs);
   expect(network.transferredEntries).toBe(0);
+});
+
+test('every agent knows which version of tserf each node runs, or last ran', async () => {
+  await network.stop('web-1', 'left');
+  await network.stop('web-2', 'left');
+  network.tserfVersion = '1.1.0';
+  await network.start('web-2', [notes]);
+
+  expect(network.statusOn('monitor').nodes).toMatchObject([
+    { name: 'web-1', isAlive: false, tserfVersion: '1.0.0' },
+    { name: 'monitor', tserfVersion: '1.0.0' },
+    { name: 'web-2', tserfVersion: '1.1.0' },
+  ]);
 });
 
 test('an entry that is too large for gossip spreads just as fast', async () => {

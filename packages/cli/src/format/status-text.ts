@@ -103,6 +103,7 @@ export function statusLines(
       ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
     ],
     warningLines(status).flatMap((line) => paragraph(line, 'yellow')),
+    mixedVersionLines(status).flatMap((line) => paragraph(line, 'cyan')),
     rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
     silent.length > 0 ? paragraph(silenceNote, 'dim') : [],
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
@@ -205,6 +206,22 @@ function warningLines({ services, nodes }: ClusterStatus): string[] {
     ...ofNodes.slice(0, nodeLimit),
     ...(unlisted > 0 ? [`and ${unlisted} more: tserf uptime`] : []),
   ];
+}
+
+/** Lists the nodes of each version of tserf, unless they all have the same one. */
+function mixedVersionLines({ nodes }: ClusterStatus): string[] {
+  const namesByVersion = new Map<string, string[]>();
+  for (const { name, isAlive, tserfVersion } of nodes) {
+    if (tserfVersion === undefined) continue;
+    const names = namesByVersion.get(tserfVersion) ?? [];
+    names.push(isAlive ? name : `${name} (offline)`);
+    namesByVersion.set(tserfVersion, names);
+  }
+  if (namesByVersion.size < 2) return [];
+  const lines = [...namesByVersion]
+    .sort(([a], [b]) => b.localeCompare(a, 'en', { numeric: true }))
+    .map(([version, names]) => `${version} on ${shortList(names, nodeLimit)}`);
+  return ['The nodes run different versions of tserf:', ...firstItems(lines, nodeLimit)];
 }
 
 function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: number): Row {

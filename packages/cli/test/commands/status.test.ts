@@ -63,6 +63,29 @@ test('a healthy cluster shows one line per service, and exits with 0', async () 
   });
 });
 
+test('different versions of tserf are listed, newest first, and are not a problem', async () => {
+  const withTserf = (...versions: string[]) =>
+    versions.map((tserfVersion, index) => ({ ...web(`web-${index + 1}`), tserfVersion }));
+  const mixed = withTserf('0.9.1', '0.10.0', '0.9.1');
+  const status = (inventory: KnownNode[], ...flags: string[]) =>
+    run(['status', ...flags], agentWith({ inventory }));
+
+  expect((await status([...withTserf('0.9.1', '0.9.1'), db])).stdout).not.toContain('tserf');
+  expect(await status(mixed)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining(
+      'The nodes run different versions of tserf:\n0.10.0 on web-2\n0.9.1 on web-1, web-3\n',
+    ),
+  });
+  expect((await status([...mixed, { ...db, tserfVersion: '0.8.0', absence }])).stdout).toContain(
+    '0.8.0 on db-1 (offline)',
+  );
+  expect(JSON.parse((await status(mixed, '-format=json')).stdout).nodes[1]).toMatchObject({
+    name: 'web-2',
+    tserf_version: '0.10.0',
+  });
+});
+
 test('services come first, then nodes with a suggested command, then rollouts', async () => {
   const { code, stdout } = await run(['status'], troubled());
 

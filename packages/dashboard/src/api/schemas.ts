@@ -72,6 +72,9 @@ export const nodeSchema = z.object({
     'Whether the node has been `stopped` for longer than the grace period.',
   ),
   maintenance: nodeSummary.maintenance,
+  tserfVersion: nodeSummary.tserfVersion.describe(
+    'The version of tserf that the node runs, or last ran, if known.',
+  ),
   since: time.optional().describe('When the node came up or went down, if known.'),
   tags: z.record(z.string(), z.string()),
   coordinate: z

@@ -20,6 +20,7 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
    */
   readonly leaving: AbortSignal;
   readonly supervise: Supervise;
+  readonly tserfVersion: string;
   config(): StatusConfig;
   records(): readonly NodeRecord[];
   /** The names of the plugins that are active on this node. */
@@ -211,6 +212,7 @@ export class Inventory {
       .slice(0, pluginLimits.count);
     const pools = this.#ownPools(before?.pools ?? []);
     const content = {
+      tserfVersion: host.tserfVersion,
       isEphemeral: host.config().isEphemeral,
       isRemoved: false,
       warnings: host.warnings(),

@@ -25,10 +25,16 @@ export const warningLimit = 32;
 /** The number of hashes in a digest. */
 export const bucketCount = 64;
 
+const versionSchema = z
+  .string()
+  .max(versionLimit)
+  .refine((version) => printable(version) === version);
+
 const entrySchema = z.object({
   node: z.string().min(1).max(512),
   /** Of two entries for a node, the one with the higher revision wins. */
   revision: z.int().positive(),
+  tserfVersion: versionSchema.optional(),
   isEphemeral: z.boolean(),
   /** Makes the entry a tombstone. */
   isRemoved: z.boolean(),
@@ -50,11 +56,7 @@ const entrySchema = z.object({
         settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
-        version: z
-          .string()
-          .max(versionLimit)
-          .refine((version) => printable(version) === version)
-          .optional(),
+        version: versionSchema.optional(),
       }),
     )
     .max(serviceLimit)

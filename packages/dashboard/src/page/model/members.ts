@@ -61,6 +61,11 @@ export const failed = computed(() =>
     .sort((a, b) => (b.since ?? 0) - (a.since ?? 0)),
 );
 
+/** Whether the nodes that are alive or expected back run more than one version of tserf. */
+export const hasMixedVersions = computed(
+  () => new Set(members.value.flatMap(({ tserfVersion }) => tserfVersion ?? [])).size > 1,
+);
+
 export const namesOf = (all: readonly { readonly name: string }[]) => all.map(({ name }) => name);
 
 function memberOf(node: Node): Member {

@@ -184,6 +184,7 @@ function About({ member }: { member: Member }) {
             ))}
           </Fact>
         )}
+        {member.tserfVersion && <Fact name="Agent">tserf {member.tserfVersion}</Fact>}
         {maintenance && <Fact name="Maintenance">started by {maintenance.by}</Fact>}
         {releases.map(({ resource, here: { version, state, desired, problem } }) => (
           <Fact key={keyOf(resource)} name={capitalize(resource.kind.noun)}>

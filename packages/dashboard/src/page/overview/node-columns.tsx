@@ -1,7 +1,7 @@
 import { services } from '../agent/state.js';
 import { count, usageText } from '../format/words.js';
 import { urgency } from '../model/marks.js';
-import { type Member, members, servicesText } from '../model/members.js';
+import { hasMixedVersions, type Member, members, servicesText } from '../model/members.js';
 import { instanceLooks } from '../model/services.js';
 import { roleKey, siteKey, tagOf } from '../model/tags.js';
 import { type Column, dash } from '../parts/member-table.js';
@@ -17,6 +17,7 @@ export function nodeColumns(): readonly Column[] {
     role !== undefined && textColumn('role', 'Role', (member) => tagOf(member, role) ?? ''),
     site !== undefined && textColumn('site', 'Site', (member) => tagOf(member, site) ?? ''),
     services.value.length > 0 && textColumn('runs', 'Services', servicesText),
+    hasMixedVersions.value && textColumn('tserf', 'tserf', (member) => member.tserfVersion ?? ''),
     health,
     isReported('load') && load,
     isReported('memory') && usageColumn('memory', 'Memory'),

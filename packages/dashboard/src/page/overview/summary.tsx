@@ -3,7 +3,7 @@ import { headline, services } from '../agent/state.js';
 import { linkToService } from '../browser/route.js';
 import { capitalize, share } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
-import { members } from '../model/members.js';
+import { hasMixedVersions, members } from '../model/members.js';
 import { Banner } from '../parts/banner.js';
 import { Downtime } from '../service/causes.js';
 
@@ -36,6 +36,7 @@ function Impact() {
           isEveryServiceServed() &&
           'Every service is still serving. '}
         {nodesText()}
+        {hasMixedVersions.value && ' The nodes run different versions of tserf.'}
       </>
     );
   return (

@@ -355,6 +355,7 @@ function stateOf(summary: NodeSummary | undefined) {
     state: summary?.state,
     isOverdue: summary?.isOverdue ?? false,
     maintenance: summary?.maintenance,
+    tserfVersion: summary?.tserfVersion,
   };
 }
 

@@ -25,6 +25,7 @@ export class AgentInventory {
       {
         ...this.#asker(),
         self: machine.name,
+        tserfVersion: '1.0.0',
         clock: agent.localClock,
         log: (_level, text) => machine.world.tell(`${machine.name} ${text}`),
         signal,
