@@ -89,7 +89,7 @@ async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
 const runs = () => readFileSync(join(appDir, 'current', 'version'), 'utf8');
 const releases = () => readdirSync(join(appDir, 'releases')).sort();
 
-test('runs its hooks in the release directory: `before` once, `after` every time', async () => {
+test('runs its hooks in the release directory: `before` unless it is undoing a change', async () => {
   const log = join(root, 'log');
   const show = (hook: string) =>
     `echo "${hook} $DEPLOY_APP $DEPLOY_VERSION $(cat version)/$(cat ../../current/version)" >> ${log}`;
@@ -100,16 +100,43 @@ test('runs its hooks in the release directory: `before` once, `after` every time
   await deploy(resource, one);
   await resource.prune([one]);
   await deploy(resource, two);
-  await resource.activate(one, context);
-  await resource.start(one, context);
+  await resource.prune([two]);
+  await deploy(resource, one);
+  await deploy(resource, one);
+  await resource.activate(two, { ...context, isRollingBack: true });
+  await resource.start(two, context);
 
   expect(readFileSync(log, 'utf8').trim().split('\n')).toEqual([
     'before shop 1 1/',
     'after shop 1 1/1',
     'before shop 2 2/1',
     'after shop 2 2/2',
+    'before shop 1 1/2',
     'after shop 1 1/1',
+    'after shop 1 1/1',
+    'after shop 2 2/2',
   ]);
+});
+
+test.for([
+  ['leaves a healthy app alone', 'false', ''],
+  ['restarts an app that it has stopped', 'rm ../../up; false', '2\n'],
+])('a `before` that fails for a kept release %s', async ([, before, started]) => {
+  const [one, two] = [specFor('1'), specFor('2')];
+  const options = {
+    after: 'touch ../../up; echo $DEPLOY_VERSION >> ../../log',
+    health: { command: 'test -e ../../up' },
+  };
+  await deployHealthy(open(options), one, two);
+  writeFileSync(join(appDir, 'log'), '');
+  const resource = open({ ...options, before });
+
+  await expect(deploy(resource, one)).rejects.toThrow("the hook 'before' failed");
+  await resource.activate(two, { ...context, isRollingBack: true });
+  await resource.start(two, context);
+
+  expect(runs()).toBe('2');
+  expect(readFileSync(join(appDir, 'log'), 'utf8')).toBe(started);
 });
 
 test('the error for a failing hook shows its name and output, but not its command', async () => {

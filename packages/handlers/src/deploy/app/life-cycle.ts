@@ -64,6 +64,8 @@ export class App implements Resource {
    * and uses this to avoid repeating the work.
    */
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
+  /** Set from a failure of the `before` hook until its rollback, which then has nothing to restart. */
+  #isUnswitched = false;
 
   constructor(context: AppContext, entry: Layer, parts: AppParts) {
     this.#location = locationOf(entry);
@@ -150,6 +152,7 @@ export class App implements Resource {
   async activate(spec: AcceptedSpec | undefined, context: StepContext): Promise<void> {
     const prepared = this.#prepared;
     this.#prepared = undefined;
+    this.#isUnswitched &&= context.isRollingBack === true;
     if (context.toPort !== undefined) return this.#switchTo(context.toPort, context);
     if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
 
@@ -168,6 +171,10 @@ export class App implements Resource {
   }
 
   async start(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
+    const isUnswitched = this.#isUnswitched;
+    this.#isUnswitched = false;
+    // The hook may have stopped the app before it failed.
+    if (isUnswitched && (await this.#passesCheck(step))) return;
     const settings = await (spec === undefined
       ? this.#state.runningSettings()
       : this.#state.settingsOf(spec));
@@ -419,11 +426,32 @@ export class App implements Resource {
     this.#prepared = undefined;
     if (step.isRollingBack) return this.#touch(settings, Date.now(), step);
     const state = this.#list.find(settings)?.state;
-    if (state === 'prepared')
-      await this.#runtimeAt(settings.location).beforeFirstStart?.(settings, step);
+    if (state === 'prepared' || !(await this.#state.isCurrent(settings)))
+      await this.#beforeSwitch(settings, step);
     if (state !== 'good') await this.#list.put(settings, 'tried');
     if (state !== 'prepared')
       await this.#touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
+  }
+
+  async #beforeSwitch(settings: Settings, step: StepContext): Promise<void> {
+    try {
+      await this.#runtimeAt(settings.location).beforeSwitch?.(settings, step);
+    } catch (error) {
+      // If the versions overlap, the rollback doesn't restart the app in any case.
+      this.#isUnswitched = step.toPort === undefined;
+      throw error;
+    }
+  }
+
+  /** False if the app has no health check. */
+  async #passesCheck({ signal }: StepContext): Promise<boolean> {
+    try {
+      const { health } = this;
+      await health?.check(signal);
+      return health !== undefined;
+    } catch {
+      return false;
+    }
   }
 
   async #switchTo(port: number, step: StepContext): Promise<void> {

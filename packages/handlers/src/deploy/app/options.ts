@@ -167,7 +167,7 @@ const appFieldsSchema = z.strictObject({
       "Directories of files with hashed names, such as `[public/assets]`. The previous release's files stay available in them, for pages that are still open. Only for apps that tserf runs.",
     ),
   before: commandSchema.describe(
-    'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the host with `DEPLOY_IMAGE` set. In that case it does not receive `env` or secrets, and neither do `after`, `health` and `log`.',
+    'A command that runs on each node after it is drained and before it switches to another release, even a kept one, but not when a failed change is undone. If it fails, the node keeps its release. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the host with `DEPLOY_IMAGE` set. In that case it does not receive `env` or secrets, and neither do `after`, `health` and `log`.',
   ),
   after: commandSchema.describe(
     'A command that runs after each switch, including a rollback. With `dir`, it restarts or reloads the app. Only for apps with `dir` or `image`.',

@@ -46,7 +46,7 @@ export interface Runtime {
   migrate(command: string, settings: Settings, step: StepContext): Promise<void>;
 
   /** Runs the `before` hook. */
-  beforeFirstStart?(settings: Settings, step: StepContext): Promise<void>;
+  beforeSwitch?(settings: Settings, step: StepContext): Promise<void>;
   /** Sets the modification time of a release's files, including those that its build made. */
   touch?(release: Release, modifiedMs: number, signal: AbortSignal): Promise<void>;
   /** Chooses what the next `start` runs. */

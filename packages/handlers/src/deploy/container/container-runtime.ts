@@ -114,7 +114,7 @@ export class ContainerRuntime implements Runtime {
     await this.#context.masking.masked(runMigration(this.#docker, command, release, signal));
   }
 
-  beforeFirstStart(settings: Settings, step: StepContext): Promise<void> {
+  beforeSwitch(settings: Settings, step: StepContext): Promise<void> {
     return this.#runHook('before', settings, step);
   }
 

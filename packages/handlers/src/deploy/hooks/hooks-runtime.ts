@@ -176,7 +176,7 @@ export class HooksRuntime implements Runtime {
     return this.#runInRelease({ name: 'migrate', command }, settings, step);
   }
 
-  async beforeFirstStart(settings: Settings, step: StepContext): Promise<void> {
+  async beforeSwitch(settings: Settings, step: StepContext): Promise<void> {
     const command = this.#context.options.before;
     if (command === undefined) return;
     await this.#linkShared(settings, step);
