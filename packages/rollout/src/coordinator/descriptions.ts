@@ -155,6 +155,14 @@ export function failureOf(
   });
   const route = pool === undefined ? '' : ` through ${printable(pool)}`;
   const problem = `${name} is the last node that serves ${node?.service}${route} (${describeOtherNodes(others)})`;
+  // Allowing downtime would only bring down the last node as well.
+  const broken = roster
+    .inState('failed', 'unhealthy')
+    .find((other) => ['down', 'rejected', 'gone'].includes(other.availability(node?.service) ?? ''));
+  if (broken !== undefined) {
+    const reason = `${problem}, and the change has failed on ${broken.name}: ${broken.progress?.reason}`;
+    return new RolloutError('failed', code, reason);
+  }
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0

@@ -22,7 +22,7 @@ import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
 import { notResponding } from './classify.js';
-import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
+import { isChanging, type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { retryMs, StepDriver } from './step-driver.js';
 import { type EndedStep, pluginSilenceMs, type StepReply } from './step-machine.js';
@@ -225,7 +225,8 @@ export class Participant implements PlanNode {
     const { host } = this.#context;
     const silentMs = host.nowMs() - this.#lastHeardMs;
     const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
-    if (status === 'failed') return true;
+    // A step may restart the agent without a leave, and on a busy machine, gossip gives up first.
+    if (status === 'failed' && !isChanging(this)) return true;
     // Wait longer for a node that is changing or has changed, since that may restart the agent,
     // which then leaves the cluster temporarily.
     const mayReturn = status === 'alive' || this.state === 'applying' || this.#hasChanged;
@@ -471,7 +472,7 @@ export class Participant implements PlanNode {
       case 'lost':
         if (step === 'revert') return this.#abandonRevert('it stopped responding');
         if (!end.wasStarted || step === 'prepare') return this.skip();
-        // A rollback tolerates failures, but must not go on to bring down one node after another.
+        // `decideUpdate` stops a rollback for a node that is gone, but not for a silent plugin.
         if (step === 'apply' && this.#context.spec.isRollback) {
           const reason = `${this.name} stopped responding during the change`;
           this.#context.interrupt(new RolloutError('failed', 'node-failed', reason));

@@ -130,7 +130,9 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const lapsed = nodes.filter(hasLapsed);
   if (lapsed.length > 0) return act('blame', lapsed);
   const failed = inState(nodes, 'failed', 'unhealthy', 'reverting');
-  const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
+  // A rollback tolerates failures, but must not go on to bring down one node after another.
+  const isFatal = (node: PlanNode) => node.isCanary || (limits.isRollback && isIn(node, 'gone'));
+  const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find(isFatal);
   if (fatal !== undefined) return { type: 'fail', code: 'node-failed', node: fatal.name };
   const refusing = limits.allowRejections ? [] : nodes.filter((node) => node.isRefusing);
   if (failed.length + refusing.length > limits.maxFailures)

@@ -78,6 +78,19 @@ describe('with one of two servers unavailable', () => {
     },
   );
 
+  test('-allow-downtime is not suggested if the change has brought down the other nodes', async () => {
+    const { world, web, begin, versions } = await runningCluster(2);
+    const rollout = begin('shop', '2', { plan: { canary: 0, maxFailures: 1 } });
+    await world.until(() => versions()[0] === '2');
+    web[0].crash();
+
+    const { end } = await world.finish(rollout);
+
+    expect(end?.code).toBe('last-serving-node');
+    expect(end?.reason).toContain('web-1: it stopped responding during the change');
+    expect(end?.reason).not.toContain('-allow-downtime');
+  });
+
   test('-allow-downtime takes down the last serving node', async () => {
     const { web, deploy, versions } = await runningCluster(2);
     web[1].isDrained = true;

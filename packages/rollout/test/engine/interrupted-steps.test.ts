@@ -43,6 +43,17 @@ test.for([
   },
 );
 
+test('a step outlasts a restart of the agent that is slow enough to be declared a failure', async () => {
+  const { world, web, begin, versions } = await runningCluster(3);
+  Object.assign(web[0].service(), { restartsAgent: true, abruptRestartMs: 20 * second });
+
+  const rollout = begin('shop', '2');
+  await world.until(() => web[1].missing.get(web[0]) === 'failed');
+
+  expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
 test.for(['prepare', 'activate', 'start'] as const)(
   'a command of %s that is killed just before the agent runs again',
   async (phase) => {

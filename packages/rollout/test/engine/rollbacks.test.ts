@@ -229,6 +229,19 @@ describe('a rollback that is under way', () => {
     expect(versions().slice(1)).toEqual(['2', '2']);
   });
 
+  test('stops when a node disappears after its step', async () => {
+    const { world, web, client, deploy } = await runningCluster(4);
+    await deploy('2');
+    const rollout = await world.finish(client.rollback('shop', '1'));
+    await world.until(() => web[2].service().started.at(-1) === '1');
+    web[0].crash();
+
+    const { end } = await world.finish(client.follow(rollout));
+
+    expect(end).toMatchObject({ result: 'failed', code: 'node-failed' });
+    expect(end?.reason).toContain('web-1: disappeared after its switch');
+  });
+
   test.for(['cancel', 'unlock'] as const)('says what the nodes will run after %s', async (verb) => {
     const { world, clock, client, rollout, versions, results } = await underWay();
 

@@ -58,6 +58,8 @@ export class Service {
   hasBrokenStart = false;
   /** Whether the start command restarts the agent, as `tserf unit restart tserf` does. */
   restartsAgent = false;
+  /** If set, the agent doesn't leave before that restart, and is down for this long. */
+  abruptRestartMs: number | undefined;
   /** The plugins whose last activation has not been followed by a complete start command. */
   readonly unstarted = new Set<PluginName>();
   isChangedByHand = false;
@@ -216,7 +218,8 @@ export class Service {
         if (this.restartsAgent) {
           restartMarkers.add(marker);
           this.unstarted.delete(plugin);
-          machine.shutDown(second);
+          if (this.abruptRestartMs === undefined) machine.shutDown(second);
+          else machine.crash(this.abruptRestartMs);
         }
         const hangs = spec !== undefined && spec.version === this.hangsOn;
         await abortable(signal, () => agent.pause(hangs ? 5 * minute : startMs));
