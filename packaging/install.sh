@@ -67,16 +67,39 @@ download_verified() {
   grep -qxF "$checksum" "$work_dir/SHA256SUMS" || fail "$1 does not match the signed SHA256SUMS"
 }
 
+# Usage: check_upgrade DIR, which has the unpacked files of the new version
+check_upgrade() {
+  chmod 755 "$work_dir"
+  "$1/upgrade.sh" check || fail 'nothing was installed'
+}
+
+# Unlike dpkg, rpm neither restores the old files nor fails if one of the package's scripts does.
+install_rpm() {
+  if [ -d /usr/lib/tserf ]; then
+    rpm2archive - <"$1" | tar -xz -C "$work_dir"
+    check_upgrade "$work_dir/usr/lib/tserf"
+    rpm -U --replacepkgs --oldpackage "$1"
+    /usr/lib/tserf/upgrade.sh wait
+  else
+    rpm -U --replacepkgs "$1"
+  fi
+}
+
 install_archive() {
   tar -xzf "$1" -C "$work_dir"
   "$work_dir/tserf/tserf" version >/dev/null || fail 'the bundled Node.js does not run here; it needs glibc 2.28 or later'
+  previous=
+  if [ -d /usr/lib/tserf ]; then
+    previous=installed
+    check_upgrade "$work_dir/tserf"
+  fi
   rm -rf /usr/lib/tserf
   mv "$work_dir/tserf" /usr/lib/
   systemd_dir=/usr/lib/tserf/node_modules/tserf/systemd
   ln -sf ../lib/tserf/tserf /usr/bin/tserf
   ln -sf $systemd_dir/tserf-control /usr/sbin/tserf-control
   [ ! -d /etc/systemd ] || cp -R $systemd_dir/*.service $systemd_dir/*.d $systemd_dir/*.socket /etc/systemd/system/
-  /usr/lib/tserf/setup.sh configure
+  /usr/lib/tserf/setup.sh configure "$previous"
 }
 
 install_package() {
@@ -94,7 +117,7 @@ install_package() {
   download_verified "$file"
   case $format in
     deb) dpkg -i "$work_dir/$file" ;;
-    rpm) rpm -U --replacepkgs "$work_dir/$file" ;;
+    rpm) install_rpm "$work_dir/$file" ;;
     tar.gz) install_archive "$work_dir/$file" ;;
   esac
   echo 'tserf is installed. Run "tserf init" on the first server of a cluster: it prints the command for the others.'

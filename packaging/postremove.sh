@@ -1,5 +1,12 @@
 #!/bin/sh
 set -e
+# During an upgrade, dpkg runs this after it has unpacked the new files, while it can still restore the old ones. It does
+# that if both the old package's "upgrade" and then the new one's "failed-upgrade" fail, so only the latter explains why.
+case "$1" in
+  upgrade) exec /usr/lib/tserf/upgrade.sh check 2>/dev/null ;;
+  failed-upgrade) exec /usr/lib/tserf/upgrade.sh check ;;
+  abort-upgrade) exit 0 ;;
+esac
 # Keep the system users, which may still own files, and each app's data. Its other directories contain secrets.
 if [ "$1" = purge ]; then
   rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf /var/lib/tserf-caddy

@@ -3,6 +3,9 @@
 # versions.
 set -e
 
+# dpkg has refused an upgrade and restored the old files, whose agent is still running.
+[ "$1" != abort-upgrade ] || exit 0
+
 getent passwd tserf >/dev/null ||
   useradd --system --user-group --home-dir /var/lib/tserf --no-create-home --shell /usr/sbin/nologin tserf
 install -d -m 750 -g tserf /etc/tserf
@@ -20,8 +23,15 @@ install -d -m 755 /etc/tserf-control /var/lib/tserf-apps
 rm -f /etc/tserf-control/setup-package
 
 command -v systemctl >/dev/null || exit 0
+case "$1 ${2-}" in 'configure ' | '1 ') is_first=yes ;; *) is_first= ;; esac
 # An administrator may have masked the service.
-case "$1 ${2-}" in 'configure ' | '1 ') systemctl enable tserf || true ;; esac
+[ -z "$is_first" ] || systemctl enable tserf || true
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+if [ -z "$is_first" ] && ! /usr/lib/tserf/upgrade.sh check; then
+  echo 'The new files are in place, so the agent will fail at its next start. Correct the configuration and install this package again, or install the previous one.' >&2
+  exit 1
+fi
 if systemctl is-enabled --quiet tserf; then systemctl restart tserf; else systemctl try-restart tserf; fi
+# A new server may need its configuration before the agent can start, for example if its port is taken.
+/usr/lib/tserf/upgrade.sh wait || [ -n "$is_first" ]

@@ -43,7 +43,7 @@ test('a package that the release key has not signed is not installed', async () 
 test('a new server runs an agent that other machines cannot reach', async () => {
   inside(one, install);
 
-  await eventually(() => expect(membersOf(one)).toEqual([`${one} alive`]), { withinMs: 30_000 });
+  expect(membersOf(one)).toEqual([`${one} alive`]);
   expect(inside(one, 'tserf members')).toContain('127.0.0.1:7946');
   expect(inside(one, 'systemctl is-enabled tserf')).toBe('enabled');
 });
@@ -223,10 +223,26 @@ test('an upgrade is invisible to other members, and keeps the configuration', as
 
   inside(other, 'sh /usr/lib/tserf/install.sh');
 
-  // The new process sets its name shortly after starting.
-  await eventually(() => expect(process()).not.toBe(processBefore), { withinMs: 30_000 });
+  expect(process()).not.toBe(processBefore);
+  expect(membersOf(other)).toContain(`${other} alive`);
   await eventually(() => expect(membersOf(other)).toEqual(both), { withinMs: 30_000 });
   expect(events()).toBe(eventsBefore);
+});
+
+test('an upgrade checks the configuration as the user tserf, and changes nothing if it is invalid', () => {
+  const state = 'pidof tserf; stat -c %i /usr/lib/tserf/node; dpkg-query -s tserf | grep ^Status';
+  const before = inside(other, state);
+  inside(
+    other,
+    `echo 'throw new Error("loaded by " + process.getBuiltinModule("os").userInfo().username)' > /etc/tserf/broken.mjs
+    echo 'handlers: [{ use: ./broken.mjs }]' > /etc/tserf/broken.yaml`,
+  );
+  onTestFinished(() => void inside(other, 'rm /etc/tserf/broken.*'));
+
+  const output = failureOf(other, `dpkg -i /dist/tserf-${process.arch}.deb`);
+
+  expect(output).toMatch(/rejects the configuration.*loaded by tserf/s);
+  expect(inside(other, state)).toBe(before);
 });
 
 test('purge leaves the cluster and deletes all files', async () => {

@@ -38,8 +38,10 @@ handlers:
       apps:
         tserf:
           dir: ${releasesDir}
-          before: ./tserf config check ${systemConfigDir} # checks that the new version starts on this node
-          after: tserf unit restart tserf
+          # Refuses a version that rejects this node's configuration.
+          before: ./tserf config check ${systemConfigDir}
+          # Checks again, because "before" runs neither for a restart nor when a change is undone.
+          after: ./tserf config check ${systemConfigDir} && tserf unit restart tserf
           health:
             command: ${health}
             timeout: 20s

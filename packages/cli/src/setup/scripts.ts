@@ -63,10 +63,19 @@ dir=$(mktemp -d /var/tmp/tserf-setup.XXXXXX)
 trap 'rm -rf "$dir"' EXIT
 trap 'exit 1' HUP PIPE TERM
 # With its output in a file, the package manager survives the loss of the connection.
-logged() { "$@" </dev/null >"$dir/log" 2>&1 9<&- || { tail "$dir/log"; return 1; }; }
+logged() { "$@" </dev/null >"$dir/log" 2>&1 9<&- || { tail -n 20 "$dir/log"; return 1; }; }
 apt_install() {
   [ -z "$(ls /var/lib/dpkg/updates)" ] || logged dpkg --force-confold --configure -a || true
   logged apt-get install -qy --no-remove -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold "$@"
+}
+# Unlike dpkg, rpm cannot restore the old files if the new version rejects the configuration.
+check_rpm() {
+  # /var/tmp may be mounted with noexec.
+  unpacked=$(mktemp -d /usr/lib/tserf.XXXXXX)
+  trap 'rm -rf "$dir" "$unpacked"' EXIT
+  chmod 755 "$unpacked"
+  rpm2archive - <"$1" | tar -xz -C "$unpacked"
+  logged "$unpacked/usr/lib/tserf/upgrade.sh" check
 }
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
 
@@ -76,10 +85,10 @@ if [ -n "$hash" ]; then
   cat >"$file"
   echo "$hash  $file" | sha256sum --check --quiet
   say progress installing tserf
-  rm -f ${records.package}
   if [ "$format" = deb ]; then
     apt_install --reinstall --allow-downgrades --no-install-recommends "$file"
   else
+    [ ! -d /usr/lib/tserf ] || check_rpm "$file"
     logged rpm -U --force "$file"
   fi
   echo "$hash" >${records.package}
