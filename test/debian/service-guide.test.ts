@@ -131,7 +131,8 @@ END
   });
 
   test('the agents replace their own executable and configuration, but nothing that root runs', async () => {
-    const [prepare = '', deploy = '', push = ''] = serviceGuide('Change all nodes');
+    const [prepare = '', push = ''] = serviceGuide('Change all nodes');
+    const [deploy = ''] = serviceGuide('Upgrade with a deploy', 'upgrading.md');
     // These servers have no sshd, so each sets itself up through a stand-in for ssh.
     onBoth(`mkdir /root/bin; echo 'for last; do :; done; exec sh -c "$last"' > /root/bin/ssh
       chmod +x /root/bin/ssh; export PATH=/root/bin:$PATH TSERF_RPC_ADDR=ssh://self

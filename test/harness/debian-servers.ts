@@ -86,9 +86,9 @@ export function sendToRootScript(server: string, request: string): string {
   return docker('exec', '--user=tserf', server, '/usr/lib/tserf/node', '--eval', client, request);
 }
 
-/** Returns the shell blocks in a section of docs/guides/service.md. */
-export function serviceGuide(heading: string): string[] {
-  const blocks = blocksOf('docs/guides/service.md').filter(
+/** Returns the shell blocks in a section of a guide. */
+export function serviceGuide(heading: string, guide = 'service.md'): string[] {
+  const blocks = blocksOf(`docs/guides/${guide}`).filter(
     (block) => block.heading === heading && block.language === 'sh',
   );
   expect(blocks, heading).not.toEqual([]);

@@ -207,6 +207,7 @@ const testedElsewhere = {
   'docs/plugins/uptime.md': 'test/real/uptime.test.ts',
   'docs/guides/install.md': 'test/debian/debian.test.ts and test/packages/install.test.ts',
   'docs/guides/service.md': 'needs systemd; tested in test/debian',
+  'docs/guides/upgrading.md': 'test/debian/upgrade.test.ts',
   'docs/reference/platforms.md': 'needs other systems',
   'docs/guides/haproxy-and-nginx.md': 'test/debian/debian.test.ts and haproxy.test.ts',
   'docs/guides/one-server.md': 'test/debian/one-server.test.ts',
