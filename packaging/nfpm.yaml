@@ -14,7 +14,8 @@ depends: [libc6 (>= 2.28), libstdc++6 (>= 8)]
 # Used to sign commands.
 recommends: [openssh-client]
 # The installers unpack the next .rpm with tar and gzip, to check the configuration with it.
-overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8, tar, gzip], recommends: [openssh-clients] } }
+overrides:
+  rpm: { depends: [glibc >= 2.28, libstdc++ >= 8, tar, gzip], recommends: [openssh-clients] }
 contents:
   - { src: tserf, dst: /usr/lib/tserf, type: tree }
   - { src: ../lib/tserf/tserf, dst: /usr/bin/tserf, type: symlink }

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { phone } from './chromium.ts';
 import { SampleAgent } from './sample-agent.ts';
 import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
+import { clusterWith } from './sample-faults.ts';
 import { click, expectText, overflowPixels, patience, settle, withChromium } from './tabs.ts';
 
 const newTab = withChromium();
@@ -34,6 +35,21 @@ test('the filter accepts names, tags, states and exclusions, and survives a relo
   await page.reload();
 
   await expectText(rows(page)).toBe('db-2');
+});
+
+test('the overview shows the versions of tserf only if they differ', async () => {
+  const withVersions = (first: string, second: string) =>
+    clusterWith({ 'api-1': { tserfVersion: first }, 'api-2': { tserfVersion: second } });
+
+  const uniform = await open('overview?q=api-', withVersions('0.1.0', '0.1.0'));
+  await rows(uniform.page).first().waitFor();
+  expect(await uniform.page.locator('body').textContent()).not.toMatch(/0\.1\.0|different versions/);
+
+  const { page } = await open('overview?q=api-', withVersions('0.1.0', '0.2.0'));
+  await page.getByText('The nodes run different versions of tserf.').waitFor();
+  await page.locator('tr', { hasText: 'api-2' }).getByText('0.2.0').waitFor();
+  await rows(page).getByText('api-2').click();
+  await page.getByText('tserf 0.2.0').waitFor();
 });
 
 test('the keyboard reaches a node far down in a list of 1,000', async () => {

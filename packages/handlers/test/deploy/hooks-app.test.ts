@@ -122,7 +122,8 @@ test.for([
   ['leaves a healthy app alone', 'false', ''],
   ['restarts an app that it has stopped', 'rm ../../up; false', '2\n'],
 ])('a `before` that fails for a kept release %s', async ([, before, started]) => {
-  const [one, two] = [specFor('1'), specFor('2')];
+  const one = specFor('1');
+  const two = specFor('2');
   const options = {
     after: 'touch ../../up; echo $DEPLOY_VERSION >> ../../log',
     health: { command: 'test -e ../../up' },

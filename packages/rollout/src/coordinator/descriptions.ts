@@ -158,7 +158,9 @@ export function failureOf(
   // Allowing downtime would only bring down the last node as well.
   const broken = roster
     .inState('failed', 'unhealthy')
-    .find((other) => ['down', 'rejected', 'gone'].includes(other.availability(node?.service) ?? ''));
+    .find((other) =>
+      ['down', 'rejected', 'gone'].includes(other.availability(node?.service) ?? ''),
+    );
   if (broken !== undefined) {
     const reason = `${problem}, and the change has failed on ${broken.name}: ${broken.progress?.reason}`;
     return new RolloutError('failed', code, reason);
