@@ -35,15 +35,14 @@ describe('a node that dies', () => {
     },
   );
 
-  test('during its step counts as failed as soon as the cluster detects it', async () => {
-    const { world, web, ops, begin, latest } = await runningCluster(3);
+  test('during its step counts as failed once its lease has expired', async () => {
+    const { world, web, begin, latest } = await runningCluster(3);
     void begin('shop', '2');
     await world.until(() => !web[0].service().isServing);
 
     web[0].crash();
-    await world.until(() => ops.member('web-1')?.status === 'failed');
 
-    await world.until(() => latest()?.nodes[0]?.state === 'failed', 4 * second);
+    await world.until(() => latest()?.nodes[0]?.state === 'failed', 35 * second);
   });
 
   test('along with most others interrupts the rollout, and the survivors return to the desired state', async () => {
