@@ -43,7 +43,9 @@ test('the overview shows the versions of tserf only if they differ', async () =>
 
   const uniform = await open('overview?q=api-', withVersions('0.1.0', '0.1.0'));
   await rows(uniform.page).first().waitFor();
-  expect(await uniform.page.locator('body').textContent()).not.toMatch(/0\.1\.0|different versions/);
+  expect(await uniform.page.locator('body').textContent()).not.toMatch(
+    /0\.1\.0|different versions/,
+  );
 
   const { page } = await open('overview?q=api-', withVersions('0.1.0', '0.2.0'));
   await page.getByText('The nodes run different versions of tserf.').waitFor();
