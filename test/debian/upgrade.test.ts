@@ -10,7 +10,13 @@ import {
 } from '../harness/debian-servers.ts';
 import { inside, membersOf } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
-import { buildNextRelease, nextOption, nextVersion, thisVersion } from '../harness/next-release.ts';
+import {
+  buildNextRelease,
+  nextOption,
+  nextVersion,
+  novelty,
+  thisVersion,
+} from '../harness/next-release.ts';
 import { run } from '../harness/processes.ts';
 
 /*
@@ -182,6 +188,8 @@ describe('with tserf deploy', { timeout: 1_800_000 }, () => {
       withApt,
       `cd; echo '${line}' > next.yaml; tserf push next.yaml -path=/etc/tserf/next.yaml`,
     );
+  const savedHistory = () =>
+    inside(withTarball, `cat /var/lib/tserf/${withTarball}/deploy/rollouts/history.json`);
   const rollback = `tserf deploy rollback tserf ${thisVersion}`;
 
   beforeAll(async () => {
@@ -205,6 +213,14 @@ describe('with tserf deploy', { timeout: 1_800_000 }, () => {
     expect((await attempt(withApt, 'tserf status')).output).toContain(
       `${nextVersion} on ${withTarball}\n${thisVersion} on ${withApt}, ${withInstaller}`,
     );
+  });
+
+  test('a result that only the next release knows hinders neither deploys nor the history', async () => {
+    await deployShop(withTarball, novelty.version);
+    expect(savedHistory()).toContain(novelty.result);
+
+    await deployShop(withApt);
+    expect((await attempt(withApt, 'tserf history')).output).toContain(`shop ${novelty.version} `);
   });
 
   test('an upgrade fails no deploy', async () => {
@@ -237,6 +253,13 @@ describe('with tserf deploy', { timeout: 1_800_000 }, () => {
     await whileDeploying(withInstaller, succeeds(withApt, rollback));
 
     await untilAllSee(servers.map(() => thisVersion));
+  });
+
+  test('a downgraded agent keeps what the next release has recorded', async () => {
+    await deployShop(withTarball);
+
+    expect(savedHistory()).toContain(novelty.result);
+    expect(savedHistory()).toContain('nextField');
   });
 
   test('a restart with an invalid configuration leaves the agent alone', async () => {
