@@ -1,3 +1,4 @@
+import { hostname } from 'node:os';
 import type { StartHttpApp } from '../http/app.js';
 import type { ProbeTarget } from '../http/probes.js';
 import type { RecordStore } from '../maintenance/record-store.js';
@@ -39,6 +40,13 @@ export const services: readonly ServiceEntry[] = [
       const { startHandlers } = await import('./handler-service.js');
       return (agent) => startHandlers(agent, records);
     },
+  },
+  {
+    // Agents that are started by hand, with names of their own, often share a directory.
+    isEnabled: ({ node, operators, handlers }) =>
+      (Boolean(operators) || handlers.length > 0) &&
+      (node === hostname() || Boolean(process.env['STATE_DIRECTORY'])),
+    load: async () => (await import('../status/unused-state.js')).watchUnusedState,
   },
   {
     isEnabled: ({ discover }) => discover !== '',
