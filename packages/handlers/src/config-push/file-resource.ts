@@ -35,7 +35,7 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
     'dir' | 'operators' | 'options' | 'self' | 'signal'
   > & { readonly services: Pick<Services, 'check'> };
   readonly states: PushStates;
-  readonly members: Pick<TemplateMembers, 'current' | 'ready'>;
+  readonly members: Pick<TemplateMembers, 'current' | 'ready' | 'isStarting'>;
   key(): Promise<NodeKey>;
 }
 
@@ -178,14 +178,18 @@ export class FileResource implements Resource {
       return 'the last change did not complete: push again';
     const changes = (await this.#files.manualEdits()).map(({ path, isDeleted }) => {
       const name = path === this.#name ? '' : `${this.#relative(path)} `;
-      return `${name}${isDeleted ? 'deleted' : 'changed'} by hand`;
+      return `${name}${isDeleted ? 'missing' : 'changed by hand'}`;
     });
     return changes.join(', ') || undefined;
   }
 
   async isStale(spec: Spec): Promise<boolean> {
     const { isTemplate, manifest } = contentOf(spec);
-    if (!isTemplate || (await this.#files.manualEdits()).length > 0) return false;
+    if (this.#host.states.problem(this.#name) !== undefined) return false;
+    const edits = await this.#files.manualEdits();
+    // A trust file may have had a key removed by hand before it was deleted.
+    if (edits.length > 0) return !this.#isTrustFile && edits.every(({ isDeleted }) => isDeleted);
+    if (!isTemplate || this.#host.members.isStarting) return false;
     const { signal } = this.#host.context;
     const fetchFiles = async () => {
       const files = this.#host.files(manifest);

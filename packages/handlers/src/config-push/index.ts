@@ -52,7 +52,10 @@ export default defineRolloutPlugin({
       resourceNames: () => checked,
       async reconfigure() {
         checked = await checkedFiles(context.options);
+        rollouts.refresh();
       },
+      // This writes the files that are missing, as after a restore.
+      start: () => rollouts.refresh(),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
       async admit(update) {
         await rollouts.requireSpecs();

@@ -30,6 +30,8 @@ type Context = Pick<HandlerContext<Pick<Options, 'quiet_period'>>, 'members' | '
  * connection, and a load balancer with no servers is worse than one with dead servers.
  */
 export class TemplateMembers {
+  /** True until the first `refresh`. Files that were rendered earlier know the cluster better. */
+  isStarting = true;
   readonly #context: Context;
   /** Renders the templates again. */
   readonly #refresh: () => void;
@@ -70,6 +72,7 @@ export class TemplateMembers {
     this.#timer = after(dueMs - nowMs, () => {
       this.#firstChangeMs = undefined;
       this.#hasDrainChanged = false;
+      this.isStarting = false;
       this.#refresh();
     });
   }

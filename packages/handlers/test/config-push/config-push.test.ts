@@ -42,6 +42,23 @@ test('a template is pushed to a node, and re-rendered when a member joins', asyn
   await vi.waitFor(() => expect(rendered()).toBe('self web-1 web-2 '), limits);
 });
 
+test('an agent that starts writes a missing file again, and leaves an edited one', async () => {
+  const options = { root, unsigned: true, files: [{ path: '/*.conf' }] };
+  const start = () => TestHandler.start(configPush, { options, dir: join(root, 'data') });
+  {
+    await using handler = await start();
+    for (const path of ['/edited.conf', '/missing.conf']) await push(handler, path, 'pushed');
+  }
+  writeFileSync(join(root, 'edited.conf'), 'edited');
+  rmSync(join(root, 'missing.conf'));
+
+  await using _restarted = await start();
+
+  const read = (name: string) => readFileSync(join(root, name), 'utf8');
+  await vi.waitFor(() => expect(read('missing.conf')).toBe('pushed'), limits);
+  expect(read('edited.conf')).toBe('edited');
+}, 120_000);
+
 test('files with the same name have their own checks, and only a service appears in the tags', async () => {
   const names = ['a', 'b', 'c'];
   const files = names.map((name) => {

@@ -43,7 +43,7 @@ afterEach(() => fs.rm(root, { recursive: true }));
 type Rule = Partial<NonNullable<z.input<typeof optionsSchema>['files']>[number]>;
 
 /** Opens the resource as a freshly started agent would. */
-async function open(rule: Rule = {}, more = {}) {
+async function open(rule: Rule = {}, more = {}, { isStarting = false } = {}) {
   const options = {
     ...optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] }),
     unsigned: false,
@@ -59,7 +59,7 @@ async function open(rule: Rule = {}, more = {}) {
   };
   const resource = new FileResource(path, {
     context,
-    members: new TemplateMembers(context, () => undefined),
+    members: Object.assign(new TemplateMembers(context, () => undefined), { isStarting }),
     files: store.files,
     states: await openStates(context.dir),
     key: nodeKeyIn(context.dir),
@@ -230,6 +230,16 @@ test('re-renders a template when membership changes, but not to a result that wa
   expect(await (await open()).isStale?.(desired)).toBe(false);
   members.push(testMember({ name: 'web-3' }));
   expect(await (await open()).isStale?.(desired)).toBe(true);
+});
+
+test('keeps a rendered template while a starting agent knows only some members', async () => {
+  const desired = spec(memberNames, { isTemplate: true });
+  members.push(testMember({ name: 'web-1' }));
+  await apply(await open(), desired);
+
+  members.splice(1, 1, testMember({ name: 'web-2' }));
+
+  expect(await (await open({}, {}, { isStarting: true })).isStale?.(desired)).toBe(false);
 });
 
 test('does not accept a file that the configuration does not allow', async () => {

@@ -49,7 +49,7 @@ export async function testNode(
   const options = { ...optionsSchema.parse({ root, files }), unsigned: false };
   const services = { check: async () => undefined };
   const context = { options, operators, signal, dir, self, services };
-  const members = { current: () => [self], ready: async () => {} };
+  const members = { current: () => [self], ready: async () => {}, isStarting: false };
   const key = nodeKeyIn(dir);
   let states = await openStates(dir);
 
