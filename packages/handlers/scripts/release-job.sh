@@ -84,7 +84,8 @@ mirror_parents() (
 verify() {
   inventory=$1
   shift
-  if [ ! -e "$inventory" ]; then
+  # After a restore, it may belong to another group.
+  if [ ! -r "$inventory" ]; then
     printf '1\nits inventory is missing\n'
     return
   fi

@@ -49,7 +49,8 @@ export async function allListeners(): Promise<Listener[]> {
   return listeners;
 }
 
-async function userNames(): Promise<ReadonlyMap<string, string>> {
+/** Returns the names of the local users, by ID. */
+export async function userNames(): Promise<ReadonlyMap<string, string>> {
   const text = (await unlessMissing(readFile('/etc/passwd', 'utf8'))) ?? '';
   const users = text.split('\n').map((line) => line.split(':'));
   return new Map(users.map(([name = '', , uid = '']) => [uid, name]));

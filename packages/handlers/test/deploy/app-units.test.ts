@@ -19,9 +19,13 @@ const { signal } = new AbortController();
 /** @param onRun Called before each job. It can throw to make the job fail. */
 async function open(onRun: (units: AppUnits) => void = () => {}) {
   const verbs: string[] = [];
+  const unitsDir = testDir();
+  const users = new Map<string, string>();
   const units: AppUnits = new AppUnits('shop', {
     appsDir: testDir(),
     runtimeDir: testDir(),
+    unitsDir,
+    userNames: async () => users,
     async request([, verb = '']) {
       verbs.push(verb);
       if (verb === 'run') onRun(units);
@@ -30,7 +34,7 @@ async function open(onRun: (units: AppUnits) => void = () => {}) {
   });
   for (const dir of [units.controlDir, units.releasesDir]) fs.mkdirSync(dir, { recursive: true });
   await units.create();
-  return { units, verbs };
+  return { units, verbs, unitsDir, users };
 }
 
 test('a job that outlives its caller keeps its release, and the next caller waits for it', async () => {
@@ -87,4 +91,20 @@ test('an app still exists after a deletion that was interrupted before it reache
   fs.rmSync(units.controlDir, { recursive: true });
 
   expect(await units.exists()).toBe(true);
+});
+
+test('restored files have neither a user nor a unit until root has created them', async () => {
+  const { units, unitsDir, users } = await open();
+  await new AppProcesses(units).define('1', new Map([['web', 'exec ./shop']]), 1_000);
+  fs.mkdirSync(units.cacheDir);
+  const uid = String(fs.statSync(units.cacheDir).uid);
+  const has = async () => [await units.hasUser(), await units.hasUnit()];
+
+  users.set(uid, 'stranger');
+  fs.writeFileSync(join(unitsDir, 'tserf-app-run-web@blog.service'), '');
+  expect(await has()).toEqual([false, false]);
+
+  users.set(uid, 'tserf-app-shop');
+  fs.writeFileSync(join(unitsDir, 'tserf-app-run-web@shop.service'), '');
+  expect(await has()).toEqual([true, true]);
 });

@@ -11,6 +11,7 @@ import {
   shellWord,
   withReservedSpace,
 } from '@tserf/agent/plugin';
+import { appUserPrefix, userNames } from '../../shared/listeners.js';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { countOomKills, failureOf } from './unit-result.js';
 
@@ -18,6 +19,8 @@ import { countOomKills, failureOf } from './unit-result.js';
 interface AppSystem {
   readonly appsDir: string;
   readonly runtimeDir: string;
+  readonly unitsDir: string;
+  readonly userNames: typeof userNames;
   readonly request: typeof requestControl;
 }
 
@@ -25,6 +28,8 @@ interface AppSystem {
 const systemd: AppSystem = {
   appsDir: '/var/lib/tserf-apps',
   runtimeDir: '/run/tserf-apps',
+  unitsDir: '/etc/systemd/system',
+  userNames,
   request: requestControl,
 };
 
@@ -125,7 +130,7 @@ export class AppUnits {
     this.runtimeDir = join(system.runtimeDir, app);
   }
 
-  /** Creates the user and the directories. Idempotent. */
+  /** Creates the user and the directories, or gives restored ones to the user. Idempotent. */
   async create(): Promise<void> {
     await this.request('add');
     // If it couldn't write a script, the agent could neither clean up a full disk nor roll back.
@@ -139,6 +144,21 @@ export class AppUnits {
 
   async exists(): Promise<boolean> {
     return (await unlessMissing(lstat(this.#dir))) !== undefined;
+  }
+
+  /** Whether the app's user exists and owns its directories, unlike after a restore. */
+  async hasUser(): Promise<boolean> {
+    const cache = await unlessMissing(lstat(this.cacheDir));
+    const owner = cache && (await this.#system.userNames()).get(String(cache.uid));
+    return owner === appUserPrefix + this.#app;
+  }
+
+  /** Whether any of the app's processes has a unit. */
+  async hasUnit(): Promise<boolean> {
+    const units = await readdir(this.#system.unitsDir);
+    return (await this.scriptNames('run')).some((name) =>
+      units.includes(`tserf-app-run-${name}@${this.#app}.service`),
+    );
   }
 
   async hasRelease(version: string): Promise<boolean> {
