@@ -1,5 +1,5 @@
 import { hostname, networkInterfaces } from 'node:os';
-import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
+import { defineProtocol, reasonOf, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
@@ -136,6 +136,11 @@ export default defineRolloutPlugin({
         void context.supervise('applying secrets', async () => rollouts.refresh(), {
           wait: refreshMs,
         });
+        // A node that has just started may have yet to learn what the other members have on record.
+        void context.supervise('looking for lost secrets', () => warnOfLostSecrets(context, apps), {
+          wait: refreshMs,
+          waitsFirst: true,
+        });
       },
       async onRetire() {
         // An app whose entry has been deleted is still running.
@@ -184,6 +189,23 @@ async function appsOf(
     apps.set(name, createApp({ ...appContext, assignedPort: ports.get(name) }, entry, files));
   }
   return apps;
+}
+
+async function warnOfLostSecrets(
+  { services, log }: RolloutContext,
+  apps: ReadonlyMap<string, App>,
+): Promise<void> {
+  const problems: string[] = [];
+  for (const [name, app] of apps) {
+    try {
+      const problem = await app.lostSecrets();
+      if (problem !== undefined) problems.push(problem);
+    } catch (error) {
+      // Docker may not be running. A deploy asks again, and reports the failure.
+      log.debug(`${name}: cannot tell whether it has lost secrets: ${reasonOf(error)}`);
+    }
+  }
+  services.warn('lost-secrets', problems.join('; ') || undefined);
 }
 
 async function siteOf({ inventory }: RolloutContext, app: string): Promise<string | undefined> {

@@ -16,6 +16,8 @@ export function appContext(
     log,
     secrets: {
       missing: async () => undefined,
+      unrecorded: async () => undefined,
+      recordNone: async () => {},
       values: async () => secrets,
       awaitCommit: async () => {},
       areDue: async () => true,

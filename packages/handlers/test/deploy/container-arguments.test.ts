@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { appNameSchema } from '../../src/deploy/app/names.js';
 import {
   commandWords,
+  isVolumeOf,
   oneOffOptions,
   splitEnvironment,
   volumeOption,
@@ -51,4 +52,12 @@ test("an image's VOLUME can neither choose its mount options nor another app's v
 
 test("an app cannot have the name of another app's temporary container", () => {
   expect(() => appNameSchema.parse('shop.tserf-next')).toThrow('reserved');
+});
+
+test("a volume's name says which app it belongs to", () => {
+  const apps = ['shop', 'shop.db', 'shop-db'];
+  for (const app of apps) {
+    const [, volume = ''] = /source=([^,]+)/.exec(volumeOption(app, '/db.data')) ?? [];
+    expect(apps.filter((each) => isVolumeOf(each, volume))).toEqual([app]);
+  }
 });

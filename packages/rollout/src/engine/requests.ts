@@ -1,6 +1,7 @@
 import { readJson, TserfError } from '@tserf/agent/plugin';
 import { signingOrder } from '../desired-state/signing-order.js';
 import { askAll, type NoReply } from '../host/host.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { controlSchema } from '../protocol/control.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
@@ -42,13 +43,18 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       await coordinator.catchUp(resource);
       const newest = store.newest(resource);
       if (newest === undefined && mayBeUnknown) return null;
-      if (newest === undefined) throw store.noVersionError(resource);
-      if (store.of(resource).every(({ content }) => content === undefined)) return null;
+      // Forgetting an auxiliary resource whose specs were lost tells its owner to do without it.
+      if ((newest ?? ownerOf(host.kind, resource)) === undefined)
+        throw store.noVersionError(resource);
+      if (newest && store.of(resource).every(({ content }) => content === undefined)) return null;
       const { replies } = await askAll(host, 'inspect', { resource }, { tries: 1 });
+      if (newest === undefined && ![...replies.values()].some(({ status }) => status === 'target'))
+        throw store.noVersionError(resource);
       const reported = [...replies.values()].flatMap((reply) =>
         reply.status === 'target' ? (reply.postdated ?? []) : [],
       );
-      return { version: newest.version, ...signingOrder(host, store, resource, reported) };
+      const { version } = newest ?? currentVersion;
+      return { version, ...signingOrder(host, store, resource, reported) };
     },
     forget: ({ envelope }) => forget(parts, envelope),
     expiring: ({ resource }) => expiringSpecs(parts, resource),

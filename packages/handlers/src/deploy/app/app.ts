@@ -39,6 +39,14 @@ export interface AppSecrets {
    * undefined if no secret is missing.
    */
   missing(): Promise<string | undefined>;
+  /**
+   * Says what is missing from the records of this node and its cluster: the app's `secrets`, or the
+   * whole `app`. That is normal before the first deploy. Undefined if it is on record whether the app
+   * has secrets.
+   */
+  unrecorded(): Promise<'secrets' | 'app' | undefined>;
+  /** Records that the app has no secrets, unless something else is on record. */
+  recordNone(): Promise<void>;
   /** Waits while this node has values whose rollout has been neither committed nor undone. */
   awaitCommit(step: StepContext): Promise<void>;
   /** Resolves to the secrets' values, keyed by name. */

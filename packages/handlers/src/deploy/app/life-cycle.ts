@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf, shortList } from '@tserf/agent/plugin';
 import {
   type AcceptedSpec,
   type Content,
@@ -96,7 +96,8 @@ export class App implements Resource {
       runtimeProblem(this.#context.name, this.#state.activeLocation, this.#location) ??
       contentProblem(this.#context.name, spec, this.#location) ??
       versionProblem(spec.version) ??
-      (await this.#context.secrets.missing());
+      (await this.#context.secrets.missing()) ??
+      (await this.lostSecrets());
     if (problem !== undefined) return problem;
     const release = await this.#state.releaseFor(spec);
     const runtime = this.#runtimeAt(release.location);
@@ -122,6 +123,8 @@ export class App implements Resource {
     const known = this.#list.find(settings);
     if (this.#prepared?.id === spec.id && (await runtime.has(settings))) return;
     this.#prepared = undefined;
+    // From here on, the app leaves traces that `lostSecrets` must not mistake for older ones.
+    await this.#context.secrets.recordNone();
     await runtime.setUp?.(settings, step, known !== undefined);
     const preparation = preparationFor(spec, {
       known,
@@ -358,12 +361,29 @@ export class App implements Resource {
   async warning(): Promise<string | undefined> {
     const { active } = this.#settings;
     const warnings = await Promise.all([
+      this.lostSecrets(),
       this.#state.runtime.warning?.(),
       this.overridden(),
       active && ignoredDefinition(active),
       active && separatedData(active),
     ]);
     return warnings.filter((each) => each !== undefined).join('; ') || undefined;
+  }
+
+  /** Describes secrets that the app has had, or may have had, and that no node has a record of. */
+  async lostSecrets(): Promise<string | undefined> {
+    const { name, secrets } = this.#context;
+    const unrecorded = await secrets.unrecorded();
+    if (unrecorded === undefined) return undefined;
+    const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
+    const forget = `"tserf deploy forget ${name}/secrets"`;
+    const { active } = this.#settings;
+    const names = Object.keys(active?.secrets ?? {});
+    if (names.length > 0)
+      return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
+    if (active !== undefined || unrecorded !== 'app') return undefined;
+    if (!(await this.#state.runtime.mayHaveHadSecrets())) return undefined;
+    return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} (if it needs none, run ${forget})`;
   }
 
   /** Describes the variables and secrets that have no effect. */

@@ -19,6 +19,11 @@ export interface Runtime {
   current(): Promise<Current | undefined>;
   /** Whether there is nothing to serve. It is called often. */
   isEmpty(): Promise<boolean>;
+  /**
+   * Whether the machine suggests that the app has run with secrets. It is asked only if the agent has
+   * no record of the app.
+   */
+  mayHaveHadSecrets(): Promise<boolean>;
   /** Whether the release's directory or image exists. */
   has(release: Release): Promise<boolean>;
   /** Lists the releases that deploys have left on disk. Their content is empty if it is unknown. */

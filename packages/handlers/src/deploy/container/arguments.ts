@@ -98,3 +98,8 @@ export function portVariable({
 }): Record<string, string> {
   return port === undefined ? {} : { PORT: String(port) };
 }
+
+/** Whether `volumeOption` gives this name to a volume of the app. */
+export function isVolumeOf(app: string, volume: string): boolean {
+  return volume.replace(/[^.]*$/, '') === `tserf-${app}.`;
+}

@@ -7,7 +7,7 @@ import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
-import { appLabel, portVariable } from './arguments.js';
+import { appLabel, isVolumeOf, portVariable } from './arguments.js';
 import { discardConsoleContainers, runConsoleContainer } from './console.js';
 import { containerHealth } from './container-health.js';
 import { containerLogs } from './container-logs.js';
@@ -64,6 +64,15 @@ export class ContainerRuntime implements Runtime {
     if (this.#emptiness === undefined || atMs - this.#emptiness.atMs > lookupEveryMs)
       this.#emptiness = { atMs, isEmpty: this.#lacksContainer() };
     return this.#emptiness.isEmpty;
+  }
+
+  mayHaveHadSecrets(): Promise<boolean> {
+    return withSignal([], lookupLimitMs, async (signal) => {
+      if (await this.#runningImage(signal)) return true;
+      // A volume that was restored has its name, but may have no label.
+      const volumes = await this.#docker.format(['volume', 'ls'], '{{.Name}}', signal);
+      return volumes.some((volume) => isVolumeOf(this.#name, volume));
+    });
   }
 
   has(release: Release): Promise<boolean> {

@@ -64,6 +64,11 @@ export class HooksRuntime implements Runtime {
     return this.#dirs.isEmpty();
   }
 
+  async mayHaveHadSecrets(): Promise<boolean> {
+    const current = await this.current();
+    return current !== undefined && this.#dirs.hadSecrets(current.version);
+  }
+
   has({ version }: Release): Promise<boolean> {
     return this.#dirs.exists(this.#dirs.pathOf(version));
   }
@@ -192,6 +197,7 @@ export class HooksRuntime implements Runtime {
   async select(settings: Settings, step: StepContext): Promise<void> {
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
     await this.#linkShared(settings, step);
+    if (Object.keys(settings.secrets).length > 0) await this.#dirs.noteSecrets(settings.version);
     await this.#dirs.link(join('releases', settings.version));
   }
 

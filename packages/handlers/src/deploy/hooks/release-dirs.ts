@@ -22,6 +22,9 @@ import { unlessMissing } from '../../shared/unless-missing.js';
 const draftPrefix = '.tserf-new-';
 const trashPrefix = '.tserf-old-';
 
+/** An empty file, which outlasts the loss of the agent's state. */
+const secretsNote = 'had-secrets';
+
 const chmodLimitMs = 60_000;
 
 /**
@@ -89,6 +92,19 @@ export class ReleaseDirs {
   manifestOf(version: string): Promise<string | undefined> {
     const path = join(this.notesOf(version), 'manifest');
     return unlessMissing(withDiskTimeout(this.#dir, () => readFile(path, 'utf8')));
+  }
+
+  /** Whether a release has ever been selected with secrets. */
+  hadSecrets(version: string): Promise<boolean> {
+    return this.exists(join(this.notesOf(version), secretsNote));
+  }
+
+  async noteSecrets(version: string): Promise<void> {
+    if (await this.hadSecrets(version)) return;
+    await withReservedSpace(this.#notesDir, async () => {
+      await createPublicDir(this.notesOf(version));
+      await replaceFile(join(this.notesOf(version), secretsNote), '', 0o644);
+    });
   }
 
   /** The names in `releases`, including those that other tools have created. */

@@ -66,6 +66,19 @@ export class NodeSecrets implements AppSecrets {
     return (await this.refusal(desired)) ?? `waiting for the secrets of ${this.app}`;
   }
 
+  async unrecorded(): Promise<'secrets' | 'app' | undefined> {
+    const { context, rollouts } = this.host;
+    // Without operators, there are no secrets.
+    if (context.operators === undefined || this.desired !== undefined) return undefined;
+    if ((await this.#file()).value !== storedSecretsFormat.empty) return undefined;
+    return rollouts.desired(this.app) === undefined ? 'app' : 'secrets';
+  }
+
+  async recordNone(): Promise<void> {
+    if ((await this.unrecorded()) !== undefined)
+      await (await this.#file()).update((stored) => ({ ...stored }));
+  }
+
   async awaitCommit({ enter, signal }: StepContext): Promise<void> {
     if (!(await this.#isAhead())) return;
     enter('waiting for an unfinished change of secrets');

@@ -57,7 +57,13 @@ export class SystemdRuntime implements Runtime {
 
   async isEmpty(): Promise<boolean> {
     const current = await this.#processes.current();
-    return current === undefined || !(await this.#units.hasRelease(current));
+    if (current === undefined || !(await this.#units.hasRelease(current))) return true;
+    // Files that were restored from another machine are not enough to run the app.
+    return !((await this.#units.hasUser()) && (await this.#units.hasUnit()));
+  }
+
+  mayHaveHadSecrets(): Promise<boolean> {
+    return this.#units.exists();
   }
 
   has({ version }: Release): Promise<boolean> {
@@ -242,6 +248,7 @@ export class SystemdRuntime implements Runtime {
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
     if (!(await this.#units.exists())) return {};
+    if (!(await this.#units.hasUser())) await this.#units.request('add');
     if (deletesData) {
       await this.#units.destroy();
       return {};

@@ -201,6 +201,18 @@ test('a node stores values privately, and decrypts them again if its file is dam
   expect(await web.secrets.values()).toEqual({ A: 'swordfish' });
 });
 
+test('a node remembers that an app has no secrets, even if the cluster never records the app', async () => {
+  const web = new Node();
+  expect(await web.secrets.unrecorded()).toBe('app');
+  commit(sign('shop', { manifest: '0' }));
+  expect(await web.secrets.unrecorded()).toBe('secrets');
+
+  await web.secrets.recordNone();
+  desired.clear();
+
+  expect(await web.open().unrecorded()).toBeUndefined();
+});
+
 test('a version that is not committed yet does not count as missing', async () => {
   const web = new Node();
   await set({ A: 'old' }, [web]);
