@@ -168,7 +168,7 @@ export function browserIsMissing() {
 
 export function debianIsMissing() {
   return (
-    missingExecutables({ mmdebstrap: 'mmdebstrap' }) ??
+    missingExecutables({ age: 'age', mmdebstrap: 'mmdebstrap' }) ??
     (nfpmPath === undefined ? nfpmRemedy : dockerIsMissing())
   );
 }

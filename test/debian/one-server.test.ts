@@ -48,7 +48,7 @@ beforeAll(async () => {
     ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
     echo 'StrictHostKeyChecking accept-new' > ~/.ssh/config`,
   );
-  await addServer('web-1');
+  await site.addSshServer('web-1');
 });
 
 afterEach(async () => {
@@ -156,7 +156,7 @@ test('two more servers get the app, and nothing restarts on the first', async ()
   const state = `systemctl show -p MainPID -p ExecReload tserf caddy
     find /etc/tserf -printf '%p %C@\\n'
     journalctl | grep -c 'Starting gunicorn'`;
-  await Promise.all([addServer('web-2'), addServer('web-3')]);
+  await Promise.all([site.addSshServer('web-2'), site.addSshServer('web-3')]);
   const before = await site.run('web-1', state);
 
   await follow(step('A second and a third server'));
@@ -180,20 +180,6 @@ test('every note was saved exactly once', async () => {
   expect(visitors.saved).toBeGreaterThan(300);
   expect(Number(await sql('select count(*) from notes'))).toBe(visitors.saved);
 });
-
-/** Starts a server as a hosting provider delivers it: with sshd and the laptop's key. */
-async function addServer(server: Machine): Promise<void> {
-  await site.add(server);
-  // The server is offline, so "apt-get update" would only wait for timeouts.
-  await site.run(
-    server,
-    `apt-get install -y openssh-server
-    mkdir -p .ssh
-    echo '${await site.run('laptop', 'cat .ssh/id_ed25519.pub')}' > .ssh/authorized_keys
-    printf '#!/bin/sh\\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get
-    chmod +x /usr/local/bin/apt-get`,
-  );
-}
 
 const step = (heading: string, index = 0) => stepsOf(page, heading)[index] as Step;
 

@@ -98,6 +98,20 @@ export class Site {
     }
   }
 
+  /** Starts a server as a hosting provider delivers it: with sshd and the laptop's key. */
+  async addSshServer(server: Machine): Promise<void> {
+    await this.add(server);
+    // The server is offline, so "apt-get update" would only wait for timeouts.
+    await this.run(
+      server,
+      `apt-get install -y openssh-server
+      mkdir -p .ssh
+      echo '${await this.run('laptop', 'cat .ssh/id_ed25519.pub')}' > .ssh/authorized_keys
+      printf '#!/bin/sh\\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get
+      chmod +x /usr/local/bin/apt-get`,
+    );
+  }
+
   /**
    * Runs commands as root, and resolves to their stdout and stderr. With `answers`, they run in a
    * terminal.

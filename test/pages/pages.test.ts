@@ -211,6 +211,7 @@ const testedElsewhere = {
   'docs/reference/platforms.md': 'needs other systems',
   'docs/guides/haproxy-and-nginx.md': 'test/debian/debian.test.ts and haproxy.test.ts',
   'docs/guides/one-server.md': 'test/debian/one-server.test.ts',
+  'docs/guides/backup.md': 'test/debian/backup.test.ts',
   'docs/guides/recipes.md': 'test/debian/recipes.test.ts',
   'docs/guides/laptop-and-ci.md': 'test/real/ssh.test.ts',
   'docs/guides/aws.md': 'test/aws/page.test.ts',
