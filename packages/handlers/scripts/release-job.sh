@@ -84,8 +84,7 @@ mirror_parents() (
 verify() {
   inventory=$1
   shift
-  # After a restore, it may belong to another group.
-  if [ ! -r "$inventory" ]; then
+  if [ ! -e "$inventory" ]; then
     printf '1\nits inventory is missing\n'
     return
   fi

@@ -108,3 +108,13 @@ test('restored files have neither a user nor a unit until root has created them'
   fs.writeFileSync(join(unitsDir, 'tserf-app-run-web@shop.service'), '');
   expect(await has()).toEqual([true, true]);
 });
+
+test.runIf(process.getuid?.() === 0)('restored scripts of another group are deleted', async () => {
+  const { units } = await open();
+  for (const name of ['own', 'restored']) await units.writeScript(`run.${name}`, '');
+  fs.chownSync(join(units.controlDir, 'run.restored'), 0, 12_345);
+
+  await units.create();
+
+  expect(await units.scriptNames('run')).toEqual(['own']);
+});

@@ -133,6 +133,7 @@ export class AppUnits {
   /** Creates the user and the directories, or gives restored ones to the user. Idempotent. */
   async create(): Promise<void> {
     await this.request('add');
+    await this.#deleteForeignFiles();
     // If it couldn't write a script, the agent could neither clean up a full disk nor roll back.
     await reserveSpace(this.controlDir);
   }
@@ -244,6 +245,18 @@ export class AppUnits {
   /** Sends a request about this app to the root script. */
   request(verb: string, words: readonly string[] = [], signal?: AbortSignal): Promise<string[]> {
     return this.#system.request(['app', verb, this.#app, ...words], { signal });
+  }
+
+  /**
+   * Restored scripts may belong to another group, and would keep it when they are replaced. That
+   * group could read their secrets, and the app could not.
+   */
+  async #deleteForeignFiles(): Promise<void> {
+    const { gid } = await lstat(this.controlDir);
+    for (const file of await readdir(this.controlDir)) {
+      const stats = await unlessMissing(lstat(join(this.controlDir, file)));
+      if (stats?.isFile() && stats.gid !== gid) await this.deleteScript(file);
+    }
   }
 
   async #run(script: string, options: ScriptOptions): Promise<string> {
