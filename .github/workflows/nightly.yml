@@ -1,9 +1,11 @@
 # Runs the tests that are too slow for every change, with one job for each step of tools/nightly.mjs.
+# Also called by the release workflow.
 name: Nightly
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read

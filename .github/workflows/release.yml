@@ -1,8 +1,8 @@
-# Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass: packages for Linux servers,
-# the container image, and the packages on npm.
+# Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass, the nightly ones too: packages
+# for Linux servers, the container image, and the packages on npm.
 #
-# Only `test` and `build` run code from dependencies, and they can't publish anything. Each of the other jobs has one
-# credential, and handles the built files without running them.
+# Only `test`, `nightly` and `build` run code from dependencies, and they can't publish anything. Each of the other jobs
+# has one credential, and handles the built files without running them.
 name: Release
 on:
   push:
@@ -16,8 +16,13 @@ jobs:
     permissions:
       contents: read
 
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+    permissions:
+      contents: read
+
   build:
-    needs: test
+    needs: [test, nightly]
     runs-on: ubuntu-24.04
     permissions:
       contents: read
@@ -33,6 +38,10 @@ jobs:
         with: { cache-image: false }
       - name: Check that the tag matches the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./packages/cli/package.json").version')"
+      - name: Take the release notes from the changelog
+        run: |
+          awk -v version="${GITHUB_REF_NAME#v}" '/^## / { inside = $2 == version; next } inside' packages/cli/CHANGELOG.md >notes.md
+          grep -q . notes.md
       - run: npm ci
       - run: go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
       - run: npm run package
@@ -50,6 +59,8 @@ jobs:
         with: { name: packed, path: packed, if-no-files-found: error }
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with: { name: images, path: images.tar, if-no-files-found: error }
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with: { name: notes, path: notes.md, if-no-files-found: error }
 
   sign:
     needs: build
@@ -143,6 +154,8 @@ jobs:
     steps:
       - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with: { name: signed, path: dist }
-      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes dist/*
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+        with: { name: notes }
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --notes-file notes.md dist/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -121,17 +121,19 @@ describe('the release workflow', () => {
   const jobs = body.split(/^(?= {2}[\w-]+:$)/m);
 
   test('runs dependencies only in jobs that can publish nothing', () => {
-    const building = jobs.filter((job) => /npm (ci|install|run)|npx|go install|ci\.yml/.test(job));
+    const building = jobs.filter((job) => /npm (ci|install|run)|npx|go install|\.yml/.test(job));
 
     expect(head).toContain('\npermissions: {}\n');
-    expect(building).toHaveLength(2);
+    expect(building).toHaveLength(3);
     for (const job of building) expect(job).not.toMatch(/: write|secrets|environment:/);
   });
 
-  test('starts no job before the tests have passed', () => {
+  test('starts no job before the tests and the nightly tests have passed', () => {
     expect(jobs.filter((job) => !job.includes('needs:'))).toEqual([
       expect.stringContaining('ci.yml'),
+      expect.stringContaining('nightly.yml'),
     ]);
+    expect(body).toContain('  build:\n    needs: [test, nightly]\n');
   });
 
   test('pins every action by commit', () => {

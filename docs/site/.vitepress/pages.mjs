@@ -12,6 +12,7 @@ const rules = [
   [/^examples\/README\.md$/, 'guides/examples/index.md'],
   [/^examples\/([^/]+)\/README\.md$/, 'guides/examples/$1.md'],
   [/^CONTRIBUTING\.md$/, 'internals/contributing.md'],
+  [/^packages\/cli\/CHANGELOG\.md$/, 'reference/changelog.md'],
   [/^SECURITY\.md$/, 'internals/security-policy.md'],
 ];
 
