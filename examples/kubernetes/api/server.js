@@ -8,11 +8,10 @@ const { SEED = 'agents', KEYRING_FILE = 'keyring.json' } = process.env;
 // The defaults work in a pod: the pod's name becomes the member name, and its IP address is
 // advertised.
 const cluster = await Cluster.start({
-  // After a partition, the node resolves this name again.
-  seeds: [SEED],
   keyringFile: KEYRING_FILE,
   tags: { role: 'api' },
-  serf: { tombstoneTimeoutMs: 600_000, reconnectTimeoutMs: 600_000 },
+  // After a partition, the node resolves the seed's name again.
+  serf: { seeds: [SEED], tombstoneTimeoutMs: 600_000, reconnectTimeoutMs: 600_000 },
   logger: { ...console, debug() {} },
 });
 cluster.onQuery('hello', () => `hello from ${cluster.local.name}`);

@@ -30,11 +30,13 @@ export async function startCluster(
       }),
       ...(config.encryptionKey && { encryptionKey: config.encryptionKey }),
       ...(config.keyringFile && { keyringFile: config.keyringFile }),
-      // Provider addresses are polled by the agent's search service instead.
-      seeds: [...config.startJoin, ...config.retryJoin].filter((text) => !isProviderAddress(text)),
       ...(config.snapshotPath && { snapshotFile: config.snapshotPath }),
       rejoinAfterLeave: config.rejoinAfterLeave,
       serf: {
+        // Provider addresses are polled by the agent's search service instead.
+        seeds: [...config.startJoin, ...config.retryJoin].filter(
+          (text) => !isProviderAddress(text),
+        ),
         // Apply the replay setting to seeds too, because the engine may reach a seed before the
         // next `retry_join` attempt does.
         replaySeeds: config.replayOnJoin,

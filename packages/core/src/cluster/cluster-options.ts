@@ -36,13 +36,6 @@ export interface NodeOptions {
    * when instances may start in any order. The list may include this node's own address.
    */
   readonly retryJoin?: readonly string[];
-  /**
-   * Addresses that this node contacts only to heal partitions. Starting 30 seconds after startup,
-   * it retries each address with exponential backoff for as long as it knows no live member there.
-   * Host names are resolved again on each attempt. The addresses in `join` and `retryJoin` are
-   * always included.
-   */
-  readonly seeds?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */
   readonly tags?: Tags;
   /**
@@ -85,13 +78,15 @@ export interface NodeOptions {
   /**
    * Binds the ports but doesn't communicate until `goOnline` is called, so that the node can finish
    * setting its tags before other members see it. Incoming connections and calls to `join` wait
-   * until then. Cannot be combined with the `join` option. Default: false.
+   * until then. Cannot be combined with `join` or `retryJoin`. Default: false.
    */
   readonly startOffline?: boolean;
   /**
    * The name of a tag that is set to `1` once the application's thread has been blocked for 15 to
    * 20 seconds, and removed when it runs again. Other members see such a node as alive, and can't
    * tell otherwise. It needs the engine's own thread, and room in the tags. Default: none.
+   *
+   * @experimental
    */
   readonly hungTag?: string;
   /**
@@ -109,11 +104,11 @@ export interface NodeOptions {
   /** Overrides individual settings of the timing profile. */
   readonly swim?: Partial<SwimProfile>;
   /** Overrides individual settings of `serfDefaults`. */
-  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>>;
+  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol'>>;
 }
 
-/** `tags`, `protocol` and `seeds` are top-level options. */
-const { tags: _tags, protocol: _protocol, seeds: _seeds, ...serfSettings } = serfDefaults;
+/** `tags` and `protocol` are top-level options. */
+const { tags: _tags, protocol: _protocol, ...serfSettings } = serfDefaults;
 
 /** Checks the type of each option of `Cluster.start`. `resolveOptions` checks the values. */
 const checks: {
@@ -124,7 +119,6 @@ const checks: {
   advertise: textOf,
   join: textsOf,
   retryJoin: textsOf,
-  seeds: textsOf,
   tags: tagsOf,
   encryptionKey: textOf,
   keyringFile: textOf,
@@ -155,15 +149,15 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
   for (const [key, value] of Object.entries(options)) {
     if (value !== undefined) checks[key as keyof NodeOptions](value, key);
   }
-  const { join = [], retryJoin = [], seeds = [] } = options;
+  const { join = [], retryJoin = [] } = options;
   const { tags = {}, protocol = serfDefaults.protocol } = options;
-  if (options.startOffline && join.length > 0)
-    throw badArgument('join cannot be combined with startOffline: call join after goOnline');
-  if (options.startOffline && retryJoin.length > 0)
-    throw badArgument('retryJoin cannot be combined with startOffline: use seeds instead');
+  if (options.startOffline && join.length + retryJoin.length > 0) {
+    const option = join.length > 0 ? 'join' : 'retryJoin';
+    throw badArgument(`${option} cannot be combined with startOffline: call join after goOnline`);
+  }
   const profile = profileOf(options);
   const swim = withoutUndefined(options.swim ?? {});
-  const serf = withoutUndefined(options.serf ?? {});
+  const { seeds = [], ...serf } = withoutUndefined(options.serf ?? {});
   const settings = { ...serfDefaults, ...serf, swim: { ...profiles[profile], ...swim } };
   const problem = optionsProblem({ ...settings, tags, protocol });
   if (problem !== undefined) throw badArgument(problem);
@@ -182,7 +176,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     compression: options.compression ?? true,
     label: labelOf(options),
     allowedNetworks: networksIn(options),
-    seeds: [...new Set([...join, ...retryJoin, ...seeds])],
+    seeds: [...new Set([...join, ...retryJoin, ...textsOf(seeds, 'serf.seeds')])],
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,

@@ -50,7 +50,7 @@ test('addresses, keys and overrides are resolved', async () => {
 
 test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
   [{ nod: 'a' }, 'BAD_OPTION', "unknown option 'nod', did you mean 'node'?"],
-  [{ seeds: '10.0.0.5' }, 'BAD_OPTION', 'seeds must be an array, got string'],
+  [{ serf: { seeds: '10.0.0.5' } }, 'BAD_OPTION', 'serf.seeds must be an array, got string'],
   [{ join: '10.0.0.5' }, 'BAD_OPTION', 'join must be an array, got string'],
   [{ node: 5 }, 'BAD_OPTION', 'node must be a string, got number'],
   [{ label: 5 }, 'BAD_OPTION', 'label must be a string, got number'],
