@@ -1,29 +1,16 @@
 // Generates the API reference in `api`, one page for each public entry point, from the built
 // declaration files. TypeDoc needs TypeScript 6, which is why this directory has its own.
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Converter, TSConfigReader } from 'typedoc';
-import { root } from '../../tools/setup.mjs';
-
-/** Entry points that exist only for tserf's own packages. */
-const internal = new Set([
-  '@tserf/agent/installation',
-  '@tserf/agent/run',
-  '@tserf/agent/settings',
-  '@tserf/core/engine-thread',
-  '@tserf/core/free-bytes',
-  '@tserf/core/go-regex',
-  '@tserf/core/internal',
-  '@tserf/core/pure',
-  '@tserf/rollout/history',
-  '@tserf/aws-tools/commands',
-  '@tserf/aws-tools/provider',
-  '@tserf/docker-tools/commands',
-  '@tserf/docker-tools/provider',
-]);
+import { entryPoints } from '../../tools/entry-points.mjs';
 
 /** The import specifier of each declaration file. */
-const specifiers = new Map(readdirSync(join(root, 'packages')).flatMap(entryPointsOf));
+const specifiers = new Map(
+  entryPoints()
+    .filter(({ stability }) => stability !== 'internal')
+    .map(({ types, specifier }) => [types, specifier]),
+);
 const out = join(import.meta.dirname, 'api');
 
 const app = await Application.bootstrapWithPlugins(
@@ -69,15 +56,3 @@ app.validate(project);
 rmSync(out, { recursive: true, force: true });
 await app.generateOutputs(project);
 if (app.logger.hasErrors() || app.logger.hasWarnings()) process.exit(1);
-
-function entryPointsOf(name) {
-  const dir = join(root, 'packages', name);
-  const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
-  return (
-    Object.entries(manifest.exports)
-      // The built-in plugins, which `./*` matches, have their options as their only API.
-      .filter(([path, { types }]) => types !== undefined && !path.includes('*'))
-      .map(([path, { types }]) => [join(dir, types), manifest.name + path.slice(1)])
-      .filter(([, specifier]) => !internal.has(specifier))
-  );
-}

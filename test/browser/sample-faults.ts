@@ -1,4 +1,4 @@
-import type { KnownNode, NodeRecord } from '@tserf/agent/plugin';
+import type { KnownNode, NodeRecord } from '@tserf/agent/experimental';
 import type { Node, Resource, Rollout } from '@tserf/dashboard/api';
 import { entry, minutesAgo, type Sample, sampleCluster } from './sample-cluster.ts';
 import { type Published, statusOf } from './sample-status.ts';

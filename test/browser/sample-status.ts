@@ -1,4 +1,4 @@
-import { clusterStatus, type KnownNode, type NodeRecord } from '@tserf/agent/plugin';
+import { clusterStatus, type KnownNode, type NodeRecord } from '@tserf/agent/experimental';
 import type { Check, Node, Service, State } from '@tserf/dashboard/api';
 
 /** Maps each role to its service. */

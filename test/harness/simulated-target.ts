@@ -1,6 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { leaseProtocol, type Protocol, type ServiceReport } from '@tserf/agent/plugin';
-import { LeaseTable, StateFiles } from '@tserf/agent/testing';
+import {
+  LeaseTable,
+  leaseProtocol,
+  type ServiceReport,
+  StateFiles,
+} from '@tserf/agent/experimental';
+import type { Protocol } from '@tserf/agent/plugin';
 import { CallError } from '@tserf/client';
 import { parseInput, type QueryAddress } from '@tserf/client/protocol';
 import { type HistoryEntry, rolloutProtocol } from '@tserf/rollout/protocol';

@@ -227,6 +227,7 @@ const testedElsewhere = {
   'packages/dashboard/README.md': 'test/packages/install.test.ts',
   'docs/guides/secrets.md': 'test/real/app-secrets.test.ts',
   'docs/reference/rpc.md': 'test/system/rpc-page.test.ts',
+  'docs/reference/stability.md': 'has no blocks',
   'examples/README.md': 'test/examples/examples.test.ts',
   'examples/cache-pool/README.md': 'test/examples/examples.test.ts',
   'examples/compose/README.md': 'test/compose/compose.test.ts',

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { leaseProtocol } from '@tserf/agent/plugin';
+import { leaseProtocol } from '@tserf/agent/experimental';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { sha256Of } from '../../packages/rollout/src/manifest/manifest.ts';

@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CommandEntry, FlagTable } from '@tserf/command';
+import type { FlagTable } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import { listCommands } from 'tserf';
 import { expect, test } from 'vitest';
 import { pages, root } from '../harness/pages.ts';

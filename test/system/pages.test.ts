@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { checkConfigFiles } from '@tserf/agent';
-import type { CommandEntry } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import { listCommands } from 'tserf';
 import { afterAll, expect, test } from 'vitest';
 import { type Block, blocksOf, exampleConfigs, pages, root } from '../harness/pages.ts';

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { commandIndex, commandPages } from './commands.ts';
 import { configSchema } from './config-schema.ts';
+import { entryPointSections } from './entry-points.ts';
 import { errorSections } from './error-codes.ts';
 import { fillSections, type Sections } from './markdown.ts';
 import { metricSections } from './metrics.ts';
@@ -20,6 +21,7 @@ const files = new Map([
   filled('docs/reference/http.md', routeSections()),
   filled('docs/reference/metrics.md', metricSections()),
   filled('docs/reference/errors.md', errorSections()),
+  filled('docs/reference/stability.md', entryPointSections()),
   ['packages/cli/tserf.schema.json', `${JSON.stringify(configSchema(), undefined, 2)}\n`],
 ]);
 

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
-import { checkSchema, z } from '@tserf/agent/plugin';
+import { checkSchema } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { code, paragraphs, type Sections } from './markdown.ts';
 import { inputSchemaOf, optionTable } from './options.ts';
 

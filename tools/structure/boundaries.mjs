@@ -37,12 +37,13 @@ const dependencies = {
  * imports from `pluginTypes`.
  */
 const pluginPackages = ['rollout', 'handlers'];
-const pluginImports = /^@tserf\/(agent\/(plugin|job)|signing|command(\/\w+)?|rollout(\/.+)?)$/;
+const pluginImports =
+  /^@tserf\/(agent\/(plugin|experimental|job)|signing|command(\/\w+)?|rollout(\/.+)?)$/;
 const pluginTypes = /^@tserf\/(core|client)$/;
 
 /** An example may also embed tserf, or test its plugin. */
 const publicImports =
-  /^(tserf|@tserf\/(core|client|agent(\/plugin|\/job|\/testing)?|signing|command(\/\w+)?|simulator|(rollout|handlers|docker-tools|aws-tools)(\/.+)?))$/;
+  /^(tserf|@tserf\/(core|client|agent(\/plugin|\/experimental|\/job|\/testing)?|signing|command(\/\w+)?|simulator|(rollout|handlers|docker-tools|aws-tools)(\/.+)?))$/;
 
 /** @param source A parsed module in the `src/` of a package, or anywhere in `examples/`. */
 export function boundaryProblems({ file, imports }) {

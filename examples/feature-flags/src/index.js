@@ -1,4 +1,5 @@
-import { serviceNamePattern, TserfError, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, healthOf, serviceShape } from '@tserf/rollout';
 import { flagName, kind, protocol } from './protocol.js';
 import { FlagStore } from './store.js';

@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { errorCode, readJson, replaceFile } from '@tserf/agent/plugin';
+import { errorCode, readJson } from '@tserf/agent/experimental';
+import { replaceFile } from '@tserf/agent/plugin';
 import { flagSchema } from './protocol.js';
 
 /**

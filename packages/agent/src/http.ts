@@ -14,6 +14,7 @@
  * });
  * ```
  *
+ * @experimental
  * @module
  */
 

@@ -12,6 +12,7 @@
  * await agent.shutdown();
  * ```
  *
+ * @experimental
  * @module
  */
 
@@ -38,11 +39,7 @@ export type { SignalSource } from './main/signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './main/start-agent.js';
 export type { AgentExit } from './node/agent.js';
 export { keyringQuery } from './node/keyring-protocol.js';
-export {
-  isProviderAddress,
-  type JoinProvider,
-  ProviderError,
-} from './node/provider-address.js';
+export { isProviderAddress, ProviderError } from './node/provider-address.js';
 export { PluginError } from './plugins/load-plugin.js';
 export { dataDirOf } from './system/data-dir.js';
 export type { LogRecord } from './system/log/log-record.js';

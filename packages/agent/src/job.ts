@@ -17,6 +17,7 @@
  * }
  * ```
  *
+ * @experimental
  * @module
  */
 

@@ -1,3 +1,10 @@
+/**
+ * The functions behind `tserf aws`.
+ *
+ * @experimental
+ * @module
+ */
+
 export { OperationError } from '@tserf/core/internal';
 export { type CheckOptions, checkAws } from './account/doctor.js';
 export { policyCommands, policyFor } from './account/policy.js';

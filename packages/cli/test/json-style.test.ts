@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Agent, handlerConfig, startAgent } from '@tserf/agent';
-import type { CommandEntry } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import { nonSnakeCaseKeys } from '@tserf/command/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestKey } from '../../signing/test/keys.js';

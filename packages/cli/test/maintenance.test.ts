@@ -1,7 +1,8 @@
 // @module-tag slow
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { defineHandler, readStatus, z } from '@tserf/agent/plugin';
+import { readStatus } from '@tserf/agent/experimental';
+import { defineHandler, z } from '@tserf/agent/plugin';
 import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';

@@ -20,27 +20,24 @@ export {
   type Unparsed,
 } from './calls/define-protocol.js';
 export type { Asker, AskOptions, Reply, RequestOptions } from './calls/send.js';
-export { inputDigest } from './calls/wire.js';
 export { Client, type ConnectOptions, type MemberFilter, type QueryOptions } from './rpc/client.js';
 export type { CallOptions } from './rpc/connection.js';
 export { KeyError } from './rpc/key-error.js';
 export type { RecordStream } from './rpc/record-stream.js';
-export {
-  type CoordinateRecord,
-  type EventRecord,
-  type GaugeRecord,
-  type HandlerRecord,
-  type KeyReport,
-  type MemberEventRecord,
-  type MemberRecord,
-  type Payload,
-  type QueryEventRecord,
-  type QueryUpdate,
-  type Received,
-  type ReloadReport,
-  readHandlers,
-  type Stats,
-  type UserEventRecord,
+export type {
+  CoordinateRecord,
+  EventRecord,
+  GaugeRecord,
+  HandlerRecord,
+  KeyReport,
+  MemberEventRecord,
+  MemberRecord,
+  Payload,
+  QueryEventRecord,
+  QueryUpdate,
+  Received,
+  ReloadReport,
+  Stats,
+  UserEventRecord,
 } from './rpc/records.js';
 export { CallError, type CallErrorCode, RpcError, type RpcErrorCode } from './wire/rpc-error.js';
-export { isSocketPath } from './wire/sockets.js';

@@ -4,8 +4,6 @@
  *
  * @module
  */
-import { DecodeError, Encoder } from '@msgpack/msgpack';
-import { protoKey } from './wire/object-reader.js';
 
 export type { CallAddress, CallKind } from './calls/define-protocol.js';
 export { askerOver, requestOutput } from './calls/send.js';
@@ -21,6 +19,7 @@ export {
   encodeQuery,
   encodeSuccess,
   type Failure,
+  inputDigest,
   parseInput,
   parseWireName,
   type QueryAddress,
@@ -29,227 +28,37 @@ export {
   unknownParts,
   wireName,
 } from './calls/wire.js';
+export { readHandlers } from './rpc/records.js';
+export {
+  commandsWithReply,
+  type EventResult,
+  eventResultsQuery,
+  extensionsVersion,
+  handlersQuery,
+  isMemberEventType,
+  type MemberEventType,
+  memberEventTypes,
+  parseEventResults,
+  protocolVersion,
+  refusals,
+} from './wire/commands.js';
+export {
+  bool,
+  bytes,
+  count,
+  encode,
+  encodeMessage,
+  encodeShared,
+  type Fields,
+  fields,
+  list,
+  map,
+  number,
+  optional,
+  text,
+  type Unsigned64,
+  unsigned64,
+} from './wire/fields.js';
 export { ObjectReader } from './wire/object-reader.js';
 export { ownerTokenFile } from './wire/owner-token.js';
-export { isPrivateDir, privateDirs, privateSocketName } from './wire/sockets.js';
-
-export const protocolVersion = 1;
-
-/**
- * The version of the commands that tserf adds to Serf's. A client that speaks another one says so
- * in the `TserfVersion` field of its handshake.
- */
-export const extensionsVersion = 1;
-
-/** The commands whose reply has a body (protocol/rpc §7). */
-export const commandsWithReply: ReadonlySet<string> = new Set([
-  'join',
-  'members',
-  'members-filtered',
-  'get-coordinate',
-  'stats',
-  'token',
-  'install-key',
-  'use-key',
-  'remove-key',
-  'list-keys',
-  'handler-request',
-  'handlers',
-  'reload',
-]);
-
-/** The agent's error messages, worded exactly as in Serf (protocol/rpc §15). */
-export const refusals = {
-  unsupportedCommand: 'Unsupported command',
-  unsupportedVersion: 'Unsupported IPC version',
-  handshakeDone: 'Handshake already performed',
-  handshakeRequired: 'Handshake required',
-  monitorExists: 'Monitor already exists',
-  invalidFilter: 'Invalid event filter',
-  streamExists: 'Stream with given sequence exists',
-  noPendingQuery: 'No pending queries matching ID',
-  reservedQueryName: "Queries cannot contain the '_serf_' prefix",
-  authRequired: 'Authentication required',
-  invalidToken: 'Invalid authentication token',
-  /** A message prefix. Serf has no such error. */
-  permissionDenied: 'Permission denied',
-  unknownLogLevel: (level: string) => `Unknown log level: ${level}`,
-} as const;
-
-/**
- * The query to which every tserf agent responds with its list of handlers. Event handlers do not
- * see it, and Serf members only acknowledge it.
- */
-export const handlersQuery = '_serf_tserf_handlers';
-
-/**
- * The query that asks a tserf agent for its handlers' results for the next event with a given name
- * (the payload). The response is a JSON array, sent once all handlers have finished.
- */
-export const eventResultsQuery = '_serf_tserf_event-results';
-
-/** The result of running one handler for an event. */
-export interface EventResult {
-  readonly handler: string;
-  /**
-   * `unhandled` means that the handler skipped the event, its queue was full, or another member
-   * handles the event.
-   */
-  readonly outcome: 'succeeded' | 'failed' | 'unhandled';
-  /** The reason for the failure. */
-  readonly error?: string | undefined;
-}
-
-/** Parses a member's response to `eventResultsQuery`. Returns undefined if it is malformed. */
-export function parseEventResults(json: string): readonly EventResult[] | undefined {
-  try {
-    const results: unknown = JSON.parse(json);
-    return Array.isArray(results) && results.every(isEventResult) ? results : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function isEventResult(value: unknown): value is EventResult {
-  const { handler, outcome, error = '' } = Object(value) as Readonly<Record<string, unknown>>;
-  return (
-    typeof handler === 'string' &&
-    (outcome === 'succeeded' || outcome === 'failed' || outcome === 'unhandled') &&
-    typeof error === 'string'
-  );
-}
-
-export const memberEventTypes = [
-  'member-join',
-  'member-leave',
-  'member-failed',
-  'member-update',
-  'member-reap',
-] as const;
-
-export type MemberEventType = (typeof memberEventTypes)[number];
-
-export function isMemberEventType(type: string): type is MemberEventType {
-  return (memberEventTypes as readonly string[]).includes(type);
-}
-
-/**
- * An unsigned 64-bit integer. Only values that exceed 32 bits are bigints, so equal values compare
- * equal with `===`.
- */
-export type Unsigned64 = number | bigint;
-
-const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
-const encoder = new Encoder();
-/** Encodes bigints as integers. Numbers that exceed 32 bits would be encoded as floats. */
-const headerEncoder = new Encoder({ useBigInt64: true });
-
-export function encode(body: unknown): Uint8Array {
-  return encoder.encode(body);
-}
-
-/** A faster `encode` that returns a shared buffer, which the next call overwrites. */
-export function encodeShared(body: unknown): Uint8Array {
-  return encoder.encodeSharedRef(body);
-}
-
-/** Encodes a request, a reply or a record: a header, and a body unless it is undefined. */
-export function encodeMessage(
-  header: { readonly Seq: Unsigned64 } & (
-    | { readonly Command: string }
-    | { readonly Error: string }
-  ),
-  body?: unknown,
-): Uint8Array {
-  const head = headerEncoder.encode(header);
-  return body === undefined ? head : Buffer.concat([head, encodeShared(body)]);
-}
-
-/** The fields of a decoded map. */
-export type Fields = Readonly<Record<string, unknown>>;
-
-/*
- * These functions read a field received from the peer. As in Go, a missing or nil field yields the
- * zero value. They throw a DecodeError if the value has another type.
- */
-
-export function fields(value: unknown): Fields {
-  if (isNil(value)) return {};
-  if (typeof value === 'object' && Object.getPrototypeOf(value) === Object.prototype) {
-    return value as Fields;
-  }
-  throw unexpected('a map', value);
-}
-
-/** Reads a string. Invalid UTF-8 is replaced with U+FFFD. */
-export function text(value: unknown): string {
-  if (isNil(value)) return '';
-  if (typeof value === 'string') return value;
-  if (value instanceof Uint8Array) return utf8.decode(value);
-  throw unexpected('text', value);
-}
-
-/**
- * Returns a copy, so that the receive buffer is not retained. A missing payload (`undefined`) is
- * distinct from an empty one.
- */
-export function bytes(value: unknown): Uint8Array | undefined {
-  if (isNil(value)) return undefined;
-  if (value instanceof Uint8Array) return new Uint8Array(value);
-  throw unexpected('bytes', value);
-}
-
-export function bool(value: unknown): boolean {
-  if (isNil(value) || typeof value === 'boolean') return value === true;
-  throw unexpected('a boolean', value);
-}
-
-export function number(value: unknown): number {
-  if (isNil(value)) return 0;
-  if (typeof value === 'number' || typeof value === 'bigint') return Number(value);
-  throw unexpected('a number', value);
-}
-
-/** Reads an integer from 0 to `max`. */
-export function count(value: unknown, max: number = Number.MAX_SAFE_INTEGER): number {
-  const found = number(value);
-  if (Number.isInteger(found) && found >= 0 && found <= max) return found;
-  throw unexpected(`an integer from 0 to ${max}`, value);
-}
-
-export function unsigned64(value: unknown): Unsigned64 {
-  if (typeof value === 'bigint' && value > 0xffff_ffffn) return value;
-  return count(value, 0xffff_ffff);
-}
-
-export function list<T>(value: unknown, read: (element: unknown) => T): T[] {
-  if (isNil(value)) return [];
-  if (Array.isArray(value)) return value.map((element) => read(element));
-  throw unexpected('a list', value);
-}
-
-export function map<T>(value: unknown, read: (element: unknown) => T): Record<string, T> {
-  const entries = Object.entries(fields(value));
-  return Object.fromEntries(
-    entries.map(([key, element]) => [key === protoKey ? '__proto__' : key, read(element)]),
-  );
-}
-
-/** Reads an optional value. */
-export function optional<T>(value: unknown, read: (value: unknown) => T): T | undefined {
-  return isNil(value) ? undefined : read(value);
-}
-
-function isNil(value: unknown): value is null | undefined {
-  return value === null || value === undefined;
-}
-
-function unexpected(expected: string, value: unknown): DecodeError {
-  // This message is logged and the sender controls the value, so truncate it. For an object, take
-  // the type name from the prototype, because the object may have its own `constructor` key.
-  const isObject = typeof value === 'object' && value !== null;
-  const found = isObject
-    ? Object.getPrototypeOf(value).constructor.name
-    : String(value).slice(0, 64);
-  return new DecodeError(`expected ${expected}, got ${found}`);
-}
+export { isPrivateDir, isSocketPath, privateDirs, privateSocketName } from './wire/sockets.js';

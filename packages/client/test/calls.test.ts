@@ -10,13 +10,8 @@ import {
   parseWireName,
   wireName,
 } from '../src/calls/wire.js';
-import {
-  defineProtocol,
-  type InputOf,
-  inputDigest,
-  type OutputOf,
-  type Schema,
-} from '../src/index.js';
+import { defineProtocol, type InputOf, type OutputOf, type Schema } from '../src/index.js';
+import { inputDigest } from '../src/protocol.js';
 
 const schemaOf = <T>(type: string): Schema<T> => ({
   '~standard': {

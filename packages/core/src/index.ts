@@ -30,7 +30,6 @@ export type {
 export type { RequestOptions, RequestResponder } from './cluster/requests.js';
 export type { QueryResponder } from './cluster/responders.js';
 export type { Coordinate } from './coordinates/coordinate.js';
-export { distanceMs } from './coordinates/distance.js';
 export type { LogLevel } from './engine/protocol.js';
 export type {
   MemberEvent,

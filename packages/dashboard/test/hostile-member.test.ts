@@ -1,4 +1,4 @@
-import type { TimelineEntry } from '@tserf/agent/plugin';
+import type { TimelineEntry } from '@tserf/agent/experimental';
 import { testMember } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
 import { KindView } from '../src/server/view/kind-view.js';

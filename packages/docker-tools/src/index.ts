@@ -1,3 +1,10 @@
+/**
+ * The functions behind `tserf docker`.
+ *
+ * @experimental
+ * @module
+ */
+
 export { OperationError } from '@tserf/core/internal';
 export {
   type Fault,

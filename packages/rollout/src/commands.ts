@@ -1,6 +1,7 @@
 /**
  * Builds the CLI commands for a rollout kind. Start with {@link defineRolloutCommand}.
  *
+ * @experimental
  * @module
  */
 

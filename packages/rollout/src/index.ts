@@ -2,6 +2,7 @@
  * Builds the agent plugin for a rollout kind. Declare the kind with {@link defineRolloutKind}, then
  * implement it with {@link defineRolloutPlugin}.
  *
+ * @experimental
  * @module
  */
 

@@ -2,6 +2,7 @@
  * Rollout kinds, the schemas of everything that crosses a process boundary, and the client side of
  * a rollout (see {@link Operator}). Importing it does not load the engine.
  *
+ * @experimental
  * @module
  */
 

@@ -9,6 +9,8 @@
  * const { signer, command, refusal } = verifyCommand(signedText, trust);
  * console.log(refusal ?? `${signer} signed ${command?.action}`);
  * ```
+ *
+ * @experimental
  * @module
  */
 

@@ -1,3 +1,10 @@
+/**
+ * Runs clusters with faults in virtual time. Start with `simulate`.
+ *
+ * @experimental
+ * @module
+ */
+
 export { RandomSource } from './determinism/random-source.js';
 export type { Spread, Traffic } from './forecast/forecast.js';
 export { type Forecast, forecast, type Phase, type Plan } from './forecast/forecast.js';

@@ -139,6 +139,7 @@ export interface Services {
    *   servers: [{ node: 'web-1', state: 'used', requests: 3 }],
    * }));
    * ```
+   * @experimental
    */
   watchPool(name: string, read: PoolReader): void;
   /**
@@ -146,6 +147,7 @@ export interface Services {
    *
    * @param nextPort A port that the service is about to publish. The result is `unreachable` if the
    *   pools could not connect to it.
+   * @experimental
    */
   routing(name: string, nextPort?: number): Promise<Routing>;
 }

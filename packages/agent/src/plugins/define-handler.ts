@@ -84,6 +84,8 @@ export interface HandlerDefinition<
    * Set this if the plugin uses `context.operators`. The agent then refuses to start if the
    * `operators` setting is missing or the entry has `thread: true`. It is not needed for calls that
    * are declared as `signed`.
+   *
+   * @experimental
    */
   readonly takesSignedCommands?:
     | {

@@ -121,6 +121,8 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
   /**
    * The leases that coordinators hold on this node through `leaseProtocol`. Undefined with
    * `thread: true`.
+   *
+   * @experimental
    */
   readonly leases?: LocalLeases | undefined;
   /**
@@ -162,6 +164,8 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such
    * plugins must set `takesSignedCommands`. Undefined without the `operators` setting, or with
    * `thread: true`.
+   *
+   * @experimental
    */
   readonly operators?: Operators | undefined;
   /**

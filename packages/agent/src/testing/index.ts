@@ -19,10 +19,6 @@
  * @module
  */
 
-export { type LeaseHost, LeaseTable } from '../leases/lease-table.js';
-export { StateFiles, type StateReporter } from '../state/state-files.js';
-export type { StateStorage } from '../state/storage.js';
-export { Supervisor } from '../system/supervisor.js';
 export type { SentQuery } from './sent-queries.js';
 export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
 export { TestHandler } from './test-handler.js';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type DeclaredQuery, type DeclaredRequest, type InputOf, inputDigest } from '@tserf/client';
-import { callBody, parseInput, signedResource } from '@tserf/client/protocol';
+import type { DeclaredQuery, DeclaredRequest, InputOf } from '@tserf/client';
+import { callBody, inputDigest, parseInput, signedResource } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
 import {
   type AuditRecord,

@@ -3,14 +3,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  Client,
-  defineProtocol,
-  inputDigest,
-  type Protocol,
-  type Reply,
-  type TwoWayQuery,
-} from '@tserf/client';
+import { Client, defineProtocol, type Protocol, type Reply, type TwoWayQuery } from '@tserf/client';
+import { inputDigest } from '@tserf/client/protocol';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { TestKey } from '../../../signing/test/keys.js';

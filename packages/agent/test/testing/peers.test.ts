@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { defineHandler, Owners } from '../../src/plugin.js';
+import { Owners } from '../../src/experimental.js';
+import { defineHandler } from '../../src/plugin.js';
 import { TestHandler, testMember } from '../../src/testing/index.js';
 
 const tags = { role: 'cache' };

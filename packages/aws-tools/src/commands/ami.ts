@@ -1,11 +1,5 @@
-import {
-  alignColumns,
-  commandTable,
-  defineCommandGroup,
-  showValue,
-  text,
-  toJson,
-} from '@tserf/command';
+import { commandTable, defineCommandGroup, showValue, text, toJson } from '@tserf/command';
+import { alignColumns } from '@tserf/command/experimental';
 import { defineAwsCommand } from './common/client.js';
 import { defineList } from './common/list.js';
 

@@ -1,13 +1,5 @@
-import {
-  alignColumns,
-  bool,
-  duration,
-  isConfirmed,
-  printLine,
-  showValue,
-  text,
-  yesFlag,
-} from '@tserf/command';
+import { bool, duration, isConfirmed, printLine, showValue, text, yesFlag } from '@tserf/command';
+import { alignColumns } from '@tserf/command/experimental';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { ClusterParts } from '../index.js';
 import { defineAwsCommand } from './common/client.js';

@@ -2,15 +2,14 @@ import {
   bool,
   choice,
   duration,
-  formatJson,
   integer,
   list,
   pairs,
   printLine,
-  printResult,
   text,
   toJson,
 } from '@tserf/command';
+import { formatJson, printResult } from '@tserf/command/experimental';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import { defineAwsCommand } from './common/client.js';
 import { sshFlags } from './common/flags.js';

@@ -1,5 +1,6 @@
-import type { Command, CommandText } from '@tserf/command';
+import type { Command } from '@tserf/command';
 import { isConfirmed, showValue, yesFlag } from '@tserf/command';
+import type { CommandText } from '@tserf/command/experimental';
 import type { InstanceChange } from '../index.js';
 import { defineAwsCommand } from './common/client.js';
 import { dryRunFlag } from './common/flags.js';

@@ -1,4 +1,5 @@
-import { defineCommand, formatJson, printLine } from '@tserf/command';
+import { defineCommand, printLine } from '@tserf/command';
+import { formatJson } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import { loadAwsTools } from './common/client.js';

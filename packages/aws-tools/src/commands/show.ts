@@ -1,4 +1,5 @@
-import { alignColumns, showValue, toJson } from '@tserf/command';
+import { showValue, toJson } from '@tserf/command';
+import { alignColumns } from '@tserf/command/experimental';
 import type { Instance } from '../index.js';
 import { defineAwsCommand } from './common/client.js';
 import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';

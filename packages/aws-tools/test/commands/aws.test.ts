@@ -1,4 +1,4 @@
-import type { CommandEntry } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { command as aws } from '../../src/commands/index.js';

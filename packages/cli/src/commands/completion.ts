@@ -1,11 +1,7 @@
-import type {
-  ArgumentKind,
-  Command,
-  CommandContext,
-  CommandEntry,
-  FlagTable,
-} from '@tserf/command';
-import { chooseCluster, defineCommand, printLine, rpcTarget, sortedByName } from '@tserf/command';
+import type { Command, CommandContext, FlagTable } from '@tserf/command';
+import { defineCommand, printLine } from '@tserf/command';
+import type { ArgumentKind, CommandEntry } from '@tserf/command/experimental';
+import { chooseCluster, rpcTarget, sortedByName } from '@tserf/command/experimental';
 import type { Catalog } from '../discovery/catalog.js';
 import { LoadError } from '../discovery/load.js';
 

@@ -3,17 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { FormatContext, Io } from '@tserf/command';
-import {
-  bool,
-  CommandError,
-  defineAgentCommand,
-  duration,
-  onStopSignal,
-  printLine,
-  printResult,
-  rpcTarget,
-} from '@tserf/command';
+import type { Io } from '@tserf/command';
+import { bool, CommandError, defineAgentCommand, duration, printLine } from '@tserf/command';
+import type { FormatContext } from '@tserf/command/experimental';
+import { onStopSignal, printResult, rpcTarget } from '@tserf/command/experimental';
 import { forwardHttp, isSshAddress, type SshAddress } from '@tserf/command/ssh';
 import { isLoopback, joinHostPort, parsePort, pause, splitHostPort } from '@tserf/core/internal';
 

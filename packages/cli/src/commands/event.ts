@@ -7,13 +7,12 @@ import {
   defineCommand,
   type FlagTable,
   findTargets,
-  printFailure,
-  printResult,
   printText,
   showValue,
   toFlag,
   withAgent,
 } from '@tserf/command';
+import { printFailure, printResult } from '@tserf/command/experimental';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { mayExceedPacket, payloadFlag, readPayload } from './payload.js';
 import { streamUpdates } from './query-updates.js';

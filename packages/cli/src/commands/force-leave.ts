@@ -1,4 +1,5 @@
-import { bool, countNodes, defineAgentCommand, showValue } from '@tserf/command';
+import { bool, defineAgentCommand, showValue } from '@tserf/command';
+import { countNodes } from '@tserf/command/experimental';
 
 export const command = defineAgentCommand({
   usage: 'force-leave [options] [name]',
@@ -27,7 +28,7 @@ export const command = defineAgentCommand({
   },
   async run({ args: [node = ''], flags, io }, client) {
     if (flags.missing) {
-      const { statusProtocol } = await import('@tserf/agent/plugin');
+      const { statusProtocol } = await import('@tserf/agent/experimental');
       const removed = await client.call(statusProtocol.requests.removeMissing, {});
       return { text: `Removed ${countNodes(removed)}`, json: { removed } };
     }

@@ -1,14 +1,8 @@
-import { type HandlerRecord, type Received, readHandlers } from '@tserf/client';
-import { handlersQuery } from '@tserf/client/protocol';
+import type { HandlerRecord, Received } from '@tserf/client';
+import { handlersQuery, readHandlers } from '@tserf/client/protocol';
 import type { Io, Outcome, Result, RpcClient } from '@tserf/command';
-import {
-  alignColumns,
-  bool,
-  defineAgentCommand,
-  failureText,
-  printLine,
-  showValue,
-} from '@tserf/command';
+import { bool, defineAgentCommand, printLine, showValue } from '@tserf/command';
+import { alignColumns, failureText } from '@tserf/command/experimental';
 import { byCodePoint } from '@tserf/core/internal';
 import { handlerJson, handlerLine, handlerText } from '../format/handler-text.js';
 import { streamUpdates } from './query-updates.js';

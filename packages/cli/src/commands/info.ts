@@ -1,4 +1,5 @@
-import { defineAgentCommand, showValue, sortedEntries } from '@tserf/command';
+import { defineAgentCommand, showValue } from '@tserf/command';
+import { sortedEntries } from '@tserf/command/experimental';
 import { trimSpace } from '../format/serf-columns.js';
 
 type Sections = Readonly<Record<string, Readonly<Record<string, string>>>>;

@@ -5,19 +5,16 @@ import {
   agentFlags,
   bool,
   commandTable,
-  countNodes,
   defineCommand,
   defineCommandGroup,
   type FlagTable,
-  failureText,
-  printFailure,
   printLine,
   printText,
   showValue,
-  sortedEntries,
   text,
   withAgent,
 } from '@tserf/command';
+import { countNodes, failureText, printFailure, sortedEntries } from '@tserf/command/experimental';
 import { formatColumns } from '../format/serf-columns.js';
 import { askKeyStorage } from '../keys/key-storage.js';
 import { findRisks, riskText } from '../keys/risks.js';

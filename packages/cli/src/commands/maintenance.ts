@@ -3,20 +3,19 @@ import {
   maintenanceLimits,
   maintenanceProtocol,
   propagationMs,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
 import {
   commandTable,
   defineAgentCommand,
   defineCommandGroup,
   duration,
   formatTable,
-  isoTime,
   type RpcClient,
-  showDuration,
   showValue,
   signerFlags,
   text,
 } from '@tserf/command';
+import { isoTime, showDuration } from '@tserf/command/experimental';
 import { pause } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
 import { appsWithoutSubstitute, awaitServices, whyBehind } from '../maintenance/services.js';

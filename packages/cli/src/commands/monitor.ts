@@ -1,15 +1,12 @@
 import type { EventRecord } from '@tserf/client';
-import type { RecordSource } from '@tserf/command';
+import { defineAgentCommand, printLine, showText, text } from '@tserf/command';
+import type { RecordSource } from '@tserf/command/experimental';
 import {
-  defineAgentCommand,
   type FormatContext,
   failureText,
   formatJsonLine,
   printFailure,
-  printLine,
-  showText,
-  text,
-} from '@tserf/command';
+} from '@tserf/command/experimental';
 import { formatEvent } from '../format/event-text.js';
 import { eventJson } from '../format/record-json.js';
 

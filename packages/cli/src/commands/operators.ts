@@ -1,4 +1,4 @@
-import { readInventory } from '@tserf/agent/plugin';
+import { readInventory } from '@tserf/agent/experimental';
 import {
   type Command,
   CommandError,
@@ -6,11 +6,10 @@ import {
   defineAgentCommand,
   defineCommandGroup,
   formatTable,
-  groupNodes,
-  isoTime,
   showValue,
   toJson,
 } from '@tserf/command';
+import { groupNodes, isoTime } from '@tserf/command/experimental';
 import { askAllOperators, type NodeReport } from '@tserf/command/signing';
 import { errorText } from '@tserf/core/internal';
 import { fingerprintOf, parseTrust, roleProblems } from '@tserf/signing';

@@ -1,5 +1,6 @@
 import type { QueryUpdate } from '@tserf/client';
-import { failureText, type Io, type RecordSource, type RpcClient } from '@tserf/command';
+import type { Io, RpcClient } from '@tserf/command';
+import { failureText, type RecordSource } from '@tserf/command/experimental';
 import { errorCode } from '@tserf/core/internal';
 
 export interface UpdateListener {

@@ -1,13 +1,6 @@
 import type { MemberRecord, QueryUpdate } from '@tserf/client';
-import {
-  bool,
-  defineAgentCommand,
-  failureText,
-  printFailure,
-  printLine,
-  printText,
-  showValue,
-} from '@tserf/command';
+import { bool, defineAgentCommand, printLine, printText, showValue } from '@tserf/command';
+import { failureText, printFailure } from '@tserf/command/experimental';
 import { byCodePoint } from '@tserf/core/internal';
 import { streamUpdates } from './query-updates.js';
 

@@ -5,12 +5,14 @@ import {
   type CommandContext,
   CommandError,
   defineCommand,
-  failureText,
   type Io,
+} from '@tserf/command';
+import {
+  failureText,
   openAgentStream,
   type RpcTarget,
   rpcTarget,
-} from '@tserf/command';
+} from '@tserf/command/experimental';
 import { greetingLine, isSshAddress, serveHttpRelay } from '@tserf/command/ssh';
 import { parsePort, splitHostPort } from '@tserf/core/internal';
 

@@ -1,12 +1,6 @@
 import type { CoordinateRecord } from '@tserf/client';
-import {
-  CommandError,
-  defineAgentCommand,
-  failureText,
-  printFailure,
-  printLine,
-  showValue,
-} from '@tserf/command';
+import { CommandError, defineAgentCommand, printLine, showValue } from '@tserf/command';
+import { failureText, printFailure } from '@tserf/command/experimental';
 import { distanceNanoseconds, goQuote } from '@tserf/core/internal';
 
 export const command = defineAgentCommand({

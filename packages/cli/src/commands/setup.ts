@@ -1,4 +1,5 @@
-import { CommandError, defineCommand, failureText } from '@tserf/command';
+import { CommandError, defineCommand } from '@tserf/command';
+import { failureText } from '@tserf/command/experimental';
 import { isSshAddress, parseSshAddress } from '@tserf/command/ssh';
 import { joinHostPort, plural } from '@tserf/core/internal';
 import { grantsOf, grantText } from '../init/grants.js';

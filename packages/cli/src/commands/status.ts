@@ -1,12 +1,8 @@
-import {
-  askMembers,
-  type ClusterStatus,
-  leasesQuery,
-  outputsOf,
-  readStatus,
-} from '@tserf/agent/plugin';
+import { leasesQuery, readStatus } from '@tserf/agent/experimental';
+import { askMembers, type ClusterStatus, outputsOf } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
-import { bool, defineAgentCommand, onStopSignal, printResult, toJson } from '@tserf/command';
+import { bool, defineAgentCommand, toJson } from '@tserf/command';
+import { onStopSignal, printResult } from '@tserf/command/experimental';
 import { choosePaint, watch } from '@tserf/command/terminal';
 import { abortable } from '@tserf/core/internal';
 import { type RunningRollout, type StatusReport, statusLines } from '../format/status-text.js';

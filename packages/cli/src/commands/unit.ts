@@ -1,5 +1,5 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
-import { ControlError, requestControl } from '@tserf/agent/plugin';
+import { ControlError, requestControl } from '@tserf/agent/experimental';
 import {
   CommandError,
   commandTable,

@@ -1,6 +1,7 @@
 import type { MemberRecord } from '@tserf/client';
 import type { Io } from '@tserf/command';
-import { defaultPort, formatTags, showValue, sortedByName } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { defaultPort, formatTags, sortedByName } from '@tserf/command/experimental';
 import type { ScreenSize } from '@tserf/command/terminal';
 import { alignCells, type Cell, joinCells, type Paint, paintStatus } from '@tserf/command/terminal';
 import { joinHostPort } from '@tserf/core/internal';

@@ -1,4 +1,5 @@
-import { type Io, onStopSignal, printLine, showValue, sortedByName } from '@tserf/command';
+import { type Io, printLine, showValue } from '@tserf/command';
+import { onStopSignal, sortedByName } from '@tserf/command/experimental';
 import { choosePaint, openScreen, type Paint, type Screen } from '@tserf/command/terminal';
 import type { ClusterEvent } from '@tserf/core';
 import { errorText, pause } from '@tserf/core/internal';

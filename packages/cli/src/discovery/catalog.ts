@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CommandEntry } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import { LoadError, loadBuiltIn, loadThirdParty } from './load.js';
 import { findDependency, findSiblings, type PackageLocation } from './locations.js';
 import { type Declaration, readDeclarations } from './manifest.js';

@@ -1,5 +1,5 @@
 import type { EventRecord } from '@tserf/client';
-import { sortedEntries } from '@tserf/command';
+import { sortedEntries } from '@tserf/command/experimental';
 import { goQuote, wireEvent } from '@tserf/core/internal';
 
 /**

@@ -1,6 +1,7 @@
 import type { HandlerRecord } from '@tserf/client';
 import type { JsonValue } from '@tserf/command';
-import { isoTime, showDuration, showValue } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { isoTime, showDuration } from '@tserf/command/experimental';
 
 /** A script handler's name can be an entire shell command. */
 const maxNameLength = 40;

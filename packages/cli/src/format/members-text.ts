@@ -1,5 +1,6 @@
 import type { MemberRecord } from '@tserf/client';
-import { formatTags, showValue, sortedByName } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { formatTags, sortedByName } from '@tserf/command/experimental';
 import { joinHostPort } from '@tserf/core/internal';
 import { formatColumns, trimSpace } from './serf-columns.js';
 

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { EventRecord, MemberRecord } from '@tserf/client';
 import type { JsonValue } from '@tserf/command';
-import { sortedByName } from '@tserf/command';
+import { sortedByName } from '@tserf/command/experimental';
 import { joinHostPort } from '@tserf/core/internal';
 
 /**

@@ -1,4 +1,4 @@
-import { alignColumns } from '@tserf/command';
+import { alignColumns } from '@tserf/command/experimental';
 
 /** Whitespace as Go defines it. Unlike `trim()`, this includes U+0085 and excludes U+FEFF. */
 const SPACE = '[\\t-\\r \\u0085\\u00a0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';

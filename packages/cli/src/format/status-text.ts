@@ -1,11 +1,12 @@
 import type {
-  ClusterStatus,
   LeaseHolder,
   NodeSummary,
   ServiceInstance,
   ServiceSummary,
-} from '@tserf/agent/plugin';
-import { countNodes, fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
+} from '@tserf/agent/experimental';
+import type { ClusterStatus } from '@tserf/agent/plugin';
+import { showValue } from '@tserf/command';
+import { countNodes, fitTable, showDuration, wrapWords } from '@tserf/command/experimental';
 import type { Paint } from '@tserf/command/terminal';
 import { firstItems, shellWord, shortList } from '@tserf/core/internal';
 

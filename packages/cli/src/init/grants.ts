@@ -1,4 +1,5 @@
-import { isoTime, showValue } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { isoTime } from '@tserf/command/experimental';
 import { fingerprintOf, parseTrust, type TrustFiles } from '@tserf/signing';
 
 /** The roles granted by one line of the operators file. */

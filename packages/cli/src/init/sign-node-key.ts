@@ -18,7 +18,7 @@ export async function signNodeKey(
   );
   if (!takesSecrets) return undefined;
   const { dataDirOf } = await import('@tserf/agent');
-  const { createDir } = await import('@tserf/agent/plugin');
+  const { createDir } = await import('@tserf/agent/experimental');
   const secret = await import('@tserf/handlers/shared/secrets');
   const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
   const dir = dataDirOf({ ...config, dataDir });

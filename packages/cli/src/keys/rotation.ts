@@ -1,5 +1,6 @@
 import { KeyError, type KeyReport } from '@tserf/client';
-import { CommandError, type RpcClient, showValue, sortedEntries } from '@tserf/command';
+import { CommandError, type RpcClient, showValue } from '@tserf/command';
+import { sortedEntries } from '@tserf/command/experimental';
 import { plural } from '@tserf/core/internal';
 
 export interface Rotation {

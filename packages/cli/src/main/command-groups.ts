@@ -1,4 +1,4 @@
-import { type CommandEntry, formatCommandRows } from '@tserf/command';
+import { type CommandEntry, formatCommandRows } from '@tserf/command/experimental';
 
 /**
  * The headings of `tserf --help` in display order, each with this package's commands that belong

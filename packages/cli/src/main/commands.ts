@@ -1,4 +1,5 @@
-import { type CommandEntry, commandTable } from '@tserf/command';
+import { commandTable } from '@tserf/command';
+import type { CommandEntry } from '@tserf/command/experimental';
 import type { Catalog } from '../discovery/catalog.js';
 
 /**

@@ -1,15 +1,12 @@
 import { realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { type Command, type Io, printLine, showText } from '@tserf/command';
 import {
-  type Command,
   type CommandEntry,
   type Connect,
   didYouMean,
-  type Io,
   isHelpFlag,
-  printLine,
-  showText,
-} from '@tserf/command';
+} from '@tserf/command/experimental';
 import { Catalog } from '../discovery/catalog.js';
 import { LoadError } from '../discovery/load.js';
 import { formatCommandGroups } from './command-groups.js';

@@ -1,13 +1,13 @@
 import type { MemberRecord } from '@tserf/client';
 import {
   bool,
-  countNodes,
   type FlagTable,
   type JsonValue,
   type Result,
   type RpcClient,
   showValue,
 } from '@tserf/command';
+import { countNodes } from '@tserf/command/experimental';
 import { firstItems, pause } from '@tserf/core/internal';
 import type { Delivery } from './submit.js';
 

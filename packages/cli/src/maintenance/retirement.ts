@@ -1,5 +1,7 @@
-import { maintenanceProtocol, type OutputOf, retireLimitMs } from '@tserf/agent/plugin';
-import { printLine, type RpcClient, type SignerContext, showValue } from '@tserf/command';
+import { maintenanceProtocol, retireLimitMs } from '@tserf/agent/experimental';
+import type { OutputOf } from '@tserf/agent/plugin';
+import { printLine, type RpcClient, showValue } from '@tserf/command';
+import type { SignerContext } from '@tserf/command/experimental';
 import { after, errorCode, pause } from '@tserf/core/internal';
 
 const { retirement } = maintenanceProtocol.queries;

@@ -1,10 +1,5 @@
-import {
-  isDrained,
-  mayBeDown,
-  readInventory,
-  readStatus,
-  warningsQuery,
-} from '@tserf/agent/plugin';
+import { readInventory, readStatus, warningsQuery } from '@tserf/agent/experimental';
+import { isDrained, mayBeDown } from '@tserf/agent/plugin';
 import { type Io, printLine, type RpcClient, showValue } from '@tserf/command';
 import { pause } from '@tserf/core/internal';
 

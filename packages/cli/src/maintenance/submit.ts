@@ -2,15 +2,10 @@
 // works".
 
 import { randomBytes } from 'node:crypto';
-import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';
-import {
-  CommandError,
-  namedTrustDomain,
-  printLine,
-  type RpcClient,
-  type SignerContext,
-  showValue,
-} from '@tserf/command';
+import { maintenanceProtocol } from '@tserf/agent/experimental';
+import type { OutputOf } from '@tserf/agent/plugin';
+import { CommandError, printLine, type RpcClient, showValue } from '@tserf/command';
+import { namedTrustDomain, type SignerContext } from '@tserf/command/experimental';
 import { askOperators, findSigner, type Unsigned } from '@tserf/command/signing';
 import { pause } from '@tserf/core/internal';
 import { commandJson, commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';

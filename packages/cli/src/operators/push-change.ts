@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readInventory } from '@tserf/agent/plugin';
+import { readInventory } from '@tserf/agent/experimental';
 import {
   type AgentContext,
   bool,
@@ -10,15 +10,14 @@ import {
   type FlagTable,
   findTargets,
   isConfirmed,
-  isoTime,
   printLine,
   type RpcClient,
-  rpcTarget,
   showValue,
   signerFlags,
   text,
   toFlag,
 } from '@tserf/command';
+import { isoTime, rpcTarget } from '@tserf/command/experimental';
 import { askAllOperators, askOperators } from '@tserf/command/signing';
 import { errorText } from '@tserf/core/internal';
 import {

@@ -1,4 +1,4 @@
-import type { PoolSite } from '@tserf/agent/plugin';
+import type { PoolSite } from '@tserf/agent/experimental';
 import type { HandlerRecord, MemberRecord } from '@tserf/client';
 
 /** What a running agent says about its node. */

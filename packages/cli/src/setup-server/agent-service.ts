@@ -1,5 +1,7 @@
-import { publishedPorts, readInventory, readStatus, warningsQuery } from '@tserf/agent/plugin';
-import { CommandError, connectToAgent, failureText, type RpcClient } from '@tserf/command';
+import { readInventory, readStatus, warningsQuery } from '@tserf/agent/experimental';
+import { publishedPorts } from '@tserf/agent/plugin';
+import { CommandError, type RpcClient } from '@tserf/command';
+import { connectToAgent, failureText } from '@tserf/command/experimental';
 import { pause } from '@tserf/core/internal';
 import { type AgentState, isStarting, type SiteState } from './agent-health.js';
 import { attempt, run } from './programs.js';

@@ -1,4 +1,5 @@
-import { CommandError, failureText } from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { failureText } from '@tserf/command/experimental';
 import { parseSshAddress, type SshAddress } from '@tserf/command/ssh';
 import { findOperators, operatorsFile } from '../init/first-operators.js';
 import { type Invitation, newInvitation } from '../init/invitation.js';

@@ -2,13 +2,8 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { replaceFile } from '@tserf/agent/plugin';
-import {
-  CommandError,
-  failureText,
-  hasLocalAgent,
-  type RpcTarget,
-  rpcTarget,
-} from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { failureText, hasLocalAgent, type RpcTarget, rpcTarget } from '@tserf/command/experimental';
 import {
   clusterFile,
   isSshAddress,

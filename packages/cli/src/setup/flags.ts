@@ -1,12 +1,5 @@
-import {
-  bool,
-  type CommandContext,
-  duration,
-  type FlagTable,
-  list,
-  namedTrustDomain,
-  text,
-} from '@tserf/command';
+import { bool, type CommandContext, duration, type FlagTable, list, text } from '@tserf/command';
+import { namedTrustDomain } from '@tserf/command/experimental';
 
 export const setupFlags = {
   config: text(

@@ -4,7 +4,8 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { type CommandEnvironment, CommandError, printLine } from '@tserf/command';
+import { CommandError, printLine } from '@tserf/command';
+import type { CommandEnvironment } from '@tserf/command/experimental';
 import { errorText, systemErrorText } from '@tserf/core/internal';
 
 export interface ServerPackage {

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { z } from '@tserf/agent/plugin';
-import { CommandError, failureText, printLine, showValue } from '@tserf/command';
+import { CommandError, printLine, showValue } from '@tserf/command';
+import { failureText } from '@tserf/command/experimental';
 import type { SshAddress } from '@tserf/command/ssh';
 import { readJson } from '@tserf/core/internal';
 import { decodeInvitation, encodeInvitation, type Invitation } from '../init/invitation.js';

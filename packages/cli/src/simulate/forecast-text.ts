@@ -1,4 +1,5 @@
-import { alignColumns, type JsonValue, showCount, showDuration, toJson } from '@tserf/command';
+import { type JsonValue, toJson } from '@tserf/command';
+import { alignColumns, showCount, showDuration } from '@tserf/command/experimental';
 import type { Forecast, Phase, Plan, Spread, Traffic } from '@tserf/simulator';
 
 export const phaseNames: Readonly<Record<Phase, string>> = {

@@ -1,7 +1,7 @@
 // The command imports this on demand, which would count toward the first test's time limit.
 import '@tserf/agent';
 import { KeyError, type KeyReport } from '@tserf/client';
-import type { Connect } from '@tserf/command';
+import type { Connect } from '@tserf/command/experimental';
 import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { run } from '../support/terminal.js';

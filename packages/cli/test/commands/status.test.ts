@@ -1,4 +1,4 @@
-import { clusterStatus, type KnownNode, type StatusFacts } from '@tserf/agent/plugin';
+import { clusterStatus, type KnownNode, type StatusFacts } from '@tserf/agent/experimental';
 import { fakeAgent, fakeMember, recordIo } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { main } from '../../src/main/main.js';

@@ -1,11 +1,11 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ControlError, requestControl } from '@tserf/agent/plugin';
+import { ControlError, requestControl } from '@tserf/agent/experimental';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../support/terminal.js';
 
-vi.mock(import('@tserf/agent/plugin'), async (original) => ({
+vi.mock(import('@tserf/agent/experimental'), async (original) => ({
   ...(await original()),
   requestControl: vi.fn(),
 }));

@@ -1,5 +1,5 @@
 import { RpcError } from '@tserf/client';
-import type { Connect } from '@tserf/command';
+import type { Connect } from '@tserf/command/experimental';
 import { fakeAgent, recordIo } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { connectedCluster } from '../../src/setup/connection.js';

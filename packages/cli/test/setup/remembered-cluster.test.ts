@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
-import { type Connect, namedTrustDomain } from '@tserf/command';
+import { type Connect, namedTrustDomain } from '@tserf/command/experimental';
 import { fakeAgent } from '@tserf/command/testing';
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { run } from '../support/terminal.js';

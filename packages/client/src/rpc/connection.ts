@@ -2,15 +2,8 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { DecodeError } from '@msgpack/msgpack';
-import {
-  commandsWithReply,
-  encodeMessage,
-  type Fields,
-  protocolVersion,
-  refusals,
-  text,
-  unsigned64,
-} from '../protocol.js';
+import { commandsWithReply, protocolVersion, refusals } from '../wire/commands.js';
+import { encodeMessage, type Fields, text, unsigned64 } from '../wire/fields.js';
 import { ObjectReader } from '../wire/object-reader.js';
 import { readOwnerToken } from '../wire/owner-token.js';
 import { clientClosed, RpcError } from '../wire/rpc-error.js';

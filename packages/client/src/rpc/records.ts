@@ -1,16 +1,5 @@
-import {
-  bool,
-  bytes,
-  count,
-  fields,
-  isMemberEventType,
-  list,
-  type MemberEventType,
-  map,
-  number,
-  optional,
-  text,
-} from '../protocol.js';
+import { isMemberEventType, type MemberEventType } from '../wire/commands.js';
+import { bool, bytes, count, fields, list, map, number, optional, text } from '../wire/fields.js';
 
 /** A member as listed by an agent (protocol/rpc §8.4). `Cluster` uses the same shape. */
 export interface MemberRecord {

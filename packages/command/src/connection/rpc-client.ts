@@ -89,7 +89,8 @@ async function explainFailure<T>(
   connect: (address: string | undefined) => Promise<T>,
 ): Promise<T> {
   const { address = `127.0.0.1:${defaultPort}`, timeoutMs } = target;
-  const { isSocketPath, RpcError } = await import('@tserf/client');
+  const { RpcError } = await import('@tserf/client');
+  const { isSocketPath } = await import('@tserf/client/protocol');
   let host = '';
   let port = 0;
   try {

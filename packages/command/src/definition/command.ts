@@ -103,7 +103,7 @@ function printHelp({ io }: CommandEnvironment, help: string): number {
 
 /**
  * Defines a command that accepts the `common` flags in addition to its own. This is the building
- * block for helpers like {@link defineAgentCommand}. `run` should open the session and pass it to
+ * block for helpers like `defineAgentCommand`. `run` should open the session and pass it to
  * the definition's `run`.
  */
 export function defineCommandWithSharedFlags<T extends FlagTable, Common extends FlagTable>(

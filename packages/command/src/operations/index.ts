@@ -1,4 +1,10 @@
-// `@tserf/command/operations`: helpers for long-running commands (progress reporting and cleanup on
-// interrupt) and for audit commands.
+/**
+ * Helpers for long-running commands (progress reporting and cleanup on interrupt) and for audit
+ * commands.
+ *
+ * @experimental
+ * @module
+ */
+
 export { checksResult, exitCodeOf, failOnFlag, findingTable, foundSomething } from './findings.js';
 export { progressFlag, runOperation, stepJson, stepPrinter } from './operation.js';

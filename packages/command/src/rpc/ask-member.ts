@@ -4,7 +4,7 @@ import type { RpcClient } from '../connection/rpc-client.js';
 /**
  * Sends a declared query to one member. Resolves to its reply, or to undefined after three seconds.
  */
-export type AskMember<Query extends TwoWayQuery> = (
+type AskMember<Query extends TwoWayQuery> = (
   node: string,
   input: InputOf<Query>,
   bytes?: Uint8Array,

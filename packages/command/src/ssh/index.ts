@@ -1,5 +1,11 @@
-// `@tserf/command/ssh`: both ends of `-rpc-addr=ssh://…`, for `tserf relay`, `tserf dashboard` and
-// `tserf setup`, and the addresses that setup remembers. Other commands connect through `withAgent`.
+/**
+ * Both ends of `-rpc-addr=ssh://…`, for `tserf relay`, `tserf dashboard` and `tserf setup`, and the
+ * addresses that setup remembers. Other commands connect through `withAgent`.
+ *
+ * @experimental
+ * @module
+ */
+
 export { isSshAddress, parseSshAddress, type SshAddress } from './address.js';
 export { greetingLine } from './greeting.js';
 export { forwardHttp, serveHttpRelay } from './http-relay.js';

@@ -1,4 +1,10 @@
-// `@tserf/command/terminal`: colors and full-screen views.
+/**
+ * Colors and full-screen views.
+ *
+ * @experimental
+ * @module
+ */
+
 export { alignCells, type Cell, joinCells } from '../output/cells.js';
 export { choosePaint, colors, noColors, type Paint, paintStatus } from './paint.js';
 export { type ProgressBar, progressBar } from './progress-bar.js';

@@ -1,4 +1,9 @@
-// `@tserf/command/testing`: runs commands in tests, without the CLI and with any test runner.
+/**
+ * Runs commands in tests, without the CLI and with any test runner.
+ *
+ * @module
+ */
+
 export {
   type FakeAgent,
   type FakeAgentOptions,

@@ -11,6 +11,9 @@
  * const state = (await response.json()) as State;
  * console.log(state.headline.text);
  * ```
+ *
+ * @experimental
+ * @module
  */
 
 import {
@@ -19,8 +22,8 @@ import {
   serviceStatusSchema,
   timelineEntrySchema,
   usageSchema,
-  z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import {
   historyEntrySchema,
   kindNamesSchema,

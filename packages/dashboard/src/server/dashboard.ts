@@ -1,3 +1,10 @@
+/**
+ * The dashboard as an app for an agent's HTTP listener.
+ *
+ * @experimental
+ * @module
+ */
+
 import type { HttpApp, HttpHost } from '@tserf/agent/http';
 import type { Api } from './routes/api.js';
 import { Recorder } from './timeline/recorder.js';

@@ -3,8 +3,6 @@ import type { Io } from '@tserf/command';
 import {
   bool,
   duration,
-  formatJson,
-  formatJsonLine,
   formatTable,
   integer,
   printLine,
@@ -12,6 +10,7 @@ import {
   text,
   toJson,
 } from '@tserf/command';
+import { formatJson, formatJsonLine } from '@tserf/command/experimental';
 import { after, OperationError } from '@tserf/core/internal';
 import type { CapturedPacket, GossipNote } from '../index.js';
 import { readKeyFile } from './common/creation.js';

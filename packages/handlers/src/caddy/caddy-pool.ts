@@ -1,4 +1,5 @@
-import { createMutex, joinHostPort, type PoolSite, publishedPorts } from '@tserf/agent/plugin';
+import { createMutex, joinHostPort, type PoolSite } from '@tserf/agent/experimental';
+import { publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';

@@ -2,15 +2,12 @@ import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import {
   createPublicDir,
-  HttpError,
-  httpRequest,
   joinHostPort,
   reasonOf,
   requestControl,
-  runCommand,
-  TserfError,
   withSignal,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { HttpError, httpRequest, runCommand, TserfError } from '@tserf/agent/plugin';
 import { writeChecked } from '../shared/pool/checked-file.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import type { CaddyOptions } from './options.js';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import { errorCode, type PoolSite, tlsOptions } from '@tserf/agent/plugin';
+import { errorCode, type PoolSite, tlsOptions } from '@tserf/agent/experimental';
 
 interface Certificate {
   readonly issuer: string;

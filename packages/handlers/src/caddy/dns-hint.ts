@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { errorCode } from '@tserf/agent/plugin';
+import { errorCode } from '@tserf/agent/experimental';
 
 /** Says so if a domain doesn't lead to this machine. Behind NAT or a CDN, that is no fault. */
 export async function dnsHint(domain: string, advertised: string): Promise<string | undefined> {

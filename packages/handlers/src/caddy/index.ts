@@ -1,11 +1,8 @@
+import { pause, plural, problemText, reasonOf } from '@tserf/agent/experimental';
 import {
   defineHandler,
   type HandlerContext,
   type HandlerDefinition,
-  pause,
-  plural,
-  problemText,
-  reasonOf,
   TserfError,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';

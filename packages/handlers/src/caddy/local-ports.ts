@@ -1,4 +1,4 @@
-import { createMutex } from '@tserf/agent/plugin';
+import { createMutex } from '@tserf/agent/experimental';
 import { allListeners, appUserPrefix, type Listener } from '../shared/listeners.js';
 
 /** Caddy reaches this node's own apps here, so they need not listen anywhere else. */

@@ -1,6 +1,6 @@
 import { readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createPublicDir, removeDir, syncDir, withDiskTimeout } from '@tserf/agent/plugin';
+import { createPublicDir, removeDir, syncDir, withDiskTimeout } from '@tserf/agent/experimental';
 import { unlessMissing } from '../shared/unless-missing.js';
 
 /** Caddy's slots grow in steps of this size, because each step takes a reload. */

@@ -1,4 +1,5 @@
-import { localPath, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { localPath, z } from '@tserf/agent/plugin';
 import { backEndOptions } from '../shared/pool/back-ends.js';
 
 /** As many as a node can publish. */

@@ -1,4 +1,4 @@
-import { connectTcp, reasonOf, within, withSignal } from '@tserf/agent/plugin';
+import { connectTcp, reasonOf, within, withSignal } from '@tserf/agent/experimental';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 
 const connectLimitMs = 2_000;

@@ -1,12 +1,11 @@
 import {
   abortable,
-  type HandlerContext,
-  httpRequest,
   joinHostPort,
   type PoolSite,
   reasonOf,
   withSignal,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { type HandlerContext, httpRequest } from '@tserf/agent/plugin';
 import type { CaddyPool } from './caddy-pool.js';
 import { judgeCertificate, readCertificate } from './certificate.js';
 import { dnsHint } from './dns-hint.js';

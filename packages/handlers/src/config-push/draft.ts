@@ -12,15 +12,13 @@ import {
 import { basename, dirname, join } from 'node:path';
 import {
   errorCode,
-  type HandlerContext,
   isDirRefusal,
-  runCommand,
   syncDir,
   systemErrorText,
-  TserfError,
   withDiskFullContext,
   withDiskTimeout,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { type HandlerContext, runCommand, TserfError } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 

@@ -1,10 +1,6 @@
 import { posix } from 'node:path';
-import {
-  type HandlerContext,
-  type Services,
-  TserfError,
-  withDiskTimeout,
-} from '@tserf/agent/plugin';
+import { withDiskTimeout } from '@tserf/agent/experimental';
+import { type HandlerContext, type Services, TserfError } from '@tserf/agent/plugin';
 import {
   type Preview,
   type Resource,

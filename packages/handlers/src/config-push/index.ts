@@ -1,6 +1,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
-import { reasonOf, TserfError, withDiskTimeout } from '@tserf/agent/plugin';
+import { reasonOf, withDiskTimeout } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';

@@ -3,10 +3,10 @@ import { dirname, join } from 'node:path';
 import {
   createPublicDir,
   syncDir,
-  TserfError,
   withDiskFullContext,
   withDiskTimeout,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { type DraftHost, FileDraft, type NewContent } from './draft.js';

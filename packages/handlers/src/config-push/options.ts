@@ -1,4 +1,5 @@
-import { duration, localPath, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { duration, localPath, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 export const ruleSchema = z

@@ -1,12 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  type HandlerContext,
-  type StateDirectory,
-  type StateFormat,
-  syncDir,
-  z,
-} from '@tserf/agent/plugin';
+import { syncDir } from '@tserf/agent/experimental';
+import { type HandlerContext, type StateDirectory, type StateFormat, z } from '@tserf/agent/plugin';
 import { StepError, sha256Of } from '@tserf/rollout';
 
 const appliedSchema = z.object({

@@ -1,4 +1,5 @@
-import { after, type HandlerContext, pause, type Timer } from '@tserf/agent/plugin';
+import { after, pause, type Timer } from '@tserf/agent/experimental';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { RoutingWatch } from '../shared/pool/drain.js';
 import { Losses } from '../shared/pool/losses.js';

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { errorText, type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
+import { type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 

@@ -1,6 +1,7 @@
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type HandlerContext, replaceFile, TserfError, withDiskTimeout } from '@tserf/agent/plugin';
+import { withDiskTimeout } from '@tserf/agent/experimental';
+import { type HandlerContext, replaceFile, TserfError } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
   commandLifetimeMs,

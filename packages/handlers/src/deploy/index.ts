@@ -1,5 +1,6 @@
 import { hostname, networkInterfaces } from 'node:os';
-import { defineProtocol, reasonOf, TserfError, z } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';

@@ -1,11 +1,5 @@
-import {
-  askMembers,
-  type HandlerContext,
-  memberSelector,
-  outputsOf,
-  TserfError,
-  z,
-} from '@tserf/agent/plugin';
+import { memberSelector } from '@tserf/agent/experimental';
+import { askMembers, type HandlerContext, outputsOf, TserfError, z } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { inspectionProtocol } from './app/inspection.js';

@@ -1,4 +1,5 @@
-import type { Patterns, RpcClient, SignerContext } from '@tserf/command';
+import type { RpcClient } from '@tserf/command';
+import type { Patterns, SignerContext } from '@tserf/command/experimental';
 import { findSigner } from '@tserf/command/signing';
 import { commandJson, newTickets, type Subject } from '@tserf/signing';
 import { kind } from './protocol.js';

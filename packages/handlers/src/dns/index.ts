@@ -1,4 +1,5 @@
-import { defineHandler, type HandlerDefinition, portsTag } from '@tserf/agent/plugin';
+import { portsTag } from '@tserf/agent/experimental';
+import { defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { startNameServer } from './name-server.js';
 import { options } from './options.js';
 import { portOf } from './records.js';

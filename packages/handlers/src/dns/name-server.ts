@@ -1,14 +1,12 @@
 import {
   after,
   errorCode,
-  type HandlerContext,
-  type HandlerFunctions,
   joinHostPort,
   problemText,
   systemErrorText,
   type Timer,
-  TserfError,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { type HandlerContext, type HandlerFunctions, TserfError } from '@tserf/agent/plugin';
 import type { Options } from './options.js';
 import { DnsRecordTable } from './record-table.js';
 import { labelOf, recordsOf } from './records.js';

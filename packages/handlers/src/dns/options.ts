@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;

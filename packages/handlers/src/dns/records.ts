@@ -1,5 +1,6 @@
 import { isIPv4 } from 'node:net';
-import { addressBytes, mayBeDown, publishedPorts } from '@tserf/agent/plugin';
+import { addressBytes } from '@tserf/agent/experimental';
+import { mayBeDown, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
 import { groupBy } from '../shared/group-by.js';

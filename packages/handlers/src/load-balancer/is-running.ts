@@ -1,4 +1,4 @@
-import { errorCode } from '@tserf/agent/plugin';
+import { errorCode } from '@tserf/agent/experimental';
 
 /** Whether a process exists, whichever user it belongs to. */
 export function isRunning(pid: number): boolean {

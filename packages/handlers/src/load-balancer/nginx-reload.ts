@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
-import { pause, TserfError } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { isRunning } from './is-running.js';
 
 const reloadLimitMs = 10_000;

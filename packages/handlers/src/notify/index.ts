@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
+import { reasonOf } from '@tserf/agent/experimental';
 import {
   defineHandler,
   type HandlerContext,
   type HandlerDefinition,
   printable,
-  reasonOf,
 } from '@tserf/agent/plugin';
 import { eventNotice, type Notice } from './alerts/notices.js';
 import type { Channel, IncidentChange, Report } from './channels/channel.js';

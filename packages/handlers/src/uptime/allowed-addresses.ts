@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import { type AddressRefusal, Networks } from '@tserf/agent/plugin';
+import { type AddressRefusal, Networks } from '@tserf/agent/experimental';
 
 const loopback = new Networks(['127.0.0.0/8', '::1']);
 

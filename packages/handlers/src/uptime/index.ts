@@ -1,12 +1,5 @@
-import {
-  CallError,
-  checkResultOf,
-  createMutex,
-  defineHandler,
-  type HandlerDefinition,
-  pause,
-  runCheck,
-} from '@tserf/agent/plugin';
+import { checkResultOf, createMutex, pause, runCheck } from '@tserf/agent/experimental';
+import { CallError, defineHandler, type HandlerDefinition } from '@tserf/agent/plugin';
 import { machine, measures } from './machine.js';
 import { optionsSchema } from './options.js';
 import { OutsideChecks } from './outside.js';

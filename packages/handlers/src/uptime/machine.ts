@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { cpus, loadavg, release, type, uptime } from 'node:os';
-import { diskUsage, memoryUsage, plural, type z } from '@tserf/agent/plugin';
+import { diskUsage, memoryUsage, plural } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 import type { machineSchema, Usage } from './protocol.js';
 
 /** All tserf packages share one version. */

@@ -1,4 +1,5 @@
-import { checkSchema, localPath, parseNetwork, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { checkSchema, parseNetwork, serviceNamePattern } from '@tserf/agent/experimental';
+import { localPath, z } from '@tserf/agent/plugin';
 import { thresholdsSchema } from './thresholds.js';
 
 const network = z.string().refine((text) => {

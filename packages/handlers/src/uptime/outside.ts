@@ -1,15 +1,11 @@
 import {
-  askMembers,
-  CallError,
   type Check,
   type CheckResult,
   checkResultOf,
-  type HandlerContext,
-  outputsOf,
   reasonOf,
   runCheck,
-  type z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { askMembers, CallError, type HandlerContext, outputsOf, type z } from '@tserf/agent/plugin';
 import { refusalFor, refusalForContent } from './allowed-addresses.js';
 import { maxCheckMs, protocol } from './protocol.js';
 

@@ -1,4 +1,5 @@
-import { checkTargetShape, defineProtocol, usageSchema, z } from '@tserf/agent/plugin';
+import { checkTargetShape, usageSchema } from '@tserf/agent/experimental';
+import { defineProtocol, z } from '@tserf/agent/plugin';
 
 /** Maximum duration of a check for another member. */
 export const maxCheckMs = 30_000;

@@ -1,4 +1,4 @@
-import { errorCode } from '@tserf/agent/plugin';
+import { errorCode } from '@tserf/agent/experimental';
 
 /**
  * Whether `client.ask` failed because the client is connected to a Serf agent, which cannot send

@@ -1,4 +1,5 @@
-import { diskUsage, duration, memoryUsage, reasonOf, type Services, z } from '@tserf/agent/plugin';
+import { diskUsage, memoryUsage, reasonOf } from '@tserf/agent/experimental';
+import { duration, type Services, z } from '@tserf/agent/plugin';
 import type { Usage } from './protocol.js';
 
 const percentError = 'must be a percentage, such as 90%';

@@ -43,6 +43,9 @@ vi.mock('node:fs/promises', async (original) => {
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: async () => '',
+}));
+vi.mock('@tserf/agent/experimental', async (original) => ({
+  ...(await original<object>()),
   syncDir: async () => {},
   withDiskTimeout: async (_path: string, read?: () => Promise<unknown>) => read?.(),
 }));

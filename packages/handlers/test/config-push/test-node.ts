@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { StateFiles, testMember } from '@tserf/agent/testing';
+import { StateFiles } from '@tserf/agent/experimental';
+import { testMember } from '@tserf/agent/testing';
 import type { Spec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { StateFiles } from '@tserf/agent/testing';
+import { StateFiles } from '@tserf/agent/experimental';
 import type { AppContext } from '../../src/deploy/app/app.js';
 import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 

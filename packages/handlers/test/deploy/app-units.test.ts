@@ -3,7 +3,8 @@
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { ControlError, replaceFile } from '@tserf/agent/plugin';
+import { ControlError } from '@tserf/agent/experimental';
+import { replaceFile } from '@tserf/agent/plugin';
 import { expect, test, vi } from 'vitest';
 import { AppProcesses } from '../../src/deploy/supervised/processes.js';
 import { AppUnits, buildSlot } from '../../src/deploy/supervised/units.js';

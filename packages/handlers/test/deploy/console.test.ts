@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
-import { connectToAgent, rpcTarget } from '@tserf/command';
+import { connectToAgent, rpcTarget } from '@tserf/command/experimental';
 import { invokeCommand } from '@tserf/command/testing';
 import { newTickets } from '@tserf/signing';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';

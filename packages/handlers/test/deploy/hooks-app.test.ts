@@ -13,8 +13,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { syncTree, type z } from '@tserf/agent/plugin';
-import { StateFiles } from '@tserf/agent/testing';
+import { StateFiles, syncTree } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
@@ -37,7 +37,7 @@ import { testStore, unprivileged } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 import { appContext, appFiles } from './app-context.js';
 
-vi.mock('@tserf/agent/plugin', async (original) => {
+vi.mock('@tserf/agent/experimental', async (original) => {
   const actual = await original<object>();
   return { ...actual, syncTree: vi.fn(async () => {}) };
 });

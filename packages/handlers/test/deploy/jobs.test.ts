@@ -1,11 +1,9 @@
 // Jobs under systemd are tested in test/debian.
 
+import { abortable, type NodeRecord, pause } from '@tserf/agent/experimental';
 import {
-  abortable,
   defineHandler,
   type HandlerContext,
-  type NodeRecord,
-  pause,
   type StateFile,
   type StateFormat,
 } from '@tserf/agent/plugin';

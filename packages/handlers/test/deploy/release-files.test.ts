@@ -2,7 +2,7 @@
 import * as fs from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeDir } from '@tserf/agent/plugin';
+import { removeDir } from '@tserf/agent/experimental';
 import type { Spec } from '@tserf/rollout';
 import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -14,7 +14,7 @@ import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '.
 import { testSpec } from '../shared/rollouts.js';
 import { appContext, appFiles } from './app-context.js';
 
-vi.mock('@tserf/agent/plugin', async (original) => {
+vi.mock('@tserf/agent/experimental', async (original) => {
   const actual = await original<{ removeDir: typeof removeDir }>();
   return { ...actual, removeDir: vi.fn(actual.removeDir), syncTree: async () => {} };
 });

@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readStatus } from '@tserf/agent/plugin';
+import { readStatus } from '@tserf/agent/experimental';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
-import { connectToAgent, rpcTarget } from '@tserf/command';
+import { connectToAgent, rpcTarget } from '@tserf/command/experimental';
 import { invokeCommand } from '@tserf/command/testing';
 import { newTickets } from '@tserf/signing';
 import { expect, onTestFinished, test, vi } from 'vitest';

@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { differingSettings } from '@tserf/agent/plugin';
+import { differingSettings } from '@tserf/agent/experimental';
 import { StepError } from '@tserf/rollout';
 import { beforeEach, expect, test } from 'vitest';
 import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';

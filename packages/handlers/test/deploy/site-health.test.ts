@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { checkSchema } from '@tserf/agent/plugin';
+import { checkSchema } from '@tserf/agent/experimental';
 import { healthOf } from '@tserf/rollout';
 import { afterAll, expect, test } from 'vitest';
 import { siteHealth } from '../../src/deploy/app/site-health.js';

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
-import { type Connect, connectToAgent } from '@tserf/command';
+import { type Connect, connectToAgent } from '@tserf/command/experimental';
 import { invokeCommand, recordIo } from '@tserf/command/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { command } from '../../src/exec/commands/index.js';

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { tserfVersion } from '@tserf/agent/plugin';
+import { tserfVersion } from '@tserf/agent/experimental';
 import {
   featureRefusal,
   parseTrust,

@@ -2,7 +2,8 @@
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { type StateFormat, tserfVersion, z } from '@tserf/agent/plugin';
+import { tserfVersion } from '@tserf/agent/experimental';
+import { type StateFormat, z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
 import { payloadHash, wrapPayload } from '@tserf/signing';
 import { encode } from '../../../agent/src/state/format.js';

@@ -1,4 +1,4 @@
-import type { KnownNode } from '@tserf/agent/plugin';
+import type { KnownNode } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
 

@@ -19,8 +19,8 @@ import { mail, mailOptions } from '../../src/notify/channels/mail.js';
 /** The server's apparent address. */
 const network = vi.hoisted(() => ({ remoteAddress: '127.0.0.1' }));
 
-vi.mock('@tserf/agent/plugin', async (original) => {
-  const api = await original<typeof import('@tserf/agent/plugin')>();
+vi.mock('@tserf/agent/experimental', async (original) => {
+  const api = await original<typeof import('@tserf/agent/experimental')>();
   const connectTcp: typeof api.connectTcp = async (...args) =>
     Object.defineProperty(await api.connectTcp(...args), 'remoteAddress', {
       value: network.remoteAddress,

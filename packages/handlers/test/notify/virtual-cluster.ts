@@ -1,12 +1,12 @@
-import type { ClusterStatus } from '@tserf/agent/plugin';
 import {
   clusterStatus,
-  type HandlerContext,
   type KnownNode,
   type NodeRecord,
-  RequestError,
-} from '@tserf/agent/plugin';
-import { Supervisor, testMember } from '@tserf/agent/testing';
+  Supervisor,
+} from '@tserf/agent/experimental';
+import type { ClusterStatus } from '@tserf/agent/plugin';
+import { type HandlerContext, RequestError } from '@tserf/agent/plugin';
+import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { Notice } from '../../src/notify/alerts/notices.js';

@@ -1,4 +1,4 @@
-import { clusterStatus } from '@tserf/agent/plugin';
+import { clusterStatus } from '@tserf/agent/experimental';
 import type { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';
 import { cpuRatio } from '../../../core/test/cpu-time.js';

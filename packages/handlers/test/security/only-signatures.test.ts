@@ -112,7 +112,7 @@ async function stateOfNode() {
   const specIds = calls.filter(({ name }) => name === 'specIds');
   return {
     files: readTree(watched),
-    specs: await Promise.all(specIds.map((call) => send(call, { protocol: 1, offset: 0 }))),
+    specs: await Promise.all(specIds.map((call) => send(call, { offset: 0 }))),
     accepted: node.auditLog.filter(({ result }) => result !== 'refused'),
     tags: node.member.tags,
   };
@@ -155,7 +155,6 @@ async function inputsFor(call: Call, sign: Sign): Promise<object[]> {
 }
 
 const harmlessFields = {
-  protocol: 1,
   offset: 0,
   sinceMs: 0,
   limit: 1,

@@ -1,4 +1,4 @@
-import { checkSchema, runCheck } from '@tserf/agent/plugin';
+import { checkSchema, runCheck } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { refusalFor } from '../../src/uptime/allowed-addresses.js';
 

@@ -2,7 +2,8 @@
 // simulation.
 
 import { randomBytes } from 'node:crypto';
-import { formatGoDuration, type LeaseHolder, pause, TserfError } from '@tserf/agent/plugin';
+import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { commandJson, commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';

@@ -1,7 +1,6 @@
 import { shellWord } from '@tserf/agent/plugin';
 import {
   CommandError,
-  countNodes,
   type FlagTable,
   type Result,
   type RpcClient,
@@ -9,6 +8,7 @@ import {
   showValue,
   text,
 } from '@tserf/command';
+import { countNodes } from '@tserf/command/experimental';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { RolloutKind } from '../protocol/kind.js';

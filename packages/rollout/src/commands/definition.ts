@@ -1,11 +1,5 @@
-import type {
-  AgentContext,
-  ArgumentKind,
-  CommandEntry,
-  CommandText,
-  FlagTable,
-  RpcClient,
-} from '@tserf/command';
+import type { AgentContext, FlagTable, RpcClient } from '@tserf/command';
+import type { ArgumentKind, CommandEntry, CommandText } from '@tserf/command/experimental';
 import type { ProgressBar } from '@tserf/command/terminal';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content } from '../protocol/kind.js';

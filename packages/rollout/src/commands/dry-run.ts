@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { countNodes, type JsonValue, type Result, showCount, showValue } from '@tserf/command';
+import { type JsonValue, type Result, showValue } from '@tserf/command';
+import { countNodes, showCount } from '@tserf/command/experimental';
 import type { DryRun } from '../protocol/dry-run.js';
 import { type NodeSample, sampleText } from '../protocol/limits.js';
 import { downtimeText, outputLines, skippedMigrationText } from './progress-text.js';

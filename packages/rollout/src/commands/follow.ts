@@ -1,14 +1,13 @@
-import { leaseTtlMs, pause } from '@tserf/agent/plugin';
+import { leaseTtlMs, pause } from '@tserf/agent/experimental';
 import {
   CommandError,
-  failureText,
   type Outcome,
   printLine,
   type Result,
   type RpcClient,
-  rpcTarget,
   showValue,
 } from '@tserf/command';
+import { failureText, rpcTarget } from '@tserf/command/experimental';
 import { readProgress } from '../client/requests.js';
 import type { Progress } from '../protocol/progress.js';
 import type { RolloutRef } from '../protocol/status.js';

@@ -1,15 +1,14 @@
 import {
   agentFlags,
   CommandError,
-  countNodes,
   defineCommand,
   duration,
-  fitTable,
   type Result,
   type RpcClient,
   showValue,
   withAgent,
 } from '@tserf/command';
+import { countNodes, fitTable } from '@tserf/command/experimental';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
 import { noResponseFrom } from '../protocol/limits.js';

@@ -1,6 +1,7 @@
 // The output of `-format=json`. README.md documents these shapes.
 
-import { isoTime, type JsonValue } from '@tserf/command';
+import type { JsonValue } from '@tserf/command';
+import { isoTime } from '@tserf/command/experimental';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Status } from '../protocol/status.js';

@@ -1,5 +1,7 @@
-import type { Io, TextSink } from '@tserf/command';
-import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
+import type { Io } from '@tserf/command';
+import { printLine, showText, showValue } from '@tserf/command';
+import type { TextSink } from '@tserf/command/experimental';
+import { alignColumns, countNodes } from '@tserf/command/experimental';
 import { isInEffect } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { sampleOf, sampleText } from '../protocol/limits.js';

@@ -1,12 +1,6 @@
 import { shellWord } from '@tserf/agent/plugin';
-import {
-  CommandError,
-  isConfirmed,
-  type Patterns,
-  printLine,
-  showDuration,
-  showValue,
-} from '@tserf/command';
+import { CommandError, isConfirmed, printLine, showValue } from '@tserf/command';
+import { type Patterns, showDuration } from '@tserf/command/experimental';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { sampleText } from '../protocol/limits.js';
 import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollback.js';

@@ -1,16 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { errorCode, pause } from '@tserf/agent/plugin';
+import { errorCode, pause } from '@tserf/agent/experimental';
 import {
-  alignColumns,
   CommandError,
-  countNodes,
-  didYouMean,
   type Io,
   printLine,
   type Result,
   type RpcClient,
   showValue,
 } from '@tserf/command';
+import { alignColumns, countNodes, didYouMean } from '@tserf/command/experimental';
 import { progressBar } from '@tserf/command/terminal';
 import { readStatus } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';

@@ -1,15 +1,15 @@
 import { hostname, userInfo } from 'node:os';
-import { abortable, type LeaseHolder, shellWord, TserfError } from '@tserf/agent/plugin';
+import { abortable, type LeaseHolder } from '@tserf/agent/experimental';
+import { shellWord, TserfError } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   CommandError,
-  type Patterns,
   printLine,
   type RpcClient,
-  type SignerContext,
   showText,
   type signerFlags,
 } from '@tserf/command';
+import type { Patterns, SignerContext } from '@tserf/command/experimental';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
 import {

@@ -1,7 +1,8 @@
 import { promisify } from 'node:util';
 import { brotliCompress } from 'node:zlib';
-import { freeBytes } from '@tserf/agent/plugin';
-import { CommandError, type RpcClient, showBytes, showCount } from '@tserf/command';
+import { freeBytes } from '@tserf/agent/experimental';
+import { CommandError, type RpcClient } from '@tserf/command';
+import { showBytes, showCount } from '@tserf/command/experimental';
 import type { ProgressBar } from '@tserf/command/terminal';
 import pLimit from 'p-limit';
 import { type Batch, brotliOptions, chunksIn } from '../manifest/batches.js';

@@ -1,11 +1,5 @@
-import {
-  after,
-  type HandlerLog,
-  reasonOf,
-  type Timer,
-  TserfError,
-  withDiskFullContext,
-} from '@tserf/agent/plugin';
+import { after, reasonOf, type Timer, withDiskFullContext } from '@tserf/agent/experimental';
+import { type HandlerLog, TserfError } from '@tserf/agent/plugin';
 import type { BatchRequest } from '../protocol/content.js';
 import type { Files } from '../resource/files.js';
 import type { Missing } from '../store/jobs.js';

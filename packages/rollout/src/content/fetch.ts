@@ -1,6 +1,7 @@
 // See docs/internals/protocol/content.md, "Transfer".
 
-import { freeBytes, leaseTtlMs, pause, TserfError } from '@tserf/agent/plugin';
+import { freeBytes, leaseTtlMs, pause } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import type { Batch } from '../manifest/batches.js';
 import { type BatchReply, type BatchRequest, unknownText } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';

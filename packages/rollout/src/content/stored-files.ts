@@ -1,7 +1,7 @@
 import { chmod, mkdir } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
-import { freeBytes, syncTree, withDiskFullContext } from '@tserf/agent/plugin';
+import { freeBytes, syncTree, withDiskFullContext } from '@tserf/agent/experimental';
 import type { Files, InstallOptions, RepairOptions } from '../resource/files.js';
 import type { ArchivePosition, ArchiveSlice, SliceEnd } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';

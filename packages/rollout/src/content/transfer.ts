@@ -1,9 +1,5 @@
-import {
-  abortable,
-  type HandlerContext,
-  isDiskFull,
-  withDiskFullContext,
-} from '@tserf/agent/plugin';
+import { abortable, isDiskFull, withDiskFullContext } from '@tserf/agent/experimental';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { BatchReply, BatchRequest, ContentState, HolderSearch } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';

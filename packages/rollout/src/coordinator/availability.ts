@@ -1,4 +1,4 @@
-import type { ServiceAvailability, ServiceReport } from '@tserf/agent/plugin';
+import type { ServiceAvailability, ServiceReport } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Spec } from '../protocol/spec.js';

@@ -1,13 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Starting a rollout".
 
-import {
-  type InventoryNode,
-  type LeaseHolder,
-  type LeaseScope,
-  type MemberReplies,
-  memberSelector,
-  TserfError,
-} from '@tserf/agent/plugin';
+import { type LeaseHolder, type LeaseScope, memberSelector } from '@tserf/agent/experimental';
+import { type InventoryNode, type MemberReplies, TserfError } from '@tserf/agent/plugin';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import { migratedIn } from '../desired-state/migrations.js';
 import type { SpecStore } from '../desired-state/spec-store.js';

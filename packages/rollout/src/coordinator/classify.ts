@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Starting a rollout".
 
-import { byCodePoint, nodesWithRelease, type ServiceReport } from '@tserf/agent/plugin';
+import { byCodePoint, nodesWithRelease, type ServiceReport } from '@tserf/agent/experimental';
 import { type ExpectedNode, possibleHolders } from '../host/expected-nodes.js';
 import type { NoReply } from '../host/host.js';
 

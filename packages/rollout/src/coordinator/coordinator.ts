@@ -1,4 +1,5 @@
-import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Verifier } from '../desired-state/verifier.js';

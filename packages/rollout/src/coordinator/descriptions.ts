@@ -3,8 +3,8 @@ import {
   type LeaseHolder,
   lastNodeRemedy,
   mayBeInPool,
-  printable,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { printable } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';

@@ -5,7 +5,7 @@ import {
   mayGoDown,
   type ObservedAvailability,
   type Takedown,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
 import { obstacleOf } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import {

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Migrations".
 
-import { reasonOf, shortList, TserfError, z } from '@tserf/agent/plugin';
+import { reasonOf, shortList } from '@tserf/agent/experimental';
+import { TserfError, z } from '@tserf/agent/plugin';
 import type { Migrations } from '../desired-state/migrations.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, StepOutcome } from '../protocol/messages.js';

@@ -9,8 +9,8 @@ import {
   NodeLease,
   type ObservedAvailability,
   renewMs,
-  z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { isLasting } from '../protocol/authorize.js';

@@ -9,7 +9,7 @@ import {
   type OtherNode,
   type Takedown,
   type TakedownVerdict,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
 import { type Impact, obstacleOf } from '../protocol/impact.js';
 import type { StepName } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Queueing".
 
-import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import type { Census } from './census.js';
 

@@ -1,4 +1,4 @@
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/experimental';
 import { clipReason } from '../protocol/limits.js';
 import type { Outcome } from '../protocol/progress.js';
 

@@ -1,4 +1,4 @@
-import { leaseTtlMs, reasonOf, renewMs } from '@tserf/agent/plugin';
+import { leaseTtlMs, reasonOf, renewMs } from '@tserf/agent/experimental';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';

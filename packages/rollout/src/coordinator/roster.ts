@@ -1,4 +1,5 @@
-import { leaseTtlMs, nodesWithRelease, TserfError } from '@tserf/agent/plugin';
+import { leaseTtlMs, nodesWithRelease } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { type Answer, askEach, type RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';

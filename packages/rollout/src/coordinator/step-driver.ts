@@ -1,4 +1,4 @@
-import type { NodeLease } from '@tserf/agent/plugin';
+import type { NodeLease } from '@tserf/agent/experimental';
 import type { Answer, RolloutHost } from '../host/host.js';
 import type { Impact } from '../protocol/impact.js';
 import type { GrantType, StepName } from '../protocol/messages.js';

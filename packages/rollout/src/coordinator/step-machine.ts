@@ -7,7 +7,7 @@
 //    └───── decide ──► fence ──► poll ──► decide ──► withdrawn
 //     spare       needed       not started      needed
 
-import { leaseTtlMs } from '@tserf/agent/plugin';
+import { leaseTtlMs } from '@tserf/agent/experimental';
 import {
   interruptedTwice,
   type MessageReply,

@@ -1,6 +1,11 @@
 // See docs/internals/protocol/rollouts.md, "Watching until the commit".
 
-import { isFaulty, isUnsettled, type ObservedAvailability, renewMs } from '@tserf/agent/plugin';
+import {
+  isFaulty,
+  isUnsettled,
+  type ObservedAvailability,
+  renewMs,
+} from '@tserf/agent/experimental';
 import type { MessageReply } from '../protocol/messages.js';
 import { pluginSilenceMs } from './step-machine.js';
 

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Rollbacks".
 
-import { memberSelector } from '@tserf/agent/plugin';
+import { memberSelector } from '@tserf/agent/experimental';
 import type { Member } from '../host/host.js';
 import { jsonBytes } from '../protocol/limits.js';
 import {

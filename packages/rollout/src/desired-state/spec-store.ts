@@ -1,11 +1,5 @@
-import {
-  listFormat,
-  type MemberSelector,
-  memberSelector,
-  reasonOf,
-  type StateFile,
-  TserfError,
-} from '@tserf/agent/plugin';
+import { type MemberSelector, memberSelector, reasonOf } from '@tserf/agent/experimental';
+import { listFormat, type StateFile, TserfError } from '@tserf/agent/plugin';
 import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';

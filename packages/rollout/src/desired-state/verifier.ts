@@ -1,4 +1,4 @@
-import { readJson, reasonOf } from '@tserf/agent/plugin';
+import { readJson, reasonOf } from '@tserf/agent/experimental';
 import {
   type AuditEntry,
   type Expected,

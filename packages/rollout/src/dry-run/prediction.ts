@@ -1,4 +1,4 @@
-import { isFaulty, type ObservedAvailability, type ServiceReport } from '@tserf/agent/plugin';
+import { isFaulty, type ObservedAvailability, type ServiceReport } from '@tserf/agent/experimental';
 import { foreseeDowntime } from '../coordinator/downtime.js';
 import {
   countMissingCanaries,

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
-import { createMutex } from '@tserf/agent/plugin';
+import { createMutex } from '@tserf/agent/experimental';
 import type { NodeParts } from '../executor/executors.js';
 import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';

@@ -1,4 +1,4 @@
-import { byCodePoint, reasonOf } from '@tserf/agent/plugin';
+import { byCodePoint, reasonOf } from '@tserf/agent/experimental';
 import { Coordinator, type CoordinatorParts } from '../coordinator/coordinator.js';
 import { openSavedRollouts } from '../coordinator/saved-rollout.js';
 import { SpecAntiEntropy } from '../desired-state/anti-entropy.js';

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Expired signers".
 
-import { readJson, TserfError } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { askAll } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { renewalSchema } from '../protocol/control.js';

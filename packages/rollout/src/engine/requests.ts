@@ -1,4 +1,5 @@
-import { readJson, TserfError } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { signingOrder } from '../desired-state/signing-order.js';
 import { askAll, type NoReply } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';

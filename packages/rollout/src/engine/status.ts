@@ -1,4 +1,4 @@
-import { byCodePoint, differingSettings } from '@tserf/agent/plugin';
+import { byCodePoint, differingSettings } from '@tserf/agent/experimental';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,

@@ -1,6 +1,6 @@
 // The waits of a change for its load balancers. See docs/internals/protocol/pools.md, "Routing".
 
-import { abortable, type Routing, type ServiceAvailability } from '@tserf/agent/plugin';
+import { abortable, type Routing, type ServiceAvailability } from '@tserf/agent/experimental';
 import { orTimeout, pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { StepError } from '../resource/resource.js';

@@ -1,4 +1,4 @@
-import { reasonOf, type ServiceAvailability } from '@tserf/agent/plugin';
+import { reasonOf, type ServiceAvailability } from '@tserf/agent/experimental';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';

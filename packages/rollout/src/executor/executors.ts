@@ -1,4 +1,4 @@
-import { reasonOf, serviceKey } from '@tserf/agent/plugin';
+import { reasonOf, serviceKey } from '@tserf/agent/experimental';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';

@@ -1,4 +1,4 @@
-import { abortable } from '@tserf/agent/plugin';
+import { abortable } from '@tserf/agent/experimental';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep } from '../host/managed-resource.js';
 import { type ResourceHealth, StepError } from '../resource/resource.js';

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/content.md, "Verification".
 
-import { reasonOf, type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Spec } from '../protocol/spec.js';

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Overlapping versions".
 
-import { abortable, type Routing, reasonOf } from '@tserf/agent/plugin';
+import { abortable, type Routing, reasonOf } from '@tserf/agent/experimental';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { Impact } from '../protocol/impact.js';

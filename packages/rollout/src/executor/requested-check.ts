@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply } from '../protocol/messages.js';

@@ -1,4 +1,4 @@
-import { propagationMs } from '@tserf/agent/plugin';
+import { propagationMs } from '@tserf/agent/experimental';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { interruptedTwice } from '../protocol/messages.js';

@@ -1,4 +1,4 @@
-import { createMutex, serviceKey } from '@tserf/agent/plugin';
+import { createMutex, serviceKey } from '@tserf/agent/experimental';
 import { migratedIn } from '../desired-state/migrations.js';
 import { postdatedSpecs } from '../desired-state/signing-order.js';
 import { orTimeout } from '../host/host.js';

@@ -1,20 +1,22 @@
 import {
-  type AskMembersOptions,
   abortable,
+  type InventoryOptions,
+  type LocalLeases,
+  type leaseProtocol,
+  type Routing,
+  reasonOf,
+  type ServiceDeclaration,
+} from '@tserf/agent/experimental';
+import {
+  type AskMembersOptions,
   askMembers,
   type HandlerContext,
   type HandlerLog,
   type InputOf,
   type InventoryNode,
-  type InventoryOptions,
-  type LocalLeases,
-  type leaseProtocol,
   type MemberReplies,
   nodesWithPlugin,
   type OutputOf,
-  type Routing,
-  reasonOf,
-  type ServiceDeclaration,
   type Supervise,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';

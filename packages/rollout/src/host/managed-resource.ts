@@ -1,4 +1,4 @@
-import type { SettingDigests } from '@tserf/agent/plugin';
+import type { SettingDigests } from '@tserf/agent/experimental';
 import type { Spec } from '../protocol/spec.js';
 import type { Overlap, Preview, ResourceHealth, StepContext } from '../resource/resource.js';
 

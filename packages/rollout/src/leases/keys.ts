@@ -1,4 +1,4 @@
-import { type LeaseScope, serviceKey } from '@tserf/agent/plugin';
+import { type LeaseScope, serviceKey } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 

@@ -1,13 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import {
-  type HandlerContext,
-  problemText,
-  reasonOf,
-  reserveSpace,
-  TserfError,
-  withReservedSpace,
-} from '@tserf/agent/plugin';
+import { problemText, reasonOf, reserveSpace, withReservedSpace } from '@tserf/agent/experimental';
+import { type HandlerContext, TserfError } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
+import { reasonOf } from '@tserf/agent/experimental';
 import {
   type CallFunctions,
   defineHandler,
   type HandlerDefinition,
   type Protocol,
-  reasonOf,
   z,
 } from '@tserf/agent/plugin';
 import type { MemberEvent, SerfMember } from '@tserf/core';

@@ -1,4 +1,5 @@
-import type { HandlerContext, HandlerDefinition, OptionsReview, Schema } from '@tserf/agent/plugin';
+import type { Schema } from '@tserf/agent/experimental';
+import type { HandlerContext, HandlerDefinition, OptionsReview } from '@tserf/agent/plugin';
 import type { MemberEvent } from '@tserf/core';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';

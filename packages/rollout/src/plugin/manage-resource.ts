@@ -1,4 +1,5 @@
-import { TserfError, unsupportedData } from '@tserf/agent/plugin';
+import { unsupportedData } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';

@@ -1,10 +1,5 @@
-import {
-  type HandlerContext,
-  leaseProtocol,
-  type Protocol,
-  type Reply,
-  reasonOf,
-} from '@tserf/agent/plugin';
+import { leaseProtocol, reasonOf } from '@tserf/agent/experimental';
+import type { HandlerContext, Protocol, Reply } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
 import type { Answer, Member, RolloutHost } from '../host/host.js';
 import type { RolloutProtocol } from '../protocol/kind.js';

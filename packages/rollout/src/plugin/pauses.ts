@@ -1,4 +1,4 @@
-import { after } from '@tserf/agent/plugin';
+import { after } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
 
 /**

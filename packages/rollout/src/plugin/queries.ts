@@ -1,9 +1,5 @@
-import {
-  type CallFunctions,
-  type HandlerContext,
-  nodesWithPlugin,
-  reasonOf,
-} from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import { type CallFunctions, type HandlerContext, nodesWithPlugin } from '@tserf/agent/plugin';
 import type { Transfer, TransferHost } from '../content/transfer.js';
 import type { Engine } from '../engine/engine.js';
 import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';

@@ -1,10 +1,5 @@
-import {
-  type CallFunctions,
-  freeBytes,
-  type HandlerContext,
-  pause,
-  TserfError,
-} from '@tserf/agent/plugin';
+import { freeBytes, pause } from '@tserf/agent/experimental';
+import { type CallFunctions, type HandlerContext, TserfError } from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { Engine } from '../engine/engine.js';
 import { collectHistory } from '../history/collect-history.js';

@@ -1,4 +1,5 @@
-import { type Schema, z } from '@tserf/agent/plugin';
+import type { Schema } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 
 /**
  * Validates a value and describes any issues in one line. Resolves to undefined if it is valid or

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/content.md, "Transfer".
 
-import { shortList, z } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { batchChunksLimit } from '../manifest/batches.js';
 
 /**

@@ -1,4 +1,5 @@
-import { defineProtocol, type Protocol, type Schema } from '@tserf/agent/plugin';
+import type { Schema } from '@tserf/agent/experimental';
+import { defineProtocol, type Protocol } from '@tserf/agent/plugin';
 import { type Auxiliaries, ownerOf } from './auxiliary.js';
 import { rolloutQueries } from './messages.js';
 import { rolloutRequests } from './requests.js';

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Limits".
 
-import { printable, shortList, z } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
+import { printable, z } from '@tserf/agent/plugin';
 
 /** Maximum size of an envelope as JSON. A message is limited to 60,000 bytes. */
 export const envelopeLimitBytes = 40_000;

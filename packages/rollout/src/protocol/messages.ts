@@ -16,7 +16,8 @@
  *       release ───────────────────────▶
  */
 
-import { openEnum, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { openEnum, z } from '@tserf/agent/plugin';
 import {
   batchReplySchema,
   batchRequestSchema,

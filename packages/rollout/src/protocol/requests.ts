@@ -1,4 +1,5 @@
-import { leaseHolderSchema, z } from '@tserf/agent/plugin';
+import { leaseHolderSchema } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import {
   batchRequestSchema,
   batchSchema,

@@ -1,7 +1,8 @@
 // See docs/internals/protocol/rollouts.md, "Specs".
 
 import { isDeepStrictEqual } from 'node:util';
-import { readJson, z } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { signedTextLimit } from '@tserf/signing';
 import { isSha256, sha256Of } from '../manifest/manifest.js';
 import type { RolloutAction } from './history.js';

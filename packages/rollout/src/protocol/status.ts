@@ -1,4 +1,5 @@
-import { areValidDigests, leaseHolderSchema, z } from '@tserf/agent/plugin';
+import { areValidDigests, leaseHolderSchema } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { rolloutActionSchema } from './history.js';
 import {
   idSchema,

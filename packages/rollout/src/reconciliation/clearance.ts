@@ -10,10 +10,10 @@ import {
   NodeLease,
   nodesWithRelease,
   type OtherNode,
-  printable,
   renewMs,
   type ServiceAvailability,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { printable } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import { foreseeImpact } from '../executor/overlap.js';
 import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';

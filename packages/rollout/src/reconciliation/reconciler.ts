@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
 
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
 import { selectedNames } from '../desired-state/placement.js';
 import { recordIfAbandoned } from '../executor/abandoned-rollout.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';

@@ -1,15 +1,13 @@
 // See docs/internals/protocol/rollouts.md, "Nodes that are behind".
 
 import {
-  type InventoryNode,
-  isDrained,
   isOutOfService,
-  mayBeDown,
   mayBeInPool,
   nodesWithRelease,
   type ServiceAvailability,
   serviceKey,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { type InventoryNode, isDrained, mayBeDown } from '@tserf/agent/plugin';
 import type { NodeParts } from '../executor/executors.js';
 import type { Lag } from '../executor/lag.js';
 import {

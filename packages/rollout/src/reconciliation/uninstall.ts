@@ -1,4 +1,5 @@
-import { reasonOf, TserfError } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';

@@ -1,4 +1,4 @@
-import type { Check, RunningCheck, Schema, SettingDigests } from '@tserf/agent/plugin';
+import type { Check, RunningCheck, Schema, SettingDigests } from '@tserf/agent/experimental';
 import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';

@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CommandOptions, runCommand, syncDir } from '@tserf/agent/plugin';
+import { syncDir } from '@tserf/agent/experimental';
+import { type CommandOptions, runCommand } from '@tserf/agent/plugin';
 import { sha256Of } from '../manifest/manifest.js';
 import type { StepContext } from './resource.js';
 

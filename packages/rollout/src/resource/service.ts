@@ -1,14 +1,16 @@
 import {
-  type CommandOptions,
   checkSchema,
-  duration,
-  durationOrZero,
   isDiskFull,
   reasonOf,
   runCheck,
+  systemErrorText,
+} from '@tserf/agent/experimental';
+import {
+  type CommandOptions,
+  duration,
+  durationOrZero,
   runCommand,
   ShellCommandError,
-  systemErrorText,
   z,
 } from '@tserf/agent/plugin';
 import { InterruptedStepError, type ResourceHealth, StepError } from './resource.js';

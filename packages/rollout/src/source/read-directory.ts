@@ -10,7 +10,7 @@ import {
   type Stats,
 } from 'node:fs';
 import { join, sep } from 'node:path';
-import { errorCode, systemErrorText } from '@tserf/agent/plugin';
+import { errorCode, systemErrorText } from '@tserf/agent/experimental';
 import {
   chunkBytes,
   type Entry,

@@ -1,5 +1,5 @@
 // @module-tag slow
-import type { Routing } from '@tserf/agent/plugin';
+import type { Routing } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { minute } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';

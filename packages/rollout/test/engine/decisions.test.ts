@@ -1,4 +1,4 @@
-import type { ObservedAvailability } from '@tserf/agent/plugin';
+import type { ObservedAvailability } from '@tserf/agent/experimental';
 import { describe, expect, test } from 'vitest';
 import {
   decideUndo,

@@ -2,7 +2,8 @@
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
-import { readJson, type z } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 import { Operators, parseTrust, readTrustFiles } from '@tserf/signing';
 import {
   damagedCopy,

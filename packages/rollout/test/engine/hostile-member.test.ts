@@ -1,5 +1,7 @@
 // @module-tag slow
-import { readJson, z } from '@tserf/agent/plugin';
+
+import { readJson } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { fuzz } from '../../../agent/test/auth/operators/fuzz.js';

@@ -1,7 +1,7 @@
 // @module-tag slow
 // A service whose nodes are spread over several pools, such as one per zone.
 
-import type { ServiceAvailability } from '@tserf/agent/plugin';
+import type { ServiceAvailability } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { predictBatches } from '../../src/dry-run/prediction.js';
 import { minute, second } from './world/clock.js';

@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
 import { controlVerbs } from '../../src/protocol/control.js';
 import { RollbackRefusedError } from '../../src/protocol/rollback.js';
 import type { RolloutRef } from '../../src/protocol/status.js';

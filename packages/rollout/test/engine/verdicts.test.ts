@@ -1,4 +1,4 @@
-import { serviceKey } from '@tserf/agent/plugin';
+import { serviceKey } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { rolloutResult } from '../../src/commands/follow.js';
 import { verdictOf } from '../../src/coordinator/report.js';

@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { defineHandler, readStatus, ScheduledTasks } from '../../../src/plugin.js';
+import { readStatus, ScheduledTasks } from '../../../src/experimental.js';
+import { defineHandler } from '../../../src/plugin.js';
 import { TestCluster, TestHandler, waitFor } from '../../../src/testing/index.js';
 
 test('a task with an invalid schedule is a warning, and does not hold up the others', async () => {

@@ -1,11 +1,7 @@
-import type { Command, CommandContext, SharedFlagsDefinition } from '@tserf/command';
-import {
-  defineCommandWithSharedFlags,
-  type FlagTable,
-  formatFlag,
-  integer,
-  text,
-} from '@tserf/command';
+import type { Command, CommandContext } from '@tserf/command';
+import { type FlagTable, formatFlag, integer, text } from '@tserf/command';
+import type { SharedFlagsDefinition } from '@tserf/command/experimental';
+import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
 import type { Aws } from '../../index.js';

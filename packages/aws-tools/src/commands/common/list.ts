@@ -1,5 +1,6 @@
-import type { Command, CommandText, FlagTable, FlagValues } from '@tserf/command';
-import { formatTable, toJson, type Value } from '@tserf/command';
+import type { Command, FlagTable, FlagValues } from '@tserf/command';
+import { formatTable, toJson } from '@tserf/command';
+import type { CommandText, Value } from '@tserf/command/experimental';
 import { type AwsSession, defineAwsCommand } from './client.js';
 
 interface Listing<T extends FlagTable, Item> extends CommandText {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import type { NodeSummary } from '@tserf/agent/experimental';
 import { downServices, downTag, mayBeDown } from '@tserf/agent/http';
-import type { NodeSummary } from '@tserf/agent/plugin';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';

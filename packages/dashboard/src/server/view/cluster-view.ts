@@ -1,10 +1,6 @@
+import { type NodeSummary, nodeReportQuery, servicesQuery } from '@tserf/agent/experimental';
 import { downServices, type HttpHost } from '@tserf/agent/http';
-import {
-  type ClusterStatus,
-  type NodeSummary,
-  nodeReportQuery,
-  servicesQuery,
-} from '@tserf/agent/plugin';
+import type { ClusterStatus } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { within } from '@tserf/core/internal';
 import type {

@@ -1,5 +1,5 @@
+import { handlerSummariesQuery, logQuery, servicesQuery } from '@tserf/agent/experimental';
 import type { HttpHost } from '@tserf/agent/http';
-import { handlerSummariesQuery, logQuery, servicesQuery } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Detail } from '../../api/schemas.js';
 import { askNode } from './survey.js';

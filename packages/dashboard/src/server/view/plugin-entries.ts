@@ -1,4 +1,4 @@
-import { type TimelineEntry, timelineQuery } from '@tserf/agent/plugin';
+import { type TimelineEntry, timelineQuery } from '@tserf/agent/experimental';
 import type { Entry } from '../../api/schemas.js';
 import { entryId } from '../timeline/timeline-file.js';
 import { askNode, type QueryHost } from './survey.js';

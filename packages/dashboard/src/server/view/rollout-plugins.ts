@@ -1,4 +1,4 @@
-import type { NodeReport } from '@tserf/agent/plugin';
+import type { NodeReport } from '@tserf/agent/experimental';
 import { byCodePoint } from '@tserf/core/internal';
 import { rolloutTrait } from '@tserf/rollout/protocol';
 

@@ -1,11 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type {
-  Command,
-  CommandContext,
-  CommandEnvironment,
-  SharedFlagsDefinition,
-} from '@tserf/command';
-import { defineCommandWithSharedFlags, type FlagTable, formatFlag, text } from '@tserf/command';
+import type { Command, CommandContext } from '@tserf/command';
+import { type FlagTable, formatFlag, text } from '@tserf/command';
+import type { CommandEnvironment, SharedFlagsDefinition } from '@tserf/command/experimental';
+import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError, within } from '@tserf/core/internal';
 

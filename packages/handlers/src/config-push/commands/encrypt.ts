@@ -1,4 +1,5 @@
-import { errorText, nodesWithPlugin, readInventory } from '@tserf/agent/plugin';
+import { errorText, readInventory } from '@tserf/agent/experimental';
+import { nodesWithPlugin } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { CommandError, printLine } from '@tserf/command';
 import {

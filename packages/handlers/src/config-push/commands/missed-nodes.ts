@@ -1,4 +1,4 @@
-import { memberSelector, readInventory } from '@tserf/agent/plugin';
+import { memberSelector, readInventory } from '@tserf/agent/experimental';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command/signing';
 import type { Progress } from '@tserf/rollout/protocol';

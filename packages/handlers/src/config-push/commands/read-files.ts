@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/experimental';
 import { CommandError } from '@tserf/command';
 import {
   FileSet,

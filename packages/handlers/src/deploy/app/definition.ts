@@ -1,6 +1,7 @@
 // The options that travel with a release, in its `tserf.yaml`. See docs/reference/app-definition.md.
 
-import { formatGoDuration, parseOptionsFile, z } from '@tserf/agent/plugin';
+import { formatGoDuration, parseOptionsFile } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
 import { checkSchedules } from './job-schedules.js';
 import { definitionFile, mainProcessOf, webProcess } from './names.js';

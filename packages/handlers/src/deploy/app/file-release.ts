@@ -1,8 +1,9 @@
 // Helpers shared by the runtimes that install files.
 
 import { isDeepStrictEqual } from 'node:util';
+import { reasonOf, tserfVersion } from '@tserf/agent/experimental';
 import { firstItems } from '@tserf/agent/job';
-import { reasonOf, TserfError, tserfVersion } from '@tserf/agent/plugin';
+import { TserfError } from '@tserf/agent/plugin';
 import {
   type FileChange,
   type Files,

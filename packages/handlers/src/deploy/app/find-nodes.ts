@@ -1,11 +1,7 @@
-import {
-  askMembers,
-  memberSelector,
-  nodesWithPlugin,
-  outputsOf,
-  readInventory,
-} from '@tserf/agent/plugin';
-import { CommandError, findTargets, type Patterns, type RpcClient } from '@tserf/command';
+import { memberSelector, readInventory } from '@tserf/agent/experimental';
+import { askMembers, nodesWithPlugin, outputsOf } from '@tserf/agent/plugin';
+import { CommandError, findTargets, type RpcClient } from '@tserf/command';
+import type { Patterns } from '@tserf/command/experimental';
 import { inspectionProtocol } from './inspection.js';
 import { appNameSchema } from './names.js';
 import { nodesWithApp } from './processes.js';

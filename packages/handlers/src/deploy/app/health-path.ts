@@ -1,7 +1,8 @@
 // A health check that is only a path, such as `/up`. Until the app's port is known, it is an ordinary
 // check with a placeholder for its origin.
 
-import { type Check, checkSchema, z } from '@tserf/agent/plugin';
+import { type Check, checkSchema } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 /** No host has this name (RFC 6761). */

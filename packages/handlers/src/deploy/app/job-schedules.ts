@@ -1,4 +1,5 @@
-import { cronProblem, type z } from '@tserf/agent/plugin';
+import { cronProblem } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 
 /** The maximum number of jobs in a node's entry, and in a release's definition. */
 export const jobLimit = 32;

@@ -1,4 +1,4 @@
-import { reasonOf, shortList } from '@tserf/agent/plugin';
+import { reasonOf, shortList } from '@tserf/agent/experimental';
 import {
   type AcceptedSpec,
   type Content,

@@ -1,4 +1,5 @@
-import { ControlError, ShellCommandError } from '@tserf/agent/plugin';
+import { ControlError } from '@tserf/agent/experimental';
+import { ShellCommandError } from '@tserf/agent/plugin';
 import { InterruptedStepError, StepError, stepError } from '@tserf/rollout';
 import type { LogLine } from './app.js';
 import { type Masker, maskerOf, mayBeCut } from './masker.js';

@@ -1,4 +1,5 @@
-import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 
 /** App names and versions are also used as directory names. */
 export const nameSchema = z

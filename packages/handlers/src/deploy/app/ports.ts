@@ -1,7 +1,7 @@
 // Which port each app of a node gets. See docs/plugins/deploy.md, "Ports".
 
 import { createHash } from 'node:crypto';
-import { byCodePoint } from '@tserf/agent/plugin';
+import { byCodePoint } from '@tserf/agent/experimental';
 import { originOf, pathOn } from './health-path.js';
 import { type AppOptions, type Layer, takesPort } from './options.js';
 

@@ -1,6 +1,7 @@
 // How an app's processes appear as services.
 
-import { type InventoryNode, shortList } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
+import type { InventoryNode } from '@tserf/agent/plugin';
 import type { ResourceHealth } from '@tserf/rollout';
 import { mainProcessOf, webProcess } from './names.js';
 import type { Layer } from './options.js';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { areValidDigests, type SettingDigests } from '@tserf/agent/plugin';
+import { areValidDigests, type SettingDigests } from '@tserf/agent/experimental';
 import type { AppOptions } from './options.js';
 
 /** The options that determine what runs. The others adapt an app to its machine. */

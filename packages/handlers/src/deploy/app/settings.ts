@@ -6,11 +6,9 @@ import {
   checkSchema,
   formatGoDuration,
   type SettingDigests,
-  type StateFile,
-  type StateFormat,
   validEntries,
-  z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { StepContext } from '@tserf/rollout';
 import type { AppContext } from './app.js';
 import { type Definition, resolveOptions } from './definition.js';

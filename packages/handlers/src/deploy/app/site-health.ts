@@ -1,4 +1,4 @@
-import type { Check } from '@tserf/agent/plugin';
+import type { Check } from '@tserf/agent/experimental';
 import type { ResourceHealth } from '@tserf/rollout';
 import type { AppContext } from './app.js';
 import { pathOn } from './health-path.js';

@@ -1,14 +1,9 @@
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import {
-  after,
-  escapeCredentials,
-  httpRequest,
-  reasonOf,
-  redactUrl,
-  TserfError,
-} from '@tserf/agent/plugin';
-import { CommandError, showBytes } from '@tserf/command';
+import { after, escapeCredentials, reasonOf } from '@tserf/agent/experimental';
+import { httpRequest, redactUrl, TserfError } from '@tserf/agent/plugin';
+import { CommandError } from '@tserf/command';
+import { showBytes } from '@tserf/command/experimental';
 import type { ProgressBar } from '@tserf/command/terminal';
 
 /** A download fails when nothing has arrived for this long. */

@@ -1,4 +1,4 @@
-import { shortList } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
 import type { FileEntry, FileSet } from '@tserf/rollout/commands';
 import { describeSecret } from '../../shared/secret-files.js';
 

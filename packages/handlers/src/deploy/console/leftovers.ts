@@ -1,4 +1,5 @@
-import { type HandlerLog, reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import type { HandlerLog } from '@tserf/agent/plugin';
 import type { App } from '../app/life-cycle.js';
 import { discardConsoleContainers } from '../container/console.js';
 import { Docker } from '../container/docker.js';

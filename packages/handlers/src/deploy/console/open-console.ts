@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
-import { CallError, within } from '@tserf/agent/plugin';
+import { within } from '@tserf/agent/experimental';
+import { CallError } from '@tserf/agent/plugin';
 import type { SessionIo } from '../../shared/sessions/session.js';
 import type { AppConsole, TerminalSize } from '../app/console.js';
 import { type Channel, encodeFrame } from './frames.js';

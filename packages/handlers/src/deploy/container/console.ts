@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { abortable, TserfError, within } from '@tserf/agent/plugin';
+import { abortable, within } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { type AppConsole, forwardOutput } from '../app/console.js';
 import { oneOffOptions, withoutLog } from './arguments.js';
 import { type ContainerPlan, createContainer, expandWords } from './create.js';

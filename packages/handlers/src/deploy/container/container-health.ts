@@ -1,4 +1,4 @@
-import { checkSchema } from '@tserf/agent/plugin';
+import { checkSchema } from '@tserf/agent/experimental';
 import { healthOf, type ResourceHealth, StepError } from '@tserf/rollout';
 import { pathOn } from '../app/health-path.js';
 import type { RuntimeContext } from '../app/runtime.js';

@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import { pause } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
 import type { LogLine, LogOptions } from '../app/app.js';
 import type { Docker } from './docker.js';
 

@@ -1,4 +1,4 @@
-import { type Check, withSignal } from '@tserf/agent/plugin';
+import { type Check, withSignal } from '@tserf/agent/experimental';
 import { type ResourceHealth, runStepCommand, type StepContext, StepError } from '@tserf/rollout';
 import { listenersOn } from '../../shared/listeners.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';

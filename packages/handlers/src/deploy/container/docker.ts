@@ -1,4 +1,5 @@
-import { type CommandOptions, readJson, runCommand, type z } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
+import { type CommandOptions, runCommand, type z } from '@tserf/agent/plugin';
 import { StepError } from '@tserf/rollout';
 
 /** A signal that never aborts, for commands that should stop only on timeout. */

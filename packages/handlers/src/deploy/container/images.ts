@@ -1,4 +1,5 @@
-import { createMutex, type StateFile, type StateFormat, TserfError } from '@tserf/agent/plugin';
+import { createMutex } from '@tserf/agent/experimental';
+import { type StateFile, type StateFormat, TserfError } from '@tserf/agent/plugin';
 import { type StepContext, StepError } from '@tserf/rollout';
 import {
   digestOf,

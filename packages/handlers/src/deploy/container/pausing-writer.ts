@@ -1,4 +1,4 @@
-import { createMutex, within } from '@tserf/agent/plugin';
+import { createMutex, within } from '@tserf/agent/experimental';
 import { type AppConsole, outputSlackBytes } from '../app/console.js';
 
 /** How long to wait for the reader, and then for the pause. Together, well under two seconds. */

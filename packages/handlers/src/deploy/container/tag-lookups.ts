@@ -2,14 +2,8 @@
 // a digest.
 
 import { randomUUID } from 'node:crypto';
-import {
-  askMembers,
-  type HandlerContext,
-  type InputOf,
-  pause,
-  reasonOf,
-  TserfError,
-} from '@tserf/agent/plugin';
+import { pause, reasonOf } from '@tserf/agent/experimental';
+import { askMembers, type HandlerContext, type InputOf, TserfError } from '@tserf/agent/plugin';
 import type { Content } from '@tserf/rollout';
 import { downloadLimitMs } from './images.js';
 import { containerProtocol, type LookupReply } from './protocol.js';

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { after, type Timer } from '@tserf/agent/plugin';
+import { after, type Timer } from '@tserf/agent/experimental';
 import type { Terminal, TerminalSize } from '../app/console.js';
 
 /** Docker refuses to resize a container that has not started yet. */

@@ -1,5 +1,6 @@
 import { basename, join, resolve } from 'node:path';
-import { type Check, runCommand, syncTree, TserfError } from '@tserf/agent/plugin';
+import { type Check, syncTree } from '@tserf/agent/experimental';
+import { runCommand, TserfError } from '@tserf/agent/plugin';
 import {
   type Files,
   healthOf,

@@ -6,16 +6,14 @@ import {
   errorCode,
   reasonOf,
   removeDir,
-  replaceFile,
   reserveSpace,
-  runCommand,
   shortList,
   syncDir,
-  TserfError,
   withDiskFullContext,
   withDiskTimeout,
   withReservedSpace,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
 /** These prefixes cannot collide with a version name. */

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { createPublicDir, type HandlerContext, listFormat, z } from '@tserf/agent/plugin';
+import { createPublicDir } from '@tserf/agent/experimental';
+import { type HandlerContext, listFormat, z } from '@tserf/agent/plugin';
 import type { Difference, Files } from '@tserf/rollout';
 import { describeDamage } from '../app/file-release.js';
 import { isShared } from '../app/shared-dirs.js';

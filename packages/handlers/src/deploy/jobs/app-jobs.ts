@@ -1,14 +1,7 @@
 // See docs/plugins/deploy.md, "Jobs".
 
-import {
-  type HandlerContext,
-  nodesWithPlugin,
-  reasonOf,
-  type ScheduledTask,
-  ScheduledTasks,
-  shellWord,
-  TserfError,
-} from '@tserf/agent/plugin';
+import { reasonOf, type ScheduledTask, ScheduledTasks } from '@tserf/agent/experimental';
+import { type HandlerContext, nodesWithPlugin, shellWord, TserfError } from '@tserf/agent/plugin';
 import type { Rollouts } from '@tserf/rollout';
 import type { App } from '../app/life-cycle.js';
 import type { Job } from '../app/options.js';

@@ -3,11 +3,10 @@ import {
   CommandError,
   defineAgentCommand,
   formatTable,
-  isoTime,
   type Result,
-  showDuration,
   showValue,
 } from '@tserf/command';
+import { isoTime, showDuration } from '@tserf/command/experimental';
 import { resourceHint } from '@tserf/rollout/commands';
 import { findAppNodes } from '../app/find-nodes.js';
 import { kind } from '../protocol.js';

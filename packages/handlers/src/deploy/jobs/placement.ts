@@ -1,6 +1,7 @@
 // Decides which of an app's nodes runs a job.
 
-import { type ClusterStatus, type InventoryNode, Owners } from '@tserf/agent/plugin';
+import { Owners } from '@tserf/agent/experimental';
+import type { ClusterStatus, InventoryNode } from '@tserf/agent/plugin';
 
 /** A node that has a release of the app. */
 export interface JobNode {

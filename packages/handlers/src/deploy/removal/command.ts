@@ -1,13 +1,10 @@
-import { readJson } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
 import {
   type AgentContext,
   bool,
   CommandError,
-  countNodes,
   defineAgentCommand,
-  groupNodes,
   isConfirmed,
-  memberAsker,
   printLine,
   type Result,
   type RpcClient,
@@ -15,6 +12,7 @@ import {
   signerFlags,
   yesFlag,
 } from '@tserf/command';
+import { countNodes, groupNodes, memberAsker } from '@tserf/command/experimental';
 import { askNodeStatuses, resourceHint, Submitter } from '@tserf/rollout/commands';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';

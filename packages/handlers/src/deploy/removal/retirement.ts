@@ -1,4 +1,4 @@
-import { pause, reasonOf, withSignal } from '@tserf/agent/plugin';
+import { pause, reasonOf, withSignal } from '@tserf/agent/experimental';
 import type { App } from '../app/life-cycle.js';
 import { agentApp } from '../app/names.js';
 

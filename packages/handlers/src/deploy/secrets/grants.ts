@@ -5,7 +5,8 @@
 //     | <-- the file key, encrypted for key ---- |
 //     | decrypts the file that the operator has signed
 
-import { askMembers, type HandlerContext, type InputOf, pause } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
+import { askMembers, type HandlerContext, type InputOf } from '@tserf/agent/plugin';
 import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
 import type { Verdict } from '@tserf/signing';
 import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';

@@ -3,7 +3,7 @@
 //   NAME.age      the encrypted value
 //   NAME.origin   the signed spec that set it, unless that is the manifest's own spec
 
-import { readJson } from '@tserf/agent/plugin';
+import { readJson } from '@tserf/agent/experimental';
 import {
   type FetchOptions,
   type Files,

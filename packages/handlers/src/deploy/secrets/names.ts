@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { shortList } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
 
 /**
  * The signed action for secret and grant specs. The corresponding role for one app is

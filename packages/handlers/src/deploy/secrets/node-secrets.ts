@@ -1,4 +1,5 @@
-import { type HandlerContext, pause, type StateFile } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
+import type { HandlerContext, StateFile } from '@tserf/agent/plugin';
 import { manifestOf, type Rollouts, type Spec, type StepContext, StepError } from '@tserf/rollout';
 import { compareSpecs } from '@tserf/rollout/protocol';
 import { hasHint } from '../../shared/secrets/encryption.js';

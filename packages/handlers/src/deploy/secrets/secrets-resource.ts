@@ -1,4 +1,4 @@
-import { withSignal } from '@tserf/agent/plugin';
+import { withSignal } from '@tserf/agent/experimental';
 import {
   type AcceptedSpec,
   ContentUnavailableError,

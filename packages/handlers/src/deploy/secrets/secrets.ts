@@ -1,4 +1,5 @@
-import { type CallFunctions, type HandlerContext, reasonOf, withSignal } from '@tserf/agent/plugin';
+import { reasonOf, withSignal } from '@tserf/agent/experimental';
+import type { CallFunctions, HandlerContext } from '@tserf/agent/plugin';
 import { ContentUnavailableError, manifestOf, type Resource, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../../shared/secrets/claims.js';
 import type { NodeRecipient } from '../../shared/secrets/recipient.js';

@@ -1,4 +1,5 @@
-import { controlLines, readJson, z } from '@tserf/agent/plugin';
+import { controlLines, readJson } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import type { LogLine, LogOptions } from '../app/app.js';
 import { instancesOf } from './processes.js';
 

@@ -1,4 +1,4 @@
-import { type Check, checkSchema, reasonOf } from '@tserf/agent/plugin';
+import { type Check, checkSchema, reasonOf } from '@tserf/agent/experimental';
 import { healthOf, lastLines, type ResourceHealth, StepError } from '@tserf/rollout';
 import { listenersOn } from '../../shared/listeners.js';
 import { pathOn } from '../app/health-path.js';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { type Check, pause, reasonOf, ShellCommandError, TserfError } from '@tserf/agent/plugin';
+import { type Check, pause, reasonOf } from '@tserf/agent/experimental';
+import { ShellCommandError, TserfError } from '@tserf/agent/plugin';
 import {
   manifestOf,
   type Preview,

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { formatGoDuration } from '@tserf/agent/plugin';
+import { formatGoDuration } from '@tserf/agent/experimental';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
 export interface UnitFailure {

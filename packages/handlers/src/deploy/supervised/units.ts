@@ -4,13 +4,11 @@ import {
   ControlError,
   createMutex,
   pause,
-  replaceFile,
   requestControl,
   reserveSpace,
-  ShellCommandError,
-  shellWord,
   withReservedSpace,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { replaceFile, ShellCommandError, shellWord } from '@tserf/agent/plugin';
 import { appUserPrefix, userNames } from '../../shared/listeners.js';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { countOomKills, failureOf } from './unit-result.js';

@@ -1,6 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { joinHostPort, systemErrorText, TserfError } from '@tserf/agent/plugin';
+import { joinHostPort, systemErrorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { type Answer, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { framed, messagesOf } from '../wire.js';

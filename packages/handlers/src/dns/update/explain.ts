@@ -1,4 +1,4 @@
-import { formatGoDuration } from '@tserf/agent/plugin';
+import { formatGoDuration } from '@tserf/agent/experimental';
 import type { SignatureReport, TsigKey } from './tsig.js';
 
 /** Explains a TSIG error (RFC 8945 §5.2). */

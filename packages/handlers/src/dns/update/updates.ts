@@ -1,10 +1,5 @@
-import {
-  errorText,
-  type HandlerContext,
-  type HandlerFunctions,
-  pause,
-  problemText,
-} from '@tserf/agent/plugin';
+import { errorText, pause, problemText } from '@tserf/agent/experimental';
+import type { HandlerContext, HandlerFunctions } from '@tserf/agent/plugin';
 import { RoutingWatch } from '../../shared/pool/drain.js';
 import type { Options, UpdateOptions } from '../options.js';
 import { recordsOf, zoneOf } from '../records.js';

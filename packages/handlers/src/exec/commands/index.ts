@@ -1,20 +1,22 @@
-import { memberSelector } from '@tserf/agent/plugin';
+import { memberSelector } from '@tserf/agent/experimental';
 import {
   CommandError,
-  countNodes,
   defineAgentCommand,
   duration,
-  type FormatContext,
   findTargets,
-  formatJsonLine,
-  groupNodes,
-  memberAsker,
   printLine,
   showValue,
   signerFlags,
   toFlag,
   toJson,
 } from '@tserf/command';
+import {
+  countNodes,
+  type FormatContext,
+  formatJsonLine,
+  groupNodes,
+  memberAsker,
+} from '@tserf/command/experimental';
 import { signCommand } from '@tserf/command/signing';
 import { newTickets } from '@tserf/signing';
 import { follow, interruptSignal, type SessionCommand } from '../../shared/sessions/follow.js';

@@ -1,12 +1,6 @@
-import { after, type Timer } from '@tserf/agent/plugin';
-import {
-  type FormatContext,
-  formatJsonLine,
-  groupNodes,
-  printLine,
-  showText,
-  showValue,
-} from '@tserf/command';
+import { after, type Timer } from '@tserf/agent/experimental';
+import { printLine, showText, showValue } from '@tserf/command';
+import { type FormatContext, formatJsonLine, groupNodes } from '@tserf/command/experimental';
 import type { SessionOutput } from '../../shared/sessions/follow.js';
 
 /** How long lines are held back, so that identical ones from other nodes can be merged. */

@@ -1,4 +1,5 @@
-import { after, errorText, TserfError } from '@tserf/agent/plugin';
+import { after, errorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf/command';
 
 /** The input and the signed command must fit in one query together. */

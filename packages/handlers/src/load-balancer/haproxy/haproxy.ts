@@ -1,4 +1,5 @@
-import { errorCode, TserfError } from '@tserf/agent/plugin';
+import { errorCode } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import type { BackEnd } from '../../shared/pool/back-ends.js';
 import { replace } from '../../shared/pool/checked-file.js';
 import type { PoolTarget } from '../../shared/pool/pool-keeper.js';

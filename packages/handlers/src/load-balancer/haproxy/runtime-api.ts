@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { systemErrorText, TserfError } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 
 /** HAProxy normally responds within milliseconds. */
 const responseLimitMs = 5_000;

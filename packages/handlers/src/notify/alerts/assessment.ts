@@ -1,9 +1,5 @@
-import type {
-  ClusterStatus,
-  NodeSummary,
-  ServiceInstance,
-  ServiceSummary,
-} from '@tserf/agent/plugin';
+import type { NodeSummary, ServiceInstance, ServiceSummary } from '@tserf/agent/experimental';
+import type { ClusterStatus } from '@tserf/agent/plugin';
 import type { Ledger } from './ledger.js';
 import { keyOf, type Subject } from './subject.js';
 

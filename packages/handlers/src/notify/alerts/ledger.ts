@@ -1,4 +1,5 @@
-import { byCodePoint, z } from '@tserf/agent/plugin';
+import { byCodePoint } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import { keyOf, subjectSchema } from './subject.js';
 
 /** Maximum number of entries. Beyond this, the oldest closed ones are evicted. */

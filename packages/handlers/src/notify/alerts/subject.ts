@@ -1,4 +1,5 @@
-import { byCodePoint, z } from '@tserf/agent/plugin';
+import { byCodePoint } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 
 const name = z.string().max(1_024);
 

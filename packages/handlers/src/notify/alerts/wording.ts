@@ -1,4 +1,5 @@
-import { type ClusterStatus, plural } from '@tserf/agent/plugin';
+import { plural } from '@tserf/agent/experimental';
+import type { ClusterStatus } from '@tserf/agent/plugin';
 import { groupBy } from '../../shared/group-by.js';
 import type { Closing, Opening } from './alerter.js';
 import { isFailing, type Outcome } from './assessment.js';

@@ -4,12 +4,10 @@ import {
   connectTcp,
   escapeCredentials,
   joinHostPort,
-  localPath,
   reasonOf,
-  TserfError,
   tlsOptions,
-  z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { localPath, TserfError, z } from '@tserf/agent/plugin';
 import { type Channel, shortBytes } from './channel.js';
 import { messageOf } from './message.js';
 import { render, template } from './template.js';

@@ -1,5 +1,6 @@
 import { unescape as percentDecode } from 'node:querystring';
-import { httpRequest, pause, printable, reasonOf, TserfError, within } from '@tserf/agent/plugin';
+import { pause, reasonOf, within } from '@tserf/agent/experimental';
+import { httpRequest, printable, TserfError } from '@tserf/agent/plugin';
 import { type Channel, type IncidentChange, RetryLaterError, shortBytes } from './channel.js';
 import { type Message, messageOf } from './message.js';
 import { verdictOf } from './reply.js';

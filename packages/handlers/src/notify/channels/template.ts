@@ -1,4 +1,5 @@
-import { errorText, TserfError, z } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
+import { TserfError, z } from '@tserf/agent/plugin';
 import { Liquid } from 'liquidjs';
 import type { Message } from './message.js';
 

@@ -8,15 +8,13 @@
  * responses, which may be large.
  */
 
+import { byCodePoint, readJson, validEntries } from '@tserf/agent/experimental';
 import {
-  byCodePoint,
   type HandlerContext,
   type IncomingRequest,
   type InventoryNode,
   openEnum,
   RequestError,
-  readJson,
-  validEntries,
   z,
 } from '@tserf/agent/plugin';
 import {

@@ -1,10 +1,10 @@
+import { servicesQuery } from '@tserf/agent/experimental';
 import {
   askMembers,
   type ClusterStatus,
   type HandlerContext,
   outputsOf,
   printable,
-  servicesQuery,
 } from '@tserf/agent/plugin';
 import { keyOf, type Subject } from '../alerts/subject.js';
 import { downInstances, type Reasons } from '../alerts/wording.js';

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { type StateFile, type StateFormat, validEntries } from '@tserf/agent/plugin';
+import { validEntries } from '@tserf/agent/experimental';
+import type { StateFile, StateFormat } from '@tserf/agent/plugin';
 import { Ledger, type LedgerData, ledgerSchema } from '../alerts/ledger.js';
 
 /** At worst, losing the file repeats an alert. */

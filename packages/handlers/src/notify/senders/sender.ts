@@ -1,11 +1,5 @@
-import {
-  type ClusterStatus,
-  errorCode,
-  type HandlerContext,
-  reasonOf,
-  within,
-  withSignal,
-} from '@tserf/agent/plugin';
+import { errorCode, reasonOf, within, withSignal } from '@tserf/agent/experimental';
+import type { ClusterStatus, HandlerContext } from '@tserf/agent/plugin';
 import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
 import { assess, isInMaintenance } from '../alerts/assessment.js';
 import { ForgottenNodes } from '../alerts/forgotten-nodes.js';

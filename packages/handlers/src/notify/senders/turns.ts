@@ -1,4 +1,4 @@
-import { byCodePoint } from '@tserf/agent/plugin';
+import { byCodePoint } from '@tserf/agent/experimental';
 
 /**
  * A node's fitness to send, best first. `failing` means that its last delivery failed or that it is

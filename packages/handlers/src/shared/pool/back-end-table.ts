@@ -1,4 +1,5 @@
-import { byCodePoint, mayBeDown } from '@tserf/agent/plugin';
+import { byCodePoint } from '@tserf/agent/experimental';
+import { mayBeDown } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import {
   addressOf,

@@ -3,11 +3,9 @@ import {
   errorText,
   joinHostPort,
   memberSelector,
-  publishedPorts,
   serviceNamePattern,
-  TserfError,
-  z,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { publishedPorts, TserfError, z } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
 /** One server in a pool: a cluster member and its service port. */

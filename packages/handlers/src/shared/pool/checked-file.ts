@@ -1,12 +1,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import {
-  replaceFile,
-  runCommand,
-  systemErrorText,
-  TserfError,
-  withDiskTimeout,
-} from '@tserf/agent/plugin';
+import { systemErrorText, withDiskTimeout } from '@tserf/agent/experimental';
+import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';

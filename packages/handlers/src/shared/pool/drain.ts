@@ -1,4 +1,5 @@
-import { drainedServices, drainTag, isDrained, portsTag } from '@tserf/agent/plugin';
+import { drainedServices, drainTag, portsTag } from '@tserf/agent/experimental';
+import { isDrained } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
 /**

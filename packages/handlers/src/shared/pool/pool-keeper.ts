@@ -1,6 +1,5 @@
 import {
   after,
-  type HandlerContext,
   memberSelector,
   type PoolReading,
   type PoolServer,
@@ -9,7 +8,8 @@ import {
   problemText,
   type Timer,
   withSignal,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';

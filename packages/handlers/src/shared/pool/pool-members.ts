@@ -1,4 +1,5 @@
-import { drainedServices, type InventoryNode, publishedPorts } from '@tserf/agent/plugin';
+import { drainedServices } from '@tserf/agent/experimental';
+import { type InventoryNode, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { BackEndOptions } from './back-ends.js';
 

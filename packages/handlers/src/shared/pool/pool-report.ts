@@ -1,10 +1,5 @@
-import {
-  errorText,
-  type InventoryNode,
-  isDrained,
-  type PoolServer,
-  shortList,
-} from '@tserf/agent/plugin';
+import { errorText, type PoolServer, shortList } from '@tserf/agent/experimental';
+import { type InventoryNode, isDrained } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { groupBy } from '../group-by.js';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';

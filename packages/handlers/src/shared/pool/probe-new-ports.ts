@@ -1,4 +1,5 @@
-import { connectTcp, shortList, TserfError, withSignal } from '@tserf/agent/plugin';
+import { connectTcp, shortList, withSignal } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { addressOf, type BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';
 

@@ -1,4 +1,5 @@
-import { drainedServices, type HandlerContext, leaseProtocol } from '@tserf/agent/plugin';
+import { drainedServices, leaseProtocol } from '@tserf/agent/experimental';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { type BackEnd, type BackEndOptions, onPublishedPorts } from './back-ends.js';
 

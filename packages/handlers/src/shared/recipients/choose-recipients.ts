@@ -1,19 +1,18 @@
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { byCodePoint, errorText } from '@tserf/agent/plugin';
+import { byCodePoint, errorText } from '@tserf/agent/experimental';
 import type { Io } from '@tserf/command';
 import {
   CommandError,
   choice,
-  countNodes,
   type FlagTable,
   type FlagValues,
   isConfirmed,
-  namedTrustDomain,
   printLine,
   showValue,
   text,
 } from '@tserf/command';
+import { countNodes, namedTrustDomain } from '@tserf/command/experimental';
 import { serversFile } from '@tserf/command/ssh';
 import type { ClaimedKeys } from '../secrets/claims.js';
 import { recipientsLimit } from '../secrets/encryption.js';

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { isAbsolute } from 'node:path';
-import { expandHome } from '@tserf/agent/plugin';
+import { expandHome } from '@tserf/agent/experimental';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { parseSshAddress, readRememberedServers } from '@tserf/command/ssh';

@@ -1,7 +1,8 @@
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { errorCode, errorText, expandHome, readJson, z } from '@tserf/agent/plugin';
+import { errorCode, errorText, expandHome, readJson } from '@tserf/agent/experimental';
+import { z } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 

@@ -1,11 +1,5 @@
-import {
-  askMembers,
-  defineProtocol,
-  type HandlerContext,
-  memberSelector,
-  outputsOf,
-  z,
-} from '@tserf/agent/plugin';
+import { memberSelector } from '@tserf/agent/experimental';
+import { askMembers, defineProtocol, type HandlerContext, outputsOf, z } from '@tserf/agent/plugin';
 import type { Spec } from '@tserf/rollout';
 import { specSchema } from '@tserf/rollout/protocol';
 

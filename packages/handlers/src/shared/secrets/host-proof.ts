@@ -1,7 +1,8 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
+import { withDiskTimeout } from '@tserf/agent/experimental';
+import { replaceFile } from '@tserf/agent/plugin';
 
 /**
  * The signature namespace. It cannot be confused with the role of any spec, and SSH's own

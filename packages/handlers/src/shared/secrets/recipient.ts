@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
-import { type HandlerContext, reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
+import type { HandlerContext } from '@tserf/agent/plugin';
 import type { KeyClaim } from './claims.js';
 import { hostProofIn, keyStatement } from './host-proof.js';
 import { ensureNodeKey, looksLikeNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';

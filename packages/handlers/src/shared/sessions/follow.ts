@@ -1,4 +1,5 @@
-import { pause, type Reply } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
+import type { Reply } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
 

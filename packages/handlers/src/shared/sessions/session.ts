@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
 import { type Poll, type SessionEnd, silenceLimitMs } from './protocol.js';
 
 /** The next part of a session's output. `end` is set on the last one. */

@@ -1,12 +1,5 @@
-import {
-  after,
-  type Call,
-  createMutex,
-  type HandlerContext,
-  readJson,
-  type Timer,
-  z,
-} from '@tserf/agent/plugin';
+import { after, createMutex, readJson, type Timer } from '@tserf/agent/experimental';
+import { type Call, type HandlerContext, z } from '@tserf/agent/plugin';
 import {
   featureRefusal,
   type SignedCommand,

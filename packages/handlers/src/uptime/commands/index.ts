@@ -1,5 +1,6 @@
-import { abortable } from '@tserf/agent/plugin';
-import { bool, defineAgentCommand, onStopSignal, printResult, toJson } from '@tserf/command';
+import { abortable } from '@tserf/agent/experimental';
+import { bool, defineAgentCommand, toJson } from '@tserf/command';
+import { onStopSignal, printResult } from '@tserf/command/experimental';
 import { choosePaint, watch } from '@tserf/command/terminal';
 import { type Row, readUptime } from './rows.js';
 import { uptimeLines } from './table.js';

@@ -1,15 +1,13 @@
 import {
-  askMembers,
   byCodePoint,
-  type ClusterStatus,
   type NodeSummary,
-  outputsOf,
   readStatus,
   type ServiceInstance,
   type ServiceStatus,
   servicesQuery,
   warningsQuery,
-} from '@tserf/agent/plugin';
+} from '@tserf/agent/experimental';
+import { askMembers, type ClusterStatus, outputsOf } from '@tserf/agent/plugin';
 import type { InputOf, OutputOf } from '@tserf/client';
 import { CommandError, type RpcClient } from '@tserf/command';
 import { isSerfAgentRefusal } from '../serf-agent.js';

@@ -1,4 +1,5 @@
-import { fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { fitTable, showDuration, wrapWords } from '@tserf/command/experimental';
 import type { Paint } from '@tserf/command/terminal';
 import { isFailing, type Row } from './rows.js';
 

@@ -1,12 +1,5 @@
-import {
-  agentFlags,
-  choice,
-  defineCommand,
-  duration,
-  printFailure,
-  text,
-  withAgent,
-} from '@tserf/command';
+import { agentFlags, choice, defineCommand, duration, text, withAgent } from '@tserf/command';
+import { printFailure } from '@tserf/command/experimental';
 import { arrange, sortKeys, type TopRow } from './rows.js';
 import { Sampler } from './sampler.js';
 import { pluginHint, tableText } from './screen-text.js';

@@ -1,6 +1,7 @@
-import { byCodePoint, downServices, hasUnlistedDown } from '@tserf/agent/plugin';
+import { byCodePoint, downServices, hasUnlistedDown } from '@tserf/agent/experimental';
 import type { MemberRecord } from '@tserf/client';
-import { formatTags, showDuration, showValue } from '@tserf/command';
+import { showValue } from '@tserf/command';
+import { formatTags, showDuration } from '@tserf/command/experimental';
 
 /** A member's report about its machine, from the `uptime` plugin's `machine` query. */
 export interface Machine {

@@ -1,4 +1,5 @@
-import { distanceNanoseconds, pause, readJson, type z } from '@tserf/agent/plugin';
+import { distanceNanoseconds, pause, readJson } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 import type { MemberRecord } from '@tserf/client';
 import type { RpcClient } from '@tserf/command';
 import { machineSchema, protocol } from '../protocol.js';

@@ -1,6 +1,6 @@
-import { pause } from '@tserf/agent/plugin';
-import type { RpcClient } from '@tserf/command';
-import { type Io, onStopSignal } from '@tserf/command';
+import { pause } from '@tserf/agent/experimental';
+import type { Io, RpcClient } from '@tserf/command';
+import { onStopSignal } from '@tserf/command/experimental';
 import { choosePaint, openScreen, type ScreenSize } from '@tserf/command/terminal';
 import { arrange, type SortKey, sortKeys } from './rows.js';
 import { Sampler } from './sampler.js';

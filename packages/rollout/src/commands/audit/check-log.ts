@@ -1,4 +1,4 @@
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/experimental';
 import {
   type AuditRecord,
   parseAuditRecord,

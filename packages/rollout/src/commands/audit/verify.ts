@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { errorText } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
 import {
   type AgentContext,
   CommandError,

@@ -1,4 +1,5 @@
-import type { Asker, ClusterStatus, InventoryNode, StatusFacts } from '@tserf/agent/plugin';
+import type { Asker, StatusFacts } from '@tserf/agent/experimental';
+import type { ClusterStatus, InventoryNode } from '@tserf/agent/plugin';
 import { clusterStatus, inventoryNodes } from '../../../../agent/src/status/cluster-status.js';
 import type { InventoryOptions } from '../../../../agent/src/status/facts.js';
 import { Inventory, inventoryQueries } from '../../../../agent/src/status/inventory/inventory.js';

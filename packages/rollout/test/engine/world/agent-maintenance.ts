@@ -1,4 +1,4 @@
-import type { Asker } from '@tserf/agent/plugin';
+import type { Asker } from '@tserf/agent/experimental';
 import type { Operators } from '@tserf/signing';
 import { Maintenance } from '../../../../agent/src/maintenance/maintenance.js';
 import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path';
-import { LeaseTable, StateFiles, Supervisor } from '@tserf/agent/testing';
+import { LeaseTable, StateFiles, Supervisor } from '@tserf/agent/experimental';
 import { Operators } from '@tserf/signing';
 import pLimit from 'p-limit';
 import type { AgentClock } from '../../../../agent/src/system/clock.js';

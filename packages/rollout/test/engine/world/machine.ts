@@ -1,4 +1,4 @@
-import type { Routing } from '@tserf/agent/plugin';
+import type { Routing } from '@tserf/agent/experimental';
 import type { AuditEntry } from '@tserf/signing';
 import type { SharedEntry } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Engine } from '../../../src/engine/engine.js';

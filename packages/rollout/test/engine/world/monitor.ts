@@ -1,4 +1,4 @@
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/experimental';
 import type { EngineStep } from '../../../src/host/managed-resource.js';
 import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
 import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';

@@ -1,4 +1,5 @@
-import { leaseProtocol, reasonOf, type z } from '@tserf/agent/plugin';
+import { leaseProtocol, reasonOf } from '@tserf/agent/experimental';
+import type { z } from '@tserf/agent/plugin';
 import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';
 import { inventoryProtocol } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Answer } from '../../../src/host/host.js';

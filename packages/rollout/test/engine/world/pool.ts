@@ -1,4 +1,4 @@
-import type { Routing } from '@tserf/agent/plugin';
+import type { Routing } from '@tserf/agent/experimental';
 import { routingOf } from '../../../../agent/src/health/pools/routing.js';
 import type { Service } from './service.js';
 

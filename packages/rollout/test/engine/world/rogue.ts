@@ -1,4 +1,4 @@
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import type { LeaseHolder } from '@tserf/agent/experimental';
 import { splitSignedText } from '@tserf/signing';
 import { scopeOf } from '../../../src/leases/keys.js';
 import type { GrantType, MessageName, StepName } from '../../../src/protocol/messages.js';

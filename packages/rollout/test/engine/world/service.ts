@@ -1,4 +1,4 @@
-import { abortable } from '@tserf/agent/plugin';
+import { abortable } from '@tserf/agent/experimental';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
 import type { Spec } from '../../../src/protocol/spec.js';
 import { StepError } from '../../../src/resource/resource.js';

@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises';
-import { errorText, TserfError } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import {
   applyIgnoreFiles,

@@ -3,7 +3,8 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
-import { errorText, TserfError } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import {
   type Entry,
   fromRandomAccessReaderPromise,

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemErrorText, TserfError } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { type ChunkSource, chunkBytes, type FileEntry, sha256Of } from '@tserf/rollout/commands';
 
 /** A file's size and chunk hashes. */

@@ -1,4 +1,4 @@
-import { pause } from '@tserf/agent/plugin';
+import { pause } from '@tserf/agent/experimental';
 import {
   CommandError,
   defineAgentCommand,

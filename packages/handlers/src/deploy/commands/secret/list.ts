@@ -1,11 +1,5 @@
-import {
-  alignColumns,
-  CommandError,
-  defineAgentCommand,
-  isoTime,
-  showDuration,
-  showValue,
-} from '@tserf/command';
+import { CommandError, defineAgentCommand, showValue } from '@tserf/command';
+import { alignColumns, isoTime, showDuration } from '@tserf/command/experimental';
 import { askOverview, type Overview } from './overview.js';
 
 export const listCommand = defineAgentCommand({

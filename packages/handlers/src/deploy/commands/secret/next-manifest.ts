@@ -1,4 +1,5 @@
-import { CommandError, didYouMean } from '@tserf/command';
+import { CommandError } from '@tserf/command';
+import { didYouMean } from '@tserf/command/experimental';
 import { type FileEntry, FileSet, sha256Of } from '@tserf/rollout/commands';
 import { readSpec } from '@tserf/rollout/protocol';
 import { manifestLimits, namesIn, originPath, valuePath } from '../../secrets/manifest.js';

@@ -1,5 +1,6 @@
-import { readInventory } from '@tserf/agent/plugin';
-import { CommandError, didYouMean, type RpcClient, showValue } from '@tserf/command';
+import { readInventory } from '@tserf/agent/experimental';
+import { CommandError, type RpcClient, showValue } from '@tserf/command';
+import { didYouMean } from '@tserf/command/experimental';
 import { askNodeStatuses } from '@tserf/rollout/commands';
 import type { Status } from '@tserf/rollout/protocol';
 import { findAppNodes } from '../../app/find-nodes.js';

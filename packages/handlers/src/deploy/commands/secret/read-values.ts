@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/experimental';
 import { CommandError, type Io, printLine } from '@tserf/command';
 import { withoutByteOrderMark } from '../../../shared/windows-text.js';
 import { listNames, totalLimitBytes, valueProblem } from '../../secrets/names.js';

@@ -1,4 +1,4 @@
-import { errorText } from '@tserf/agent/plugin';
+import { errorText } from '@tserf/agent/experimental';
 import { CommandError, type RpcClient } from '@tserf/command';
 import {
   chooseRecipients,

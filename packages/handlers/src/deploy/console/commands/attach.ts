@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { formatGoDuration, pause, within } from '@tserf/agent/plugin';
+import { formatGoDuration, pause, within } from '@tserf/agent/experimental';
 import { CommandError, type Io, type RpcClient } from '@tserf/command';
 import { interruptSignal } from '../../../shared/sessions/follow.js';
 import { FrameReader } from '../frames.js';

@@ -1,15 +1,15 @@
-import { shortList } from '@tserf/agent/plugin';
+import { shortList } from '@tserf/agent/experimental';
 import {
   agentFlags,
   bool,
   CommandError,
   defineCommand,
   type RpcClient,
-  rpcTarget,
   signerFlags,
   text,
   withAgent,
 } from '@tserf/command';
+import { rpcTarget } from '@tserf/command/experimental';
 import { resourceHint } from '@tserf/rollout/commands';
 import { findAppNodes } from '../../app/find-nodes.js';
 import { processNameSchema } from '../../app/names.js';

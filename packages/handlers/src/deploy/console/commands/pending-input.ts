@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream';
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/experimental';
 import { CommandError } from '@tserf/command';
 import { pageBytes } from '../protocol.js';
 

@@ -3,7 +3,6 @@ import {
   CommandError,
   defineAgentCommand,
   integer,
-  memberAsker,
   printLine,
   type RpcClient,
   showValue,
@@ -11,6 +10,7 @@ import {
   text,
   toFlag,
 } from '@tserf/command';
+import { memberAsker } from '@tserf/command/experimental';
 import { resourceHint } from '@tserf/rollout/commands';
 import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
 import { findAppNodes } from '../../app/find-nodes.js';

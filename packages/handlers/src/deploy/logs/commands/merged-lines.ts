@@ -1,12 +1,6 @@
-import { after, byCodePoint, readJson, type Timer } from '@tserf/agent/plugin';
-import {
-  type FormatContext,
-  formatJsonLine,
-  isoTime,
-  printLine,
-  showText,
-  showValue,
-} from '@tserf/command';
+import { after, byCodePoint, readJson, type Timer } from '@tserf/agent/experimental';
+import { printLine, showText, showValue } from '@tserf/command';
+import { type FormatContext, formatJsonLine, isoTime } from '@tserf/command/experimental';
 import type { SessionOutput } from '../../../shared/sessions/follow.js';
 import { type LogRecord, type LogsTerms, lineLimit, recordSchema } from '../protocol.js';
 
