@@ -9,8 +9,6 @@
  * the plugin. The receiving agent responds only if the permission matches the plugin's declaration.
  * The version is omitted if it is 1. A request carries the same parts as fields of `handler-request`.
  */
-
-import { isDeepStrictEqual } from 'node:util';
 import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
 import {
   type CallAddress,
@@ -206,6 +204,8 @@ async function withoutIgnored(schema: Schema, sent: unknown) {
   if ('problem' in read || ignored.length === 0) return { rest: sent, ignored };
   // A schema that transforms its input may use a field without keeping it.
   const rest = withoutDropped(sent, read.value);
+  // Loaded lazily, because the module slows down startup.
+  const { isDeepStrictEqual } = process.getBuiltinModule('node:util');
   const isUnused = isDeepStrictEqual(await validate(schema, rest), read);
   return isUnused ? { rest, ignored } : { rest: sent, ignored: [] };
 }

@@ -35,7 +35,7 @@ test('in threads, a failure is a warning until another node has run the task', {
   const file = join(dir, 'tasks.mjs');
   writeFileSync(
     file,
-    `import { ScheduledTasks } from '${new URL('../../../src/plugin.ts', import.meta.url)}';
+    `import { ScheduledTasks } from '${new URL('../../../src/experimental.ts', import.meta.url)}';
     export default { name: 'tasks', async setup(context) {
       const order = ['a', 'b'];
       function run() {
