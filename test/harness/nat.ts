@@ -18,7 +18,7 @@ export class Nat {
   readonly #mappings = new Map<string, Datagrams>();
   readonly #innerPort: number;
   forwarded = 0;
-  /** The datagrams and stream chunks sent to the agent, so that tests can replay them. */
+  /** The datagrams, and the chunks of each stream message, that were sent to the agent. */
   readonly recorded = { datagrams: [] as Uint8Array[], streams: [] as Uint8Array[][] };
   /** While true, the NAT drops all traffic in both directions. */
   isCut = false;
@@ -67,6 +67,10 @@ export class Nat {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  get #blocksStreams(): boolean {
+    return this.isCut || this.blocked === 'tcp';
+  }
+
   #mappingFor(address: string, port: number): Datagrams {
     const key = `${address}:${port}`;
     const known = this.#mappings.get(key);
@@ -84,8 +88,11 @@ export class Nat {
   async #join(outside: Socket): Promise<void> {
     outside.on('error', () => {});
     const isRefused = () => this.refusedPid === undefined || mayBeFrom(this.refusedPid, outside);
-    const isBlocked = this.isCut || this.blocked === 'tcp';
-    if (isBlocked || (this.refused.size > 0 && (await isRefused())) || outside.destroyed) {
+    if (
+      this.#blocksStreams ||
+      (this.refused.size > 0 && (await isRefused())) ||
+      outside.destroyed
+    ) {
       outside.destroy();
       return;
     }
@@ -95,9 +102,23 @@ export class Nat {
       host: '127.0.0.1',
       allowHalfOpen: true,
     });
-    const stream: Uint8Array[] = [];
-    this.recorded.streams.push(stream);
-    outside.on('data', (bytes) => stream.push(bytes));
+    // A stream that is kept open carries its next message once the agent has confirmed the last.
+    let message: Uint8Array[] | undefined;
+    inside.on('data', () => {
+      message = undefined;
+    });
+    outside.on('data', (bytes) => {
+      if (this.#blocksStreams) {
+        outside.destroy();
+        inside.destroy();
+        return;
+      }
+      if (message === undefined) {
+        message = [];
+        this.recorded.streams.push(message);
+      }
+      message.push(bytes);
+    });
     for (const [from, to] of [
       [outside, inside],
       [inside, outside],
