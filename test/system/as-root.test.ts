@@ -10,11 +10,11 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import module from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
+import { newestNodeIsMissing, newestNodePath } from '../../tools/components.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { killAll } from '../harness/processes.ts';
@@ -22,6 +22,9 @@ import { killAll } from '../harness/processes.ts';
 /** These users have no accounts. */
 const service = 54_321;
 const app = 54_322;
+
+/** Node.js 20 has neither a hook that sees every import nor a compile cache. */
+const hasNewestNode = newestNodeIsMissing() === undefined;
 
 let dir: string;
 /** Exists once any of the code in these tests has run. */
@@ -40,10 +43,10 @@ afterEach(async () => {
   rmSync(dir, { recursive: true });
 });
 
-function run(args: readonly string[], variables = {}) {
+function run(args: readonly string[], variables = {}, node = tserf.command) {
   const env = { ...process.env, ...variables };
   const options = { env, encoding: 'utf8', timeout: 60_000 } as const;
-  const { status, stdout, stderr } = spawnSync(tserf.command, [...tserf.before, ...args], options);
+  const { status, stdout, stderr } = spawnSync(node, [...tserf.before, ...args], options);
   return { status, output: stdout + stderr, hasRun: existsSync(trace) };
 }
 
@@ -114,11 +117,12 @@ describe.runIf(process.getuid?.() === 0)('as root', () => {
     expect(run(['config', 'check', file])).toEqual(refusal(service, link));
   });
 
-  test.runIf('registerHooks' in module)("root's plugin cannot import another user's code", () => {
+  test.runIf(hasNewestNode)("root's plugin cannot import another user's code", () => {
     const planted = write('planted.mjs', code, app);
     const own = write('own.mjs', "export { default } from './planted.mjs';");
 
-    expect(run(['config', 'check', write('a.json', asPlugin(own))])).toEqual(refusal(app, planted));
+    const args = ['config', 'check', write('a.json', asPlugin(own))];
+    expect(run(args, {}, newestNodePath)).toEqual(refusal(app, planted));
   });
 
   test('init loads no plugin and no provider', () => {
@@ -157,16 +161,14 @@ describe.runIf(process.getuid?.() === 0)('as root', () => {
     expect(existsSync(trace)).toBe(false);
   });
 
-  test.runIf('enableCompileCache' in module)(
-    'no command uses a cache that others can reach',
-    () => {
-      const home = join(dir, 'home');
-      mkdirSync(join(home, 'cache'), { recursive: true });
-      chownSync(home, app, app);
+  test.runIf(hasNewestNode)('no command uses a cache that others can reach', () => {
+    const home = join(dir, 'home');
+    mkdirSync(join(home, 'cache'), { recursive: true });
+    chownSync(home, app, app);
 
-      run(['version'], { XDG_CACHE_HOME: join(home, 'cache'), NODE_COMPILE_CACHE: undefined });
+    const variables = { XDG_CACHE_HOME: join(home, 'cache'), NODE_COMPILE_CACHE: undefined };
+    expect(run(['version'], variables, newestNodePath).status).toBe(0);
 
-      expect(readdirSync(join(home, 'cache'))).toEqual([]);
-    },
-  );
+    expect(readdirSync(join(home, 'cache'))).toEqual([]);
+  });
 });
