@@ -70,7 +70,7 @@ test('a node whose state files are all truncated keeps them, says so, and can be
 
   let damaged: string[] = [];
   await restartAfter(() => {
-    damaged = filesWith((text) => /^\{"version":\d+,"data":/.test(text));
+    damaged = filesWith((text) => /^\{"version":\d+,"tserf":/.test(text));
     for (const path of damaged) truncateSync(path, truncated.length);
   });
 
