@@ -8,7 +8,7 @@ export type ClusterErrorCode =
   | 'BAD_KEYRING_FILE'
   /**
    * None of the addresses responded. The `JoinError` lists the reason for each in `errors`. Fix the
-   * addresses, or use `retryJoin` instead of `join`.
+   * addresses, or try again once a member is running.
    */
   | 'JOIN_FAILED'
   /**

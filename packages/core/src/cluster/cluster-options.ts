@@ -29,13 +29,12 @@ export interface NodeOptions {
    * or `host`.
    */
   readonly advertise?: string;
-  /** Addresses to join on startup, as in `Cluster.join`. Startup fails if none of them responds. */
-  readonly join?: readonly string[];
   /**
-   * Like `join`, but in the background, so startup succeeds even if no address responds. Use it
-   * when instances may start in any order. The list may include this node's own address.
+   * The addresses of other members, as in `Cluster.join`. The list may include this node's own.
+   * Startup waits for the first attempt. If nobody is joined, the node warns, starts alone and
+   * keeps trying, so instances can start in any order. To fail instead, also call `Cluster.join`.
    */
-  readonly retryJoin?: readonly string[];
+  readonly join?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */
   readonly tags?: Tags;
   /**
@@ -78,7 +77,7 @@ export interface NodeOptions {
   /**
    * Binds the ports but doesn't communicate until `goOnline` is called, so that the node can finish
    * setting its tags before other members see it. Incoming connections and calls to `join` wait
-   * until then. Cannot be combined with `join` or `retryJoin`. Default: false.
+   * until then. Cannot be combined with `join`. Default: false.
    */
   readonly startOffline?: boolean;
   /**
@@ -118,7 +117,6 @@ const checks: {
   bind: textOf,
   advertise: textOf,
   join: textsOf,
-  retryJoin: textsOf,
   tags: tagsOf,
   encryptionKey: textOf,
   keyringFile: textOf,
@@ -149,11 +147,9 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
   for (const [key, value] of Object.entries(options)) {
     if (value !== undefined) checks[key as keyof NodeOptions](value, key);
   }
-  const { join = [], retryJoin = [] } = options;
-  const { tags = {}, protocol = serfDefaults.protocol } = options;
-  if (options.startOffline && join.length + retryJoin.length > 0) {
-    const option = join.length > 0 ? 'join' : 'retryJoin';
-    throw badArgument(`${option} cannot be combined with startOffline: call join after goOnline`);
+  const { join = [], tags = {}, protocol = serfDefaults.protocol } = options;
+  if (options.startOffline && join.length > 0) {
+    throw badArgument('join cannot be combined with startOffline: call join after goOnline');
   }
   const profile = profileOf(options);
   const swim = withoutUndefined(options.swim ?? {});
@@ -176,7 +172,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     compression: options.compression ?? true,
     label: labelOf(options),
     allowedNetworks: networksIn(options),
-    seeds: [...new Set([...join, ...retryJoin, ...textsOf(seeds, 'serf.seeds')])],
+    seeds: [...new Set([...join, ...textsOf(seeds, 'serf.seeds')])],
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,

@@ -77,29 +77,27 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Starts a node and, if `join` is set, joins a cluster. If startup fails, the ports and the
-   * worker thread are released.
+   * Starts a node and, if `join` is set, tries to join a cluster. If startup fails, the ports and
+   * the worker thread are released.
    *
    * Events emitted during startup, such as this node's own `member-join`, are only passed to the
    * `onEvent` option.
    *
-   * @throws {JoinError} If none of the `join` addresses responded.
    * @throws {ClusterError} With `code` `BAD_OPTION`, `BAD_KEY`, `BAD_KEYRING_FILE`, `BAD_SNAPSHOT`,
    *   `ADDRESS_IN_USE`, `BIND_FAILED` or `NO_ADDRESS`.
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const resolved = await resolveOptions(options);
-    const { join = [], retryJoin = [], signal } = options;
+    const { join = [], signal } = options;
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
     try {
       await abortable(signal, () => cluster.#state.link.start(resolved));
-      if (join.length > 0) await cluster.join(join, signal && { signal });
+      if (join.length > 0) await cluster.#tryToJoin(join, signal);
     } catch (error) {
       await cluster.shutdown();
       throw error;
     }
-    if (retryJoin.length > 0) void cluster.#joinInBackground(retryJoin);
     return cluster;
   }
 
@@ -157,18 +155,18 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     return contacted;
   }
 
-  /** Makes the first attempt of `retryJoin`. The engine makes the later ones. */
-  async #joinInBackground(addresses: readonly string[]): Promise<void> {
+  /** Makes the first attempt of the `join` option. The engine makes the later ones. */
+  async #tryToJoin(addresses: readonly string[], signal: AbortSignal | undefined): Promise<void> {
     try {
-      await this.join(addresses);
+      await this.join(addresses, signal && { signal });
     } catch (error) {
-      // Any other error means that the node has stopped, which `closed` reports.
-      if (error instanceof JoinError) this.#warnAlone(error.errors);
+      if (!(error instanceof JoinError)) throw error;
+      this.#warnAlone(error.errors);
     }
   }
 
   #warnAlone(errors: readonly string[]): void {
-    this.#state.listeners.log('WARN', `serf: No other member was joined: ${errors.join('; ')}`);
+    this.#state.listeners.report('WARN', `serf: No other member was joined: ${errors.join('; ')}`);
   }
 
   /**

@@ -70,6 +70,12 @@ export class Listeners {
     }
   }
 
+  /** Logs a problem that must not go unnoticed. Without a logger, it is a process warning. */
+  report(level: LogLevel, text: string): void {
+    if (this.#logger === undefined) process.emitWarning(text, 'ClusterWarning');
+    else this.log(level, text);
+  }
+
   /** Returns a stream of all future events. */
   stream(signal: AbortSignal | undefined): EventStream<ClusterEvent> {
     const abort = (): void => stream.end(signal?.reason);
@@ -115,9 +121,7 @@ export class Listeners {
   /** Reports an error thrown by a listener. */
   failed(type: string, error: unknown): void {
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    const text = `cluster: a listener for '${type}' threw: ${reason}`;
-    if (this.#logger === undefined) process.emitWarning(text, 'ClusterWarning');
-    else this.log('ERR', text);
+    this.report('ERR', `cluster: a listener for '${type}' threw: ${reason}`);
   }
 }
 

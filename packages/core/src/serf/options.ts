@@ -25,7 +25,7 @@ export interface SerfOptions {
   readonly healIntervalMs: number;
   /**
    * Seed addresses (`host` or `host:port`). The node keeps retrying any that don't belong to a
-   * known live member. `Cluster` adds the addresses of `join` and `retryJoin`.
+   * known live member. `Cluster` adds the addresses of `join`.
    */
   readonly seeds: readonly string[];
   /**

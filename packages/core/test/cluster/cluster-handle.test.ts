@@ -250,14 +250,6 @@ test('a failed startup rejects with its code and stops the thread', async () => 
   expect(hosts[0]?.stopped).toBe(true);
 });
 
-test('the node shuts down if the initial join fails', async () => {
-  const starting = Cluster.start({ node: 'me', join: ['x'] });
-
-  await expect(starting).rejects.toBeInstanceOf(JoinError);
-  expect(hosts[0]?.sent.map(({ type }) => type)).toEqual(['start', 'join', 'shutdown']);
-  expect(hosts[0]?.stopped).toBe(true);
-});
-
 test('for await reads events until the shutdown', async () => {
   const { cluster, host } = await start();
   await turn();

@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { connect, createServer } from 'node:net';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
 import { Cluster } from '../../src/cluster/cluster.js';
 import { addressOf, shutDownAll, soon, start, startThree, statuses } from './nodes.js';
@@ -127,17 +127,19 @@ test.each([true, false])(
   async (thread) => {
     const port = await freePort();
 
+    const stop = new AbortController();
+
     await expect(
       Cluster.start({
         node: 'a',
         bind: `127.0.0.1:${port}`,
         thread,
-        join: ['127.0.0.1:1', 'no.such.host.invalid:2'],
+        join: ['127.0.0.1:1'],
+        signal: stop.signal,
+        // The first event shows that the ports are bound.
+        onEvent: () => stop.abort(new Error('stopped')),
       }),
-    ).rejects.toMatchObject({
-      code: 'JOIN_FAILED',
-      errors: [expect.any(String), expect.any(String)],
-    });
+    ).rejects.toThrow('stopped');
     await expect(
       Cluster.start({ node: 'a', bind: `127.0.0.1:${port}`, thread, protocol: 1 }),
     ).rejects.toMatchObject({
@@ -235,27 +237,28 @@ test('a second node with the same name is shut down; the first one stays', async
   }
 });
 
-test('retryJoin joins right after startup', async () => {
-  const a = await start('a');
+test('a node starts alone if nobody responds, and joins once somebody does', async () => {
+  const bind = `127.0.0.1:${await freePort()}`;
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
 
-  // Disable healing, so that the test passes only if the first join attempt succeeds.
-  const b = await start('b', { retryJoin: [addressOf(a)], serf: { healIntervalMs: 0 } });
+  const b = await start('b', { join: [bind], serf: { healIntervalMs: 100 } });
 
+  expect(statuses(b)).toEqual({ b: 'alive' });
+  const warning = expect.stringContaining(`No other member was joined: failed to join ${bind}`);
+  expect(warn).toHaveBeenCalledWith(warning, 'ClusterWarning');
+  await start('a', { bind });
   await vi.waitFor(() => expect(statuses(b)).toEqual({ a: 'alive', b: 'alive' }), soon);
 });
 
-test.each([
-  ['retryJoin', false],
-  ['retryJoin', true],
-  ['join', true],
-])('a wrong key is logged as a warning (%s, own address listed: %s)', async (option, isListed) => {
+test.each([false, true])('a wrong key is a warning (own address listed: %s)', async (isListed) => {
   const keyOf = (byte: number) => Buffer.alloc(32, byte).toString('base64');
   const a = await start('a', { encryptionKey: keyOf(1) });
   const bind = `127.0.0.1:${await freePort()}`;
   const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
   const addresses = isListed ? [addressOf(a), bind] : [addressOf(a)];
 
-  await start('b', { bind, [option]: addresses, encryptionKey: keyOf(2), logger });
+  await start('b', { bind, join: addresses, encryptionKey: keyOf(2), logger });
 
   const warning = expect.stringMatching(/No other member was joined: .*decrypt/);
   await vi.waitFor(() => expect(logger.warn).toHaveBeenCalledWith(warning), soon);
