@@ -10,5 +10,5 @@ handlers:
         upstream: web
         file: /etc/nginx/conf.d/web-upstream.conf # written by the agent
         pid: /run/nginx.pid # shows whether nginx is running
-        check: tserf unit reload nginx # fails if nginx refuses the file
-        reload: "true" # the check has already reloaded it
+        validate: tserf unit reload nginx # fails if nginx refuses the file
+        reload: "true" # validate has already reloaded it

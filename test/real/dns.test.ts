@@ -98,14 +98,14 @@ function optionsFor(change: object = {}) {
   return {
     zone: 'cluster.test',
     reverse_zones: ['127.in-addr.arpa'],
-    update: { server: `127.0.0.1:${bind.port}`, key, cleanup_after: 0, ...change },
+    update: { server: `127.0.0.1:${bind.port}`, key, cleanup_after: '0s', ...change },
   };
 }
 
 test('cluster members appear and disappear in both BIND and the built-in server', async () => {
   const port = await freePort();
   const handlers = [
-    { use: '@tserf/handlers/dns', with: { zone: 'cluster.test', port, ttl: 1 } },
+    { use: '@tserf/handlers/dns', with: { zone: 'cluster.test', port, ttl: '1s' } },
     { use: '@tserf/handlers/dns', name: 'bind', with: optionsFor() },
   ];
   const file = join(dir, 'agent.json');
@@ -201,7 +201,7 @@ test('after a restart, stale records are deleted, but only once the other member
   await before.stop();
 
   const after = await TestHandler.start(dns, {
-    options: { ...optionsFor({ cleanup_after: 20 }), ttl: 42 },
+    options: { ...optionsFor({ cleanup_after: '20s' }), ttl: '42s' },
     members: [a],
   });
   await after.join(web('d', '127.0.0.9'));

@@ -203,7 +203,7 @@ test('nginx is not reloaded for every weight change, but immediately for a drain
   const reloads = () => master.stderr.match(/SIGHUP.*reconfiguring/g)?.length;
   const file = join(dir, 'upstream.conf');
   const reload = `nginx ${command.join(' ')} -s reload`;
-  const nginx = { upstream: 'web', file, check: 'true', reload };
+  const nginx = { upstream: 'web', file, validate: 'true', reload };
   const options = { select: { role: 'web' }, port: 80, weight: 'weight', nginx };
   const plugin = await TestHandler.start(loadBalancer, { options });
   const web = (number: number) =>
@@ -309,7 +309,7 @@ handlers:
         upstream: web
         file: ${baseDir}/upstream.conf
         pid: ${baseDir}/nginx.pid
-        check: nginx -p ${baseDir} -c nginx.conf -t
+        validate: nginx -p ${baseDir} -c nginx.conf -t
         reload: nginx -p ${baseDir} -c nginx.conf -s reload
 `;
 }

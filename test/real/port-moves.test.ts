@@ -202,7 +202,7 @@ async function startNginx() {
   const nginx = {
     file,
     pid: join(dir, 'nginx.pid'),
-    check: `${command} -t`,
+    validate: `${command} -t`,
     reload: `${command} -s reload`,
   };
   // A reload closes the visitors' idle connections, so they don't keep any.

@@ -111,7 +111,7 @@ test('two apps are deployed at the same time, and each stays in service', () =>
 
       // The blog's rollout does not wait for the shop's, and web-2 keeps serving the blog while its
       // shop is drained.
-      const blog = await releaseBlog(balancer, 'blog-2', '-no-wait');
+      const blog = await releaseBlog(balancer, 'blog-2', '-no-queue');
       expect(await fleet.tagsOf('web-2')).toMatchObject({ drain: expect.stringContaining('shop') });
       web2.release();
 
@@ -133,7 +133,7 @@ test('a push waits for a deploy of the same service', () =>
     await web2.reached(deploying);
 
     const pushing = fleet.run('web-1', ...push);
-    const impatient = await fleet.run(balancer, ...push, '-no-wait');
+    const impatient = await fleet.run(balancer, ...push, '-no-queue');
     expect(impatient.code).toBe(1);
     expect(impatient.result).toContain(
       '"deploy shop 1.4" by ada@example.com is ahead in the queue',

@@ -133,7 +133,7 @@ test('of two simultaneous deploys, one waits for the other, and both succeed', a
 
 async function raceWithoutWaiting(rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
-    const done = await race(`${round}-of-${rounds}`, '-no-wait');
+    const done = await race(`${round}-of-${rounds}`, '-no-queue');
 
     const [winner, loser] = done.toSorted((one, other) => one.code - other.code);
     expect(winner?.code, fleet.report(done)).toBe(0);

@@ -52,7 +52,7 @@ test.each([
   ['config-push', 'files: [{ reload: x }]', '/files/0/path'],
   ['config-push', 'files: [{ path: relative }]', '/files/0/path'],
   ['dns', 'ttl: 10s', '/ttl'],
-  ['exec', 'time_limit: 1 hour', '/time_limit'],
+  ['exec', 'command_timeout: 1 hour', '/command_timeout'],
   ['load-balancer', 'haproxy: { socket: /run/admin.sock }', '/haproxy/backend'],
   ['cache-pool', 'redis: 1', '/redis'],
   ['notify', 'mail: { server: "smtp://mail", from: a, too: b }', '/mail/to'],

@@ -42,7 +42,7 @@ beforeAll(async () => {
     `carol cert-authority,namespaces="*@tserf" ${authority.line}`,
   ];
   writeFileSync(operators, lines.join('\n'));
-  const limits = { allow: ['sleep *'], time_limit: '1s' };
+  const limits = { allow: ['sleep *'], command_timeout: '1s' };
   [laptop, ...nodes] = await Promise.all([
     Agent.start(tserf, { node: 'laptop' }),
     start('a', 'web', { signatures: 'log' }),

@@ -234,7 +234,7 @@ test("a rollback is subject to the plugin's `admit`", async () => {
   expect((await run('status')).stdout).toContain('a  2');
 
   withdrawn.clear();
-  expect(await run('rollback top 1 -no-wait')).toMatchObject({ code: 0 });
+  expect(await run('rollback top 1 -no-queue')).toMatchObject({ code: 0 });
 });
 
 test('a rollout to all members reports those that are down', async () => {
@@ -276,7 +276,7 @@ test('a paused rollout can be canceled or promoted through any agent, and blocks
 
   const canceled = run('a', 'top 1 -pause-after-canary');
   await waitFor(isPaused);
-  expect(await run('b', 'top 2 -no-wait')).toMatchObject({
+  expect(await run('b', 'top 2 -no-queue')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('"notes top 1" by ada is ahead in the queue'),
   });

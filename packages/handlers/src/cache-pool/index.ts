@@ -32,7 +32,7 @@ const options = z
       .describe(
         'The twemproxy configuration file. The plugin overwrites the entire file. At least one of `file` and `json` is required.',
       ),
-    check: z
+    validate: z
       .string()
       .default('nutcracker -t -c {}')
       .describe('A command that validates `file`. `{}` is replaced with the path of the file.'),
@@ -73,11 +73,11 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'cache-pool',
   options,
   setup(context) {
-    const { file, json, check, reload } = context.options;
+    const { file, json, validate, reload } = context.options;
     const targets: PoolTarget[] = [];
     if (file !== undefined) {
       const contentOf = (backEnds: readonly BackEnd[]) => twemproxyFile(context.options, backEnds);
-      targets.push(poolFile('twemproxy', { file, check, reload }, contentOf));
+      targets.push(poolFile('twemproxy', { file, validate, reload }, contentOf));
     }
     if (json !== undefined) {
       const ownReload = file === undefined ? reload : undefined;

@@ -62,7 +62,7 @@ export class Caddy {
       this.#unconfirmed = digest;
       hasReloaded = true;
     };
-    await writeChecked({ file: this.#file, check: reload }, text, signal);
+    await writeChecked({ file: this.#file, validate: reload }, text, signal);
     let answer = await this.#ask(statusPath(), signal);
     // Reloads lose requests, so one that hasn't helped is not repeated.
     if (answer.isRunning && answer.digest !== digest && this.#unconfirmed !== digest) {

@@ -70,7 +70,7 @@ function tableOf({ options, members, self, problem }: HandlerContext<Options>): 
   problem(problemText(problems));
   return new DnsRecordTable(records, {
     zones: [options.zone, ...options.reverse_zones],
-    ttl: options.ttl,
+    ttl: options.ttl / 1_000,
     serverName: `${labelOf(self.name) || 'ns'}.node.${options.zone}`,
     serial: Math.floor(Date.now() / 1_000),
   });

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { serviceNamePattern } from '@tserf/agent/experimental';
-import { z } from '@tserf/agent/plugin';
+import { durationOrZero, z } from '@tserf/agent/plugin';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;
@@ -20,10 +20,7 @@ const domain = (example: string) =>
       error: `must be a domain such as ${example}`,
     });
 
-const seconds = z
-  .int({ error: 'must be a whole number of seconds, such as 10' })
-  .min(0, { error: 'must not be negative' })
-  .max(604_800, { error: 'must be at most a week (604800 seconds)' });
+const weekMs = 7 * 24 * 3_600_000;
 
 const portError = 'must be a port number from 1 to 65535';
 
@@ -78,11 +75,9 @@ const updateOptions = z.strictObject({
     .describe(
       'The maximum number of records of one type per name. BIND refuses more than 100 unless you raise its `max-records-per-type`.',
     ),
-  cleanup_after: seconds
-    .default(30)
-    .describe(
-      'How many seconds the agent waits after startup before it deletes the records of unknown members. The delay gives them time to join.',
-    ),
+  cleanup_after: durationOrZero('30s').describe(
+    'How long the agent waits after startup before it deletes the records of unknown members. The delay gives them time to join.',
+  ),
 });
 
 export const options = z
@@ -118,7 +113,12 @@ export const options = z
       .describe(
         "Maps each role to the service that provides it, such as `{ web: shop }`. A member is left out of the role's records while that service is down or drained. If a role has no entry, a member is left out while the check named after the role is failing, or while any of its services is drained.",
       ),
-    ttl: seconds.default(10).describe('How many seconds resolvers may cache a record.'),
+    ttl: durationOrZero('10s')
+      .refine(
+        (ms) => ms % 1_000 === 0 && ms <= weekMs,
+        'must be whole seconds, up to a week (168h)',
+      )
+      .describe('How long resolvers may cache a record.'),
     listen: z
       .string()
       .refine((text) => isIP(text) !== 0, {

@@ -17,7 +17,7 @@ const unrestrictedNote =
  *   - use: "@tserf/handlers/exec"
  *     with:
  *       allow: [uptime, df -h *]
- *       time_limit: 5m
+ *       command_timeout: 5m
  * ```
  */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({

@@ -13,7 +13,7 @@ export const optionsSchema = z.strictObject({
     .describe(
       'Whether commands may receive standard input. This can bypass `allow`, because an allowed executable might read additional commands from its input. Default: `true` unless `allow` is set.',
     ),
-  time_limit: duration('1h').describe(
+  command_timeout: duration('1h').describe(
     'How long a command may run before it is killed. The `-timeout` flag can only shorten this limit.',
   ),
 });

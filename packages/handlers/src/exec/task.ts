@@ -29,12 +29,12 @@ export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecT
         return "standard input requires the 'allow_stdin' option (to send none, use -stdin=none)";
       return undefined;
     },
-    async run({ commandLine, timeoutMs = options.time_limit }, io, signer) {
+    async run({ commandLine, timeoutMs = options.command_timeout }, io, signer) {
       const { signal } = io;
       try {
         await runCommand(commandLine, {
           signal,
-          timeoutMs: Math.min(timeoutMs, options.time_limit),
+          timeoutMs: Math.min(timeoutMs, options.command_timeout),
           dir: '/',
           input: stdin,
           environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: context.self.name },

@@ -55,7 +55,7 @@ const options = z
         file: localPath()
           .min(1)
           .describe('The file to write. The agent needs write access to its directory.'),
-        check: z
+        validate: z
           .string()
           .default('nginx -t')
           .describe(

@@ -23,7 +23,7 @@ test('writes a twemproxy configuration and a JSON list, sorted by name', async (
       settings: { timeout: 400 },
       file: join(dir, 'nutcracker.yml'),
       json: join(dir, 'caches.json'),
-      check: 'test -s {}',
+      validate: 'test -s {}',
     },
   });
 

@@ -15,7 +15,7 @@ test.each([
     { zone: 'a.test', port: 'http' },
     'port: must be a port number from 1 to 65535 (to name the tag',
   ],
-  [{ zone: 'a.test', ttl: '10s' }, 'ttl: must be a whole number of seconds'],
+  [{ zone: 'a.test', ttl: '1.5s' }, 'ttl: must be whole seconds'],
   [
     { zone: 'a.test', reverse_zones: ['10.0.0.0/8'] },
     'reverse_zones.0: must be a domain such as 10.in-addr',

@@ -28,7 +28,7 @@ function start(nginx: {
     weight: 'weight',
     nginx: {
       file: join(dir, 'web.conf'),
-      check: 'true',
+      validate: 'true',
       reload: `echo reload >> ${dir}/reloads`,
       ...nginx,
     },
@@ -64,12 +64,12 @@ test('without an upstream, the file has only servers', async () => {
   await handler.stop();
 });
 
-test('reports a failed check as one problem until it succeeds', async () => {
+test('reports a failed validation as one problem until it succeeds', async () => {
   // nginx prints a timestamp and its process ID.
   const message = `"$(date '+%Y/%m/%d %H:%M:%S') [emerg] $$#$$: unknown directive in web.conf:3"`;
-  const check = `echo try >> ${dir}/tries; test ! -e ${dir}/reloads || { echo ${message}; exit 1; }`;
+  const validate = `echo try >> ${dir}/tries; test ! -e ${dir}/reloads || { echo ${message}; exit 1; }`;
   const tries = () => read('tries').match(/try/g)?.length;
-  const handler = await start({ check });
+  const handler = await start({ validate });
   await handler.join(web(1));
   await eventually(() => expect(handler.log).toHaveLength(1));
 
@@ -116,7 +116,7 @@ test('reports the servers that nginx has, and that nginx has died', async () => 
 test('an nginx whose reloads cannot be confirmed does not promise to follow a port', async () => {
   const pid = join(dir, 'nginx.pid');
   writeFileSync(pid, `${process.pid}\n`);
-  const nginx = { file: join(dir, 'web.conf'), check: 'true', reload: 'true', pid };
+  const nginx = { file: join(dir, 'web.conf'), validate: 'true', reload: 'true', pid };
   const handler = await TestHandler.start(loadBalancer, { options: { service: 'shop', nginx } });
 
   await handler.join({ ...web(1), tags: { ports: 'shop:81' } });

@@ -76,24 +76,25 @@ function send(options: object) {
   );
 }
 
+const login = { user: 'ada@example.com', password: 'a/b+c' };
+
 test.each([
-  ['smtp://localhost', { host: 'localhost', port: 25, startsWithTls: false }],
-  ['smtp://a:b@[::1]/', { host: '::1', port: 587, startsWithTls: false }],
-  ['smtps://mail.example', { port: 465, startsWithTls: true }],
-  ['smtp://mail.example:465', { port: 465, startsWithTls: true }],
-  ['smtp://ada%40example.com:p%2Fw@x', { user: 'ada@example.com', password: 'p/w' }],
+  [{ server: 'smtp://localhost' }, { host: 'localhost', port: 25, startsWithTls: false }],
   [
-    'smtp://ada@example.com:a/b+c#d?e:f@g 100%@x:2525',
-    { user: 'ada@example.com', password: 'a/b+c#d?e:f@g 100%', host: 'x', port: 2525 },
+    { server: 'smtp://[::1]/', ...login },
+    { host: '::1', port: 587, startsWithTls: false },
   ],
-])('%s means %j', (server, expected) => {
-  expect(mailOptions.parse({ ...addresses, server })).toMatchObject(expected);
+  [{ server: 'smtps://mail.example' }, { port: 465, startsWithTls: true }],
+  [{ server: 'smtp://mail.example:465' }, { port: 465, startsWithTls: true }],
+])('%j means %j', (options, expected) => {
+  expect(mailOptions.parse({ ...addresses, ...options })).toMatchObject(expected);
 });
 
 test.each([
   [{ server: 'mail.example' }, 'expected smtp://HOST'],
   [{ server: 'smtp://mail.example?secure=true' }, 'expected smtp://HOST'],
-  [{ server: 'smtp://ada@mail.example' }, 'both a user and a password'],
+  [{ server: 'smtp://ada:pw@mail.example' }, "credentials belong in 'user' and 'password'"],
+  [{ server: 'smtp://mail.example', user: 'ada' }, 'both a user and a password'],
 ])('%j is refused', (options, reason) => {
   expect(() => mailOptions.parse({ ...addresses, ...options })).toThrow(reason);
 });
@@ -110,12 +111,12 @@ test.each(['smtp', 'smtps'])(
   'with %s, credentials are sent only to a server that the machine trusts',
   async (scheme) => {
     const { address, seen } = await mailServer({ secure: scheme === 'smtps' });
-    const server = `${scheme}://ada@example.com:a/b+c@${address}`;
+    const server = `${scheme}://${address}`;
     vi.stubEnv('SSL_CERT_DIR', dir);
 
-    await expect(send({ server })).rejects.toThrow('self-signed certificate');
+    await expect(send({ server, ...login })).rejects.toThrow('self-signed certificate');
     vi.stubEnv('CURL_CA_BUNDLE', ca);
-    await send({ server });
+    await send({ server, ...login });
 
     expect(seen).toEqual(['ada@example.com a/b+c', 'encrypted']);
   },
@@ -140,7 +141,7 @@ describe('a server on another machine', () => {
   test('gets no password without TLS', async () => {
     const { address, seen } = await mailServer({ disabledCommands: ['STARTTLS'] });
 
-    await expect(send({ server: `smtp://ada:pw@${address}` })).rejects.toThrow('STARTTLS');
+    await expect(send({ server: `smtp://${address}`, ...login })).rejects.toThrow('STARTTLS');
 
     expect(seen).toEqual([]);
   });

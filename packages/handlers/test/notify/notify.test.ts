@@ -300,7 +300,7 @@ test('sends mail', async () => {
   const start = (password: string) =>
     TestHandler.start(notify, {
       options: {
-        mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail },
+        mail: { server: `smtp://127.0.0.1:${port}`, user: 'me', password, ...mail },
         group_wait: '1ms',
       },
       members,

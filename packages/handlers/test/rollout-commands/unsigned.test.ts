@@ -127,10 +127,10 @@ test('a command says what it is waiting for, and starts when it is its turn', as
   expect(code).toBe(0);
 });
 
-test('with -no-wait, a command fails instead of waiting, and does not join the queue', async () => {
+test('with -no-queue, a command fails instead of waiting, and does not join the queue', async () => {
   const agent = agentWith({ turn: [{ status: 'waiting', behind }] });
 
-  const { code, stdout } = await run([...shop, '-no-wait'], agent);
+  const { code, stdout } = await run([...shop, '-no-queue'], agent);
 
   expect(stdout).toContain('"deploy shop 1.1" by bob is ahead in the queue, coordinated by web-2');
   expect(agent.inputOf('turn')).not.toHaveProperty('ticket');

@@ -121,7 +121,7 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
         );
 
       const rollout = await submitter
-        .submit(staged, { plan, waits: !flags['no-wait'] })
+        .submit(staged, { plan, waits: !flags['no-queue'] })
         .catch(withHint(submitter));
       return followRollout(submitter, rollout, { review });
     },
@@ -161,7 +161,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       const [resource = ''] = args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
-      const pace = { plan, waits: !flags['no-wait'] };
+      const pace = { plan, waits: !flags['no-queue'] };
       const rollout = await submitRollback(
         submitter,
         { version: args[1], to: flags.to },
@@ -189,7 +189,7 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
       const [resource = ''] = context.args;
       const { flags } = context;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const pace = { plan: planOf(flags), waits: !flags['no-wait'] };
+      const pace = { plan: planOf(flags), waits: !flags['no-queue'] };
       try {
         const rollout = await submitter
           .submit({ type: 'restart', resource, to: flags.to }, pace)

@@ -17,7 +17,10 @@ export const paceFlags = {
     'Allow updating a node even if it is the last one running the service.',
     false,
   ),
-  'no-wait': bool('Fail instead of waiting for another rollout of the same service.', false),
+  'no-queue': bool(
+    'Fail if another rollout of the same service is running, instead of waiting.',
+    false,
+  ),
 } satisfies FlagTable;
 
 const canaryFlag = {

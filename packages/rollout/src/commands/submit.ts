@@ -177,7 +177,7 @@ export class Submitter {
         if (isUnanswered(error))
           throw new CommandError(lostAgentText(error, this.options, mayHaveStarted));
         if (!(error instanceof TserfError) || error.code !== 'BUSY') throw error;
-        throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
+        throw new CommandError(`${error.message} (omit -no-queue to wait for it)`);
       });
     if (isAttached)
       this.#report(

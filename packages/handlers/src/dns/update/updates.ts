@@ -23,7 +23,9 @@ export function startUpdates(
 ): HandlerFunctions {
   const { options, members, signal, log } = context;
   const zones = [options.zone, ...options.reverse_zones];
-  const updaters = zones.map((zone) => new ZoneUpdater({ ...update, zone, ttl: options.ttl }));
+  const updaters = zones.map(
+    (zone) => new ZoneUpdater({ ...update, zone, ttl: options.ttl / 1_000 }),
+  );
   /** Aborted when membership changes, or when the handler stops. */
   let change = new AbortController();
   /** Aborted when a `drain` tag changes, or when the handler stops. */
@@ -34,7 +36,7 @@ export function startUpdates(
     drainChange.abort();
   });
   // Delay the first cleanup, because this agent may not know all members yet.
-  let refreshAtMs = performance.now() + update.cleanup_after * 1_000;
+  let refreshAtMs = performance.now() + update.cleanup_after;
   void context.supervise('updating the zones', round, { wait });
   return {
     onMembers() {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Answer, decode, encode } from 'dns-packet';
-import type { Options, UpdateOptions } from '../options.js';
+import type { UpdateOptions } from '../options.js';
 import { answerOf, recordOf, recordText, type ZoneRecord, zoneOf } from '../records.js';
 import { maxTxtBytes } from '../wire.js';
 import type { DnsConnection } from './connection.js';
@@ -9,7 +9,11 @@ import { batchesOf, type Change, queryMessage, updateMessage } from './messages.
 /** Servers limit the number of records per name, so the registry is sharded across many names. */
 const shards = Array.from({ length: 256 }, (_, index) => index.toString(16).padStart(2, '0'));
 
-type ZoneOptions = Pick<Options, 'zone' | 'ttl'> & Pick<UpdateOptions, 'owner' | 'max_records'>;
+interface ZoneOptions extends Pick<UpdateOptions, 'owner' | 'max_records'> {
+  readonly zone: string;
+  /** In seconds, as on the wire. */
+  readonly ttl: number;
+}
 
 export interface UpdateReport {
   readonly added: number;

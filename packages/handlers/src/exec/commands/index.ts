@@ -37,7 +37,7 @@ export const command = defineAgentCommand({
     ...toFlag,
     timeout: duration(
       'DURATION',
-      'Kill the command after this time. Default and maximum: the time_limit of each node.',
+      'Kill the command after this time. Default and maximum: the command_timeout of each node.',
     ),
     ...stdinFlag,
     ...signerFlags,

@@ -1,12 +1,5 @@
 import type { Socket } from 'node:net';
-import { unescape as percentDecode } from 'node:querystring';
-import {
-  connectTcp,
-  escapeCredentials,
-  joinHostPort,
-  reasonOf,
-  tlsOptions,
-} from '@tserf/agent/experimental';
+import { connectTcp, joinHostPort, reasonOf, tlsOptions } from '@tserf/agent/experimental';
 import { localPath, TserfError, z } from '@tserf/agent/plugin';
 import { type Channel, shortBytes } from './channel.js';
 import { messageOf } from './message.js';
@@ -21,23 +14,16 @@ export const mailOptions = z
         if (server === undefined)
           context.addIssue({
             code: 'custom',
-            message: 'expected smtp://HOST or smtps://HOST, with optional credentials and port',
+            message:
+              "expected smtp://HOST or smtps://HOST, with an optional port; credentials belong in 'user' and 'password'",
           });
         return server ?? z.NEVER;
       })
       .describe(
-        'The SMTP server, as `smtp://USER:PASSWORD@HOST:PORT`. Credentials are optional. Use `smtps://` or port 465 for implicit TLS. The port defaults to 465 for `smtps://`, 587 with credentials, and 25 otherwise.',
+        'The SMTP server, as `smtp://HOST:PORT`. Use `smtps://` or port 465 for implicit TLS. The port defaults to 465 for `smtps://`, 587 with a `user`, and 25 otherwise.',
       ),
-    user: z
-      .string()
-      .min(1)
-      .optional()
-      .describe('The user name, taken literally. It overrides the one in `server`.'),
-    password: z
-      .string()
-      .min(1)
-      .optional()
-      .describe('The password, taken literally. It overrides the one in `server`.'),
+    user: z.string().min(1).optional().describe('The user name, if the server requires a login.'),
+    password: z.string().min(1).optional().describe('The password of that user.'),
     ca: localPath()
       .min(1)
       .optional()
@@ -59,12 +45,12 @@ export const mailOptions = z
         'The subject line, as a Liquid template with the variables `title`, `text` and `node`.',
       ),
   })
-  .transform(({ server, user = server.user, password = server.password, ...rest }) => {
-    const submissionPort = user === undefined ? 25 : 587;
+  .transform(({ server, ...rest }) => {
+    const submissionPort = rest.user === undefined ? 25 : 587;
     const port = server.port ?? (server.isSmtps ? 465 : submissionPort);
     // Port 465 always starts with TLS (RFC 8314 §3.3).
     const startsWithTls = server.isSmtps || port === 465;
-    return { ...rest, host: server.host, port, startsWithTls, user, password };
+    return { ...rest, host: server.host, port, startsWithTls };
   })
   .refine(({ user, password }) => (user === undefined) === (password === undefined), {
     error: 'authentication needs both a user and a password',
@@ -138,17 +124,14 @@ function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {
 }
 
 function parseServer(text: string) {
-  const [, scheme, authority] =
-    /^(smtps?):\/\/([^/?#]+)\/?$/i.exec(escapeCredentials(text) ?? '') ?? [];
+  const [, scheme, authority] = /^(smtps?):\/\/([^/?#@]+)\/?$/i.exec(text) ?? [];
   // Parse as `http`, because `URL` doesn't convert internationalized names for unknown schemes.
   if (scheme === undefined || !URL.canParse(`http://${authority}`)) return undefined;
-  const { hostname, username, password } = new URL(`http://${authority}`);
+  const { hostname } = new URL(`http://${authority}`);
   const port = /:(\d+)$/.exec(authority ?? '')?.[1];
   return {
     isSmtps: scheme.toLowerCase() === 'smtps',
     host: hostname.replace(/^\[|\]$/g, ''),
     port: port === undefined ? undefined : Number(port),
-    user: percentDecode(username) || undefined,
-    password: percentDecode(password) || undefined,
   };
 }

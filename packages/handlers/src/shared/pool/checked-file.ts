@@ -9,7 +9,7 @@ import type { PoolTarget } from './pool-keeper.js';
 interface CheckedFile {
   readonly file: string;
   /** Fails if the file is invalid. In a command, `{}` is replaced with the file's path. */
-  readonly check?: string | (() => Promise<void>) | undefined;
+  readonly validate?: string | (() => Promise<void>) | undefined;
   /** A command that makes the service reload the file. */
   readonly reload?: string | undefined;
   /** Called before the commands. The function that it returns rejects if no reload has followed. */
@@ -45,7 +45,7 @@ export function poolFile(
  * This lets the next call complete an update that was interrupted, even by an agent crash.
  */
 export async function writeChecked(
-  { file, check, reload, expectReload }: CheckedFile,
+  { file, validate, reload, expectReload }: CheckedFile,
   content: string,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -60,7 +60,7 @@ export async function writeChecked(
   const limits = { file, signal, timeoutMs: commandLimitMs };
   const reloaded = await expectReload?.();
   try {
-    await (typeof check === 'string' ? runCommand(check, limits) : check?.());
+    await (typeof validate === 'string' ? runCommand(validate, limits) : validate?.());
   } catch (error) {
     await replace(file, previous ?? current);
     await rm(backup);

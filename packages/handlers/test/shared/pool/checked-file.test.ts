@@ -19,8 +19,8 @@ afterEach(() => rmSync(dir, { recursive: true }));
  * loads.
  */
 function write(content: string, reload = `cat {} >> ${dir}/loaded`): Promise<boolean> {
-  const check = 'grep good {} || { echo bad word; exit 1; }';
-  return writeChecked({ file: path, check, reload }, content, running);
+  const validate = 'grep good {} || { echo bad word; exit 1; }';
+  return writeChecked({ file: path, validate, reload }, content, running);
 }
 
 const read = (name: string) => readFileSync(join(dir, name), 'utf8');

@@ -85,7 +85,7 @@ export async function commitChange(
   const update = { type: 'update', resource, version, to: {}, content, restartsOwner } as const;
   const allowRejections = flags['new-recipients'] === 'skip';
   const plan = { ...(restartsOwner ? planOf(flags) : allAtOnce), allowRejections };
-  const pace = { plan, waits: !flags['no-wait'] };
+  const pace = { plan, waits: !flags['no-queue'] };
   // `update` only holds the place in the queue. Its files are staged once its turn has come.
   const rebase = async () => {
     const base = await askConfirmedBase(client, app, live, io);
