@@ -1,3 +1,4 @@
+// @module-tag slow
 import { createSocket } from 'node:dgram';
 import { createServer, type Socket } from 'node:net';
 import { hostname } from 'node:os';

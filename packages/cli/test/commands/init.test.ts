@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';

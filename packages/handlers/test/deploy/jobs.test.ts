@@ -1,3 +1,4 @@
+// @module-tag slow
 // Jobs under systemd are tested in test/debian.
 
 import { abortable, type NodeRecord, pause } from '@tserf/agent/experimental';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { KnownNode } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { clusterStatus } from '@tserf/agent/experimental';
 import type { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';

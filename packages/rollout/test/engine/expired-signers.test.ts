@@ -1,3 +1,4 @@
+// @module-tag slow
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { expect, test } from 'vitest';

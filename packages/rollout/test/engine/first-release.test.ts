@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test, vi } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';

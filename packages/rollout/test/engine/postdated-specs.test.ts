@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { readSpec, remember, type Spec, type SpecFields } from '../../src/protocol/spec.js';
 import { Client } from './world/client.js';

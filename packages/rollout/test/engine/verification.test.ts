@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { readStatus } from '../../src/client/requests.js';
 import { minute, second } from './world/clock.js';
