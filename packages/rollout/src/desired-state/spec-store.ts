@@ -29,11 +29,8 @@ const resourcesLimit = 10_000;
 /** Number of rejected specs remembered to deduplicate audit log entries. */
 const auditedLimit = 1_000;
 
-/**
- * Maximum number of resources for which to remember a spec whose signer has expired, so that
- * `status` can report it.
- */
-const expiredLimit = 1_000;
+/** Maximum number of resources for which to remember a rejected spec, for `status` to report. */
+const rejectedLimit = 1_000;
 
 /** @public Exported for the test of recorded formats. */
 export const specsFormat = listFormat({
@@ -50,8 +47,8 @@ interface SavedState {
   readonly migrations: Migrations;
 }
 
-/** A committed spec that this node rejects because its signer has expired. */
-export interface ExpiredSpec {
+/** A committed spec that this node rejects because of its signer. */
+export interface RejectedSpec {
   readonly spec: Spec;
   readonly message: string;
 }
@@ -77,9 +74,11 @@ export class SpecStore {
    * The newest spec with an expired signer that targets this node, by resource. Not persisted,
    * because anti-entropy delivers these specs again after a restart.
    */
-  readonly #expired = new Map<string, ExpiredSpec>();
+  readonly #expired = new Map<string, RejectedSpec>();
   /** Like `#expired`, for the specs that target only other nodes. */
-  readonly #expiredElsewhere = new Map<string, ExpiredSpec>();
+  readonly #expiredElsewhere = new Map<string, RejectedSpec>();
+  /** Like `#expired`, for signers that were removed or revoked. Any member can forge such a spec. */
+  readonly #untrusted = new Map<string, RejectedSpec>();
   #digest: string | undefined;
   /** The digest of the specs that are on disk. */
   #savedDigest: string | undefined;
@@ -190,7 +189,7 @@ export class SpecStore {
   }
 
   /** The spec that would be this node's desired state if its signer had not expired. */
-  async expiredFor(resource: string): Promise<ExpiredSpec | undefined> {
+  async expiredFor(resource: string): Promise<RejectedSpec | undefined> {
     const expired = this.#expired.get(resource);
     if (expired === undefined) return undefined;
     const desired = this.desiredFor(this.#host.self, resource);
@@ -203,8 +202,16 @@ export class SpecStore {
     return undefined;
   }
 
+  /** The specs that would be this node's desired state if it trusted their signers. */
+  get untrusted(): readonly RejectedSpec[] {
+    return [...this.#untrusted.values()].filter(({ spec }) => {
+      const desired = this.desiredFor(this.#host.self, spec.resource);
+      return desired === undefined || compare(desired, spec) < 0;
+    });
+  }
+
   /** The specs, for any node, that this store lacks only because their signers have expired. */
-  async missed(): Promise<ExpiredSpec[]> {
+  async missed(): Promise<RejectedSpec[]> {
     for (const [resource, { spec }] of this.#expiredElsewhere) {
       const known = this.of(resource);
       const isReplaced = remember(known, spec) === known;
@@ -258,7 +265,7 @@ export class SpecStore {
     const verdict = await this.#verifier.rejection(spec);
     const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
     if (rejection !== undefined) {
-      if (rejection === verdict) await this.#noteIfExpired(spec, rejection);
+      if (rejection === verdict) await this.#noteRejected(spec, rejection);
       await this.#audit(spec, rejection.message);
       return rejection;
     }
@@ -304,13 +311,21 @@ export class SpecStore {
     return alike.length < resourcesLimit;
   }
 
-  async #noteIfExpired(spec: Spec, { code, message }: Rejection): Promise<void> {
-    const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
-    if (!isAuthentic || code === 'clock-skew') return;
-    const specs = (await this.#isTarget(spec)) ? this.#expired : this.#expiredElsewhere;
+  async #noteRejected(spec: Spec, { code, message }: Rejection): Promise<void> {
+    const specs = code === 'clock-skew' ? undefined : await this.#rejectedLike(spec);
+    if (specs === undefined) return;
     const other = specs.get(spec.resource)?.spec;
-    if (other ? compare(spec, other) > 0 : specs.size < expiredLimit)
+    if (other ? compare(spec, other) > 0 : specs.size < rejectedLimit)
       specs.set(spec.resource, { spec, message });
+  }
+
+  /** Where to remember a spec that was rejected because of its signer, if anywhere. */
+  async #rejectedLike(spec: Spec): Promise<Map<string, RejectedSpec> | undefined> {
+    const isTarget = await this.#isTarget(spec);
+    const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
+    if (isAuthentic) return isTarget ? this.#expired : this.#expiredElsewhere;
+    // An operator could not replace a forged spec that is dated in the future.
+    return isTarget && spec.atMs <= this.#host.clockMs() ? this.#untrusted : undefined;
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {

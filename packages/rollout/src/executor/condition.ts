@@ -23,8 +23,8 @@ export type Activity = 'idle' | 'changing' | 'switching';
 export interface ConditionParts {
   readonly host: RolloutHost;
   readonly store: SpecStore;
-  /** Describes an auxiliary resource that this node lacks because its signer has expired. */
-  expiredAuxiliary(owner: string): Promise<string | undefined>;
+  /** Describes an auxiliary resource that this node lacks because of its signer. */
+  rejectedAuxiliary(owner: string): Promise<string | undefined>;
   /** Updates the condition of a resource's owner, if it is an auxiliary resource. */
   updateOwner(resource: string): Promise<void>;
 }
@@ -133,8 +133,8 @@ export class Condition {
   async missingPrerequisite(): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
-    const expired = await this.#parts.expiredAuxiliary(this.#name);
-    return expired ?? this.#host.leases.prerequisites.missingFor(service);
+    const rejected = await this.#parts.rejectedAuxiliary(this.#name);
+    return rejected ?? this.#host.leases.prerequisites.missingFor(service);
   }
 
   /** Refreshes the state. Never rejects. */

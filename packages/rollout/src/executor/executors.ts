@@ -1,6 +1,6 @@
 import { reasonOf, serviceKey } from '@tserf/agent/experimental';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
-import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
+import type { RejectedSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import type { ManagedService, RolloutHost } from '../host/host.js';
@@ -53,8 +53,8 @@ export class Executors {
       verifier,
       store,
       files,
-      expiredAuxiliary: (owner) =>
-        this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
+      rejectedAuxiliary: (owner) =>
+        this.waitForRejected((name) => ownerOf(host.kind, name) === owner),
       updateOwner: async (resource) => {
         const owner = ownerOf(host.kind, resource);
         if (owner !== undefined) await this.find(owner)?.condition.update();
@@ -271,18 +271,23 @@ export class Executors {
 
   /**
    * Explains that a first release must wait, if this node has rejected the spec of a resource that
-   * it needs because the signer has expired.
+   * it needs because the signer has expired or is not trusted.
    */
-  async waitForExpired(isNeeded: (resource: string) => boolean): Promise<string | undefined> {
+  async waitForRejected(isNeeded: (resource: string) => boolean): Promise<string | undefined> {
     for (const name of this.#store.expiredResources.filter(isNeeded)) {
       const expired = await this.#store.expiredFor(name);
       if (expired?.spec.content !== undefined)
         return clipReason(`waiting for ${name}: ${this.#expiredText(expired)}`);
     }
-    return undefined;
+    const untrusted = this.#store.untrusted.find(
+      ({ spec }) => isNeeded(spec.resource) && spec.content !== undefined,
+    );
+    if (untrusted === undefined) return undefined;
+    const { spec, message } = untrusted;
+    return clipReason(`waiting for ${spec.resource}: it must be rolled out again: ${message}`);
   }
 
-  #expiredText({ spec, message }: ExpiredSpec): string {
+  #expiredText({ spec, message }: RejectedSpec): string {
     const what = spec.content === undefined ? '"forget"' : spec.version;
     return `${what} must be signed again: ${message}${this.#signHint(spec)}`;
   }

@@ -27,7 +27,7 @@ async function lackingResource(
     if (!isNeeded(name)) return false;
     return desired?.content !== undefined && !executor.has(desired);
   });
-  if (lacking === undefined) return executors.waitForExpired(isNeeded);
+  if (lacking === undefined) return executors.waitForRejected(isNeeded);
   const problem = lacking.stateProblem ?? lacking.failureText ?? (await executors.refusal(lacking));
   return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
 }

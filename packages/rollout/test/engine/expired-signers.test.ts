@@ -200,6 +200,50 @@ test('a first release waits for a file whose signer has expired', async () => {
   expect(web[1].service().started).toEqual(['a', '1']);
 });
 
+test.for(['shop.conf', 'shop/secrets'])(
+  'a first release waits for %s if its signer was removed, until it is rolled out again',
+  async (resource) => {
+    const { world, clock, web, ops, problems } = await startCluster(bob, 60 * minute);
+    const rollOut = (signer: TestOperator, version: string) => {
+      const client = Object.assign(new Client(ops, pluginOf(resource)), { signer });
+      const options = { plan: { allowDowntime: true } };
+      const started =
+        resource === 'shop.conf'
+          ? client.update(resource, version, options)
+          : client.setSecrets('shop', version, options);
+      return world.finish(client.follow(started));
+    };
+    await rollOut(bob, 'a');
+    world.trust = parseTrust({ operators: ada.line });
+
+    web[1].recreate(second);
+    await clock.run(2 * minute);
+    expect((await problems())?.[1]).toMatch(
+      new RegExp(`waiting for ${resource}: it must be rolled out again.*not in the operators file`),
+    );
+    expect(web[1].service().started).toEqual([]);
+
+    expect((await rollOut(ada, 'b')).end).toMatchObject({ result: 'succeeded' });
+    await clock.run(minute);
+    expect(web[1].service().started).toContain('1');
+  },
+);
+
+test('a forged spec that is dated in the future does not hold back a first release', async () => {
+  const { world, clock, web, ops } = await startCluster();
+  const fields = { resource: 'shop/secrets', version: 'x', atMs: ops.clockMs() + 60 * minute };
+  const forged = seal(fields, (all) => new TestOperator('eve').sign(all));
+
+  web[1].recreate(second);
+  await world.until(() => web[1].agent !== undefined);
+  const reply = await new Rogue(web[1]).send('commit', { envelope: committed(forged) });
+  expect(reply).toMatchObject({ code: 'unauthorized' });
+  expect(web[1].service().started).toEqual([]);
+  await clock.run(minute);
+
+  expect(web[1].service().started).toEqual(['1']);
+});
+
 test('a spec that was admitted and abandoned cannot be committed after the expiry', async () => {
   const { ops, rogue, expire, backdated } = await startCluster();
   const sealed = backdated({ atMs: ops.clockMs() });
