@@ -312,6 +312,17 @@ test.each([
   await client.expect(answer(1, 'Unsupported IPC version'), ok(0));
 });
 
+test("a handshake for a later version of tserf's commands is refused with both versions", async () => {
+  await using rpc = await startServer();
+  const client = await rpc.connect();
+
+  client.send(request('handshake', 1), `82${text('Version')}01${text('TserfVersion')}02`, 'c1');
+
+  expect(Buffer.from(await client.untilClosed(), 'hex').toString()).toMatch(
+    /runs tserf \S+, and does not support version 2 of tserf's RPC commands, only version 1/,
+  );
+});
+
 test('the server survives arbitrary bytes', async () => {
   await using rpc = await startServer({}, emptyHost());
 
