@@ -40,7 +40,8 @@ export function tagsOf(value: unknown, what: string): Tags {
 /** Validates a payload. Serf distinguishes an empty payload from a missing one. */
 export function payloadOf(value: unknown): Uint8Array | undefined {
   if (value === undefined || value === null) return undefined;
-  return bytesOf(value, 'payload');
+  if (typeof value === 'string' || ArrayBuffer.isView(value)) return bytesOf(value, 'payload');
+  throw badArgument(`payload must be a string, bytes or JSON data, got ${kindOf(value)}`);
 }
 
 /** Copies the bytes so that the caller can reuse its buffer. Strings are encoded as UTF-8. */

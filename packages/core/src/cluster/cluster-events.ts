@@ -15,21 +15,18 @@ export type Payload = Uint8Array | string | undefined;
 export type Json = number | boolean | object;
 
 /**
- * Serializes numbers, booleans, arrays and plain objects as JSON. Anything else is returned
+ * Serializes numbers, booleans, arrays and ordinary objects as JSON. Anything else is returned
  * unchanged, because objects such as a Map would serialize to `{}`.
  */
 export function withJson(value: Payload | Json): Payload {
-  const isJson = typeof value === 'number' || typeof value === 'boolean' || isPlain(value);
+  // Unlike `instanceof`, the tag also works for values from another realm, as under Jest.
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
   // Unsupported values are rejected later, by argument validation.
-  return isJson ? JSON.stringify(value) : (value as Payload);
+  return jsonTags.has(tag) ? JSON.stringify(value) : (value as Payload);
 }
 
-/** Also recognizes values from another realm, such as those that Node.js creates under Jest. */
-function isPlain(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null;
-}
+/** An instance of an application's class has the tag `Object`. */
+const jsonTags: ReadonlySet<string> = new Set(['Number', 'Boolean', 'Array', 'Object']);
 
 /** Exposes the payload of an event, query or response as bytes, text and JSON. */
 class Message {

@@ -75,9 +75,9 @@ export interface NodeOptions {
   /** Whether to rejoin the members in the snapshot even after a graceful leave. Default: false. */
   readonly rejoinAfterLeave?: boolean;
   /**
-   * Binds the ports but doesn't communicate until `goOnline` is called, so that the node can finish
-   * setting its tags before other members see it. Incoming connections and calls to `join` wait
-   * until then. Cannot be combined with `join`. Default: false.
+   * Binds the ports but doesn't communicate until `goOnline` is called, so that the node can set
+   * its tags and register its responders before other members see it. Incoming connections and all
+   * joins wait until then. Default: false.
    */
   readonly startOffline?: boolean;
   /**
@@ -148,9 +148,6 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     if (value !== undefined) checks[key as keyof NodeOptions](value, key);
   }
   const { join = [], tags = {}, protocol = serfDefaults.protocol } = options;
-  if (options.startOffline && join.length > 0) {
-    throw badArgument('join cannot be combined with startOffline: call join after goOnline');
-  }
   const profile = profileOf(options);
   const swim = withoutUndefined(options.swim ?? {});
   const { seeds = [], ...serf } = withoutUndefined(options.serf ?? {});

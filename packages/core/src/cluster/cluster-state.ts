@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel';
 import { withRemedy } from '../common/remedy.js';
 import { abortable } from '../common/timer.js';
 import type { SerfMember } from '../serf/member.js';
-import { programPrefix } from '../serf/queries/query-names.js';
+import { anyRequestPrefix, programPrefix } from '../serf/queries/query-names.js';
 import { Metrics } from '../swim/metrics.js';
 import { nodeMetrics } from '../swim/node-metrics.js';
 import { payloadOf } from './arguments.js';
@@ -25,7 +25,7 @@ import {
   RunningQuery,
   type UndeliveredListener,
 } from './query.js';
-import { anyRequestPrefix, Requests } from './requests.js';
+import { Requests } from './requests.js';
 import { Responders } from './responders.js';
 
 /**

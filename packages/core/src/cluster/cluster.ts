@@ -5,6 +5,7 @@ import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
 import type { SerfMember } from '../serf/member.js';
 import type { KeyReport } from '../serf/output.js';
+import { closeLimitMs } from '../serf/queries/sent-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
@@ -26,9 +27,6 @@ import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.j
 import type { Query, QueryOptions } from './query.js';
 import type { RequestOptions, RequestResponder } from './requests.js';
 import type { QueryResponder } from './responders.js';
-
-/** How long `close` waits for the graceful leave. */
-const leaveTimeoutMs = 5_000;
 
 /** Options for `Cluster.start`. */
 export interface ClusterOptions extends NodeOptions {
@@ -67,6 +65,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   readonly closed: Promise<void>;
   readonly #state: ClusterState;
   #leaving: Promise<void> | undefined;
+  /** The `join` option of a node that is still offline. */
+  #deferredJoin: readonly string[] = [];
 
   private constructor(name: string, { thread = true, onEvent, logger }: ClusterOptions) {
     super();
@@ -93,7 +93,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     const cluster = new Cluster(resolved.node, options);
     try {
       await abortable(signal, () => cluster.#state.link.start(resolved));
-      if (join.length > 0) await cluster.#tryToJoin(join, signal);
+      if (resolved.startOffline) cluster.#deferredJoin = join;
+      else await cluster.#tryToJoin(join, signal);
     } catch (error) {
       await cluster.shutdown();
       throw error;
@@ -156,7 +157,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /** Makes the first attempt of the `join` option. The engine makes the later ones. */
-  async #tryToJoin(addresses: readonly string[], signal: AbortSignal | undefined): Promise<void> {
+  async #tryToJoin(addresses: readonly string[], signal?: AbortSignal): Promise<void> {
+    if (addresses.length === 0) return;
     try {
       await this.join(addresses, signal && { signal });
     } catch (error) {
@@ -170,11 +172,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Brings a node that was started with `startOffline` online, and rejoins the members in its
-   * snapshot. Idempotent.
+   * Brings a node that was started with `startOffline` online. It rejoins the members in its
+   * snapshot, and tries the addresses of the `join` option. Idempotent.
    */
-  goOnline(): Promise<void> {
-    return this.#state.link.expectOk({ type: 'goOnline' });
+  async goOnline(): Promise<void> {
+    const addresses = this.#deferredJoin;
+    this.#deferredJoin = [];
+    await this.#state.link.expectOk({ type: 'goOnline' });
+    await this.#tryToJoin(addresses);
   }
 
   /**
@@ -447,16 +452,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Leaves the cluster gracefully, waiting up to five seconds, and then stops the node. Call it on
-   * SIGINT and SIGTERM. It is idempotent and never rejects.
+   * Leaves the cluster gracefully and finishes the requests that have already arrived, waiting up
+   * to five seconds in all, and then stops the node. Call it on SIGINT and SIGTERM. It is idempotent
+   * and never rejects.
    */
   async close(): Promise<void> {
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
-    await within(
-      leaveTimeoutMs,
-      leaving.catch(() => undefined),
-      undefined,
-    );
+    const drained = leaving.catch(() => undefined).then(() => this.#state.requests.answered());
+    await within(closeLimitMs, drained, undefined);
     await this.shutdown();
   }
 

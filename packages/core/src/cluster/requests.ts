@@ -15,7 +15,7 @@ import { printable } from '../common/printable.js';
 import { abortable, withSignal } from '../common/timer.js';
 import type { LogLevel } from '../engine/protocol.js';
 import type { SerfMember } from '../serf/member.js';
-import { programPrefix } from '../serf/queries/query-names.js';
+import { anyRequestPrefix } from '../serf/queries/query-names.js';
 import { onlyTserf } from '../serf/queries/targeted-event.js';
 import { badArgument, payloadOf, refuseUnknown, textOf } from './arguments.js';
 import { ClusterError, RequestError } from './cluster-error.js';
@@ -28,9 +28,6 @@ import {
   withJson,
 } from './cluster-events.js';
 import type { Query, QueryOptions, UndeliveredListener } from './query.js';
-
-/** The query names of all versions start with this. */
-export const anyRequestPrefix = `${programPrefix}request/`;
 
 const formatVersion = 1;
 
@@ -94,6 +91,7 @@ interface Responder {
 export class Requests {
   readonly #host: RequestsHost;
   readonly #responders = new Map<string, Responder>();
+  readonly #answers = new Set<Promise<void>>();
   readonly #stopping = new AbortController();
 
   constructor(host: RequestsHost) {
@@ -152,7 +150,8 @@ export class Requests {
     // `UNREACHABLE`.
     if (undelivered !== undefined && Date.now() < query.deadline - 1)
       throw failed('UNREACHABLE', undelivered);
-    if (early) throw failed('UNREACHABLE', 'the member failed or left before it responded');
+    if (early || this.#host.member(member)?.status === 'left')
+      throw failed('UNREACHABLE', 'the member failed or left before it responded');
     throw failed('TIMEOUT', `no response within ${timeoutMs} ms`);
   }
 
@@ -177,6 +176,18 @@ export class Requests {
 
   /** Replies to a query whose name starts with `anyRequestPrefix`. Never rejects. */
   async answer(query: QueryEvent): Promise<void> {
+    const answer = this.#answer(query);
+    this.#answers.add(answer);
+    await answer;
+    this.#answers.delete(answer);
+  }
+
+  /** Resolves once every request that has arrived so far has been replied to. */
+  async answered(): Promise<void> {
+    await Promise.all(this.#answers);
+  }
+
+  async #answer(query: QueryEvent): Promise<void> {
     // Skip a request that expired while this thread was busy, because the sender may already have
     // acted on the timeout.
     if (Date.now() >= query.deadline) return;

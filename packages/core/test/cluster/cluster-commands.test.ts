@@ -109,7 +109,10 @@ test("a refused query rejects with Serf's message", async () => {
 test.each<[string, (cluster: Cluster) => Promise<unknown>]>([
   ['name must be a string, got number', (cluster) => cluster.event(wrong(5))],
   ['name must be a string, got undefined', (cluster) => cluster.query(wrong(undefined))],
-  ['payload must be a string or bytes, got Map', (cluster) => cluster.event('x', new Map())],
+  [
+    'payload must be a string, bytes or JSON data, got Map',
+    (cluster) => cluster.event('x', new Map()),
+  ],
   ['key must be a string or bytes, got undefined', (cluster) => cluster.useKey(wrong(undefined))],
   ['node must be a string, got null', (cluster) => cluster.forceLeave(wrong(null))],
   ['set.a must be a string, got number', (cluster) => cluster.updateTags(wrong({ set: { a: 1 } }))],

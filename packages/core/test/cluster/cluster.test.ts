@@ -251,6 +251,16 @@ test('a node starts alone if nobody responds, and joins once somebody does', asy
   await vi.waitFor(() => expect(statuses(b)).toEqual({ a: 'alive', b: 'alive' }), soon);
 });
 
+test('a node that starts offline joins when it goes online', async () => {
+  const a = await start('a');
+
+  const b = await start('b', { join: [addressOf(a)], startOffline: true });
+  expect(statuses(a)).toEqual({ a: 'alive' });
+  await b.goOnline();
+
+  expect(statuses(b)).toEqual({ a: 'alive', b: 'alive' });
+});
+
 test.each([false, true])('a wrong key is a warning (own address listed: %s)', async (isListed) => {
   const keyOf = (byte: number) => Buffer.alloc(32, byte).toString('base64');
   const a = await start('a', { encryptionKey: keyOf(1) });

@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
 import { QueryEvent } from '../../src/cluster/cluster-events.js';
-import { anyRequestPrefix, Requests, requestPrefix } from '../../src/cluster/requests.js';
+import { Requests, requestPrefix } from '../../src/cluster/requests.js';
+import { anyRequestPrefix } from '../../src/serf/queries/query-names.js';
 import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 let a: Cluster;
@@ -30,6 +31,15 @@ describe('a request', () => {
 
     expect(response.json()).toEqual({ from: 'a', got: { key: 'x'.repeat(58_000) } });
     expect(seen).not.toHaveBeenCalled();
+  });
+
+  test('sends an instance of a class as JSON', async () => {
+    class Price {
+      cents = 400;
+    }
+    b.onRequest('price', () => new Price());
+
+    expect((await a.request('b', 'price', '', longTimeout)).json()).toEqual({ cents: 400 });
   });
 
   test('can target this node, and distinguishes an empty response from none', async () => {
@@ -205,6 +215,23 @@ describe('a request', () => {
     expect((await deaf.request('other', 'name', '', longTimeout)).text).toBe('other');
     expect((await other.request('deaf', 'name', '', longTimeout)).text).toBe('deaf');
     forwarder.close();
+  });
+
+  test('is answered by a member that closes meanwhile', async () => {
+    const closer = await start('closer', { join: [addressOf(a)] });
+    const responder = vi.fn(async () => {
+      await vi.waitFor(() => expect(a.member('closer')?.status).toBe('left'), soon);
+      await closer.leave();
+      return 'late';
+    });
+    closer.onRequest('slow', responder);
+    await vi.waitFor(() => expect(a.member('closer')).toBeDefined(), soon);
+    const pending = a.request('closer', 'slow', '', longTimeout);
+    await vi.waitFor(() => expect(responder).toHaveBeenCalled(), soon);
+
+    const [response] = await Promise.all([pending, closer.close()]);
+
+    expect(response.text).toBe('late');
   });
 
   test('rejects if the member leaves before responding, as do later requests', async () => {

@@ -7,7 +7,7 @@ import type { QueryRequest, RequestId } from '../input.js';
 import { endpointOfMember } from '../member.js';
 import type { Members } from '../members.js';
 import { encodeFilters, memberFilter } from './query-filters.js';
-import { internalPrefix, pingQuery, programPrefix } from './query-names.js';
+import { anyRequestPrefix, internalPrefix, pingQuery, programPrefix } from './query-names.js';
 import { queryFlags, type ReceivedQueries } from './received-queries.js';
 
 /** Receives the results of one query. */
@@ -49,6 +49,9 @@ const directQueryLimitBytes = 60_000;
 /** Maximum total payload size of the responses to one query. */
 const responseBytesLimit = 64 * 1_024 * 1_024;
 
+/** How long a member that closes goes on to answer the requests that it has already received. */
+export const closeLimitMs = 5_000;
+
 /** The bit in a response's `flags` that marks it as an ack. */
 const ackFlag = 1;
 const nanosecondsPerMs = 1e6;
@@ -69,6 +72,8 @@ interface RunningQuery {
   readonly missing: Set<string> | undefined;
   /** Whether members only send an ack and no response. */
   readonly ackSuffices: boolean;
+  /** Whether a member that has left may still respond. */
+  readonly outlivesLeave: boolean;
   isFinished: boolean;
 }
 
@@ -174,8 +179,15 @@ export class SentQueries {
 
   /** Stops waiting for a member that left or failed. */
   memberGone(name: string): void {
-    for (const query of this.#byNumber.values()) {
-      if (!query.isFinished && query.missing?.delete(name)) this.#endIfComplete(query);
+    const hasLeft = this.#parts.members.get(name)?.status === 'left';
+    for (const [number, query] of this.#byNumber) {
+      if (query.isFinished || !query.missing?.has(name)) continue;
+      if (hasLeft && query.outlivesLeave) {
+        this.#context.schedule({ type: 'queryDeadline', query: number }, closeLimitMs);
+        continue;
+      }
+      query.missing.delete(name);
+      this.#endIfComplete(query);
     }
   }
 
@@ -274,6 +286,7 @@ export class SentQueries {
       responseBytes: 0,
       missing: canEndEarly ? this.#receivers(request) : undefined,
       ackSuffices,
+      outlivesLeave: message.name.startsWith(anyRequestPrefix),
       isFinished: false,
     };
     this.#lastNumber += 1;
