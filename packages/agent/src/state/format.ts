@@ -12,7 +12,7 @@ interface Parser<Value> {
  * unreadable entries of a list are not damage, and survive when the file is rewritten.
  */
 export interface StateFormat<Value> {
-  /** A file with any other version is unreadable. */
+  /** A file with a later version is unreadable, and so is an earlier one without `migrate`. */
   readonly version: number;
   /**
    * What happens if the file is unreadable. A `cache` starts over, and keeps a copy of the file. A
@@ -26,6 +26,11 @@ export interface StateFormat<Value> {
   readonly fallback?: NoInfer<Value>;
   /** Returns the usable part of data that `schema` rejects. It may throw if there is none. */
   salvage?(data: unknown): NoInfer<Value>;
+  /**
+   * Converts the data of an earlier `version` to what `schema` accepts. The file changes with the
+   * next write. If this throws, the file is unreadable.
+   */
+  migrate?(data: unknown, version: number): unknown;
   /** Replaces the default advice on what to do about an unreadable record. */
   readonly remedy?: string;
   /** The permissions of a new file. Default: 0o600. */
@@ -36,7 +41,7 @@ export interface StateFormat<Value> {
 export function listFormat<Entry>({
   entry,
   ...format
-}: Pick<StateFormat<unknown>, 'version' | 'kind' | 'remedy' | 'mode'> & {
+}: Pick<StateFormat<unknown>, 'version' | 'kind' | 'migrate' | 'remedy' | 'mode'> & {
   readonly entry: Parser<Entry>;
 }): StateFormat<readonly Entry[]> & { readonly entry: { parse(data: unknown): Entry } } {
   return {
@@ -62,11 +67,17 @@ export interface Decoded<Value> {
   readonly newer?: { readonly tserf: string; readonly data: NewerData<Value> };
 }
 
+/** @throws {TypeError} If the format could not read the value back. */
 export function encode<Value>(
-  { version }: StateFormat<Value>,
+  { version, schema }: StateFormat<Value>,
   value: Value,
   newer?: Decoded<Value>['newer'],
 ): string {
+  try {
+    schema.parse(JSON.parse(JSON.stringify(value)));
+  } catch (cause) {
+    throw new TypeError('the value does not match the schema of its state file', { cause });
+  }
   const tserf = newer?.tserf ?? tserfVersion();
   const data = newer === undefined ? value : newer.data.around(value);
   return `${JSON.stringify({ version, tserf, data })}\n`;
@@ -83,12 +94,16 @@ export function decode<Value>(
   if (content === undefined) return { value: fallback, damage: 'it is not valid JSON' };
   const { version, tserf, data } = Object(content);
   if (!Number.isInteger(version)) return { value: fallback, damage: 'it has no format version' };
+  const parse = (each: unknown) => format.schema.parse(each);
+  if (version < format.version && format.migrate !== undefined) {
+    const migrated = attempt(() => ({ value: parse(format.migrate?.(data, version)) }));
+    return migrated ?? { value: fallback, damage: `it cannot be migrated from format ${version}` };
+  }
   if (version !== format.version) {
     const writer = version > format.version ? 'a newer' : 'an older';
     const damage = `${writer} version wrote it in format ${version}, and this one reads format ${format.version}`;
     return { value: fallback, damage };
   }
-  const parse = (each: unknown) => format.schema.parse(each);
   const damaged = (damage: string) => ({
     value: attempt(() => format.salvage?.(data)) ?? fallback,
     damage,

@@ -101,7 +101,8 @@ export class StateFile<Value> {
 
   /**
    * Changes the value, once all earlier changes have finished. The new value takes effect when it
-   * is on disk. Rejects with a `StateFileError` or the system's error, and the old value then stays.
+   * is on disk. Rejects with a `StateFileError`, with a `TypeError` if the schema rejects the value,
+   * or with the system's error. The old value then stays.
    */
   update(change: (value: Value) => Value): Promise<void> {
     return this.#change(async () => {

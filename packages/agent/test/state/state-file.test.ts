@@ -42,6 +42,36 @@ test('concurrent updates build on each other, and survive a restart', async () =
   expect(warn).not.toHaveBeenCalled();
 });
 
+test('a value that could not be read back is not written', async () => {
+  const { path, start, texts } = setUp(stored([1]));
+  const file = await start().open(path, record);
+
+  await expect(file.write([1.5])).rejects.toThrow('does not match the schema');
+  expect(file.value).toEqual([1]);
+  expect(await file.save([1.5])).toContain('does not match the schema');
+
+  expect(texts()).toEqual([stored([1])]);
+});
+
+describe('a file in an earlier format', () => {
+  const migrating = { ...record, migrate: (data: unknown) => Object.values(Object(data)) };
+
+  test('is migrated, and rewritten by the next change', async () => {
+    const { path, start, texts } = setUp('{"version":1,"data":{"a":1}}');
+    const file = await start().open(path, migrating);
+
+    await file.update((list) => [...list, 2]);
+
+    expect(texts()).toEqual([stored([1, 2])]);
+  });
+
+  test('is unreadable if the result of the migration is invalid', async () => {
+    const { path, start } = setUp('{"version":1,"data":{"a":"one"}}');
+
+    expect((await start().open(path, migrating)).problem).toContain('migrated from format 1');
+  });
+});
+
 test('saves that arrive during a write are merged, and the last one wins', async () => {
   const { path, start, write, texts } = setUp();
   const file = await start().open(path, record);
