@@ -1,8 +1,12 @@
-import { bool, choice, defineCommand, integer, text } from '@tserf/command';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { bool, choice, defineCommand, type Io, integer, text } from '@tserf/command';
 import { expandHome } from '@tserf/core/internal';
 import { startInProcess } from '../dev/cluster.js';
 import { findPorts } from '../dev/ports.js';
 import { DevSession } from '../dev/session.js';
+import { findOperators, operatorsFile } from '../init/first-operators.js';
 
 /** Each node is controlled by one of the keys 1 to 9. */
 const MAX_NODES = 9;
@@ -33,7 +37,7 @@ export const command = defineCommand({
     ),
     use: text(
       'PLUGIN',
-      'A handler plugin to run on all agents. A local file is reloaded when it changes.',
+      'A handler plugin to run on all agents. A local file is reloaded when it changes. The agents accept commands signed with your SSH keys.',
     ),
     with: text('JSON', 'Options for the plugin given with -use.'),
     plain: bool('Print plain lines instead of the full-screen view.', false),
@@ -66,9 +70,26 @@ export const command = defineCommand({
     let httpPort = await findPorts(flags['http-port'], 1);
     while (isPlanned(httpPort)) httpPort = await findPorts(httpPort + 10, 1);
     const options = { count, gossipPort, rpcPort, httpPort, profile, isPlain };
-    return new DevSession(options, startInProcess(use, pluginOptions(flags.with)), io).run();
+    if (!use) return new DevSession(options, startInProcess(), io).run();
+    const dir = await mkdtemp(join(tmpdir(), 'tserf-dev-'));
+    try {
+      const operators = await writeOperators(dir, io);
+      const start = startInProcess({ use, options: pluginOptions(flags.with), operators });
+      return await new DevSession(options, start, io).run();
+    } finally {
+      await rm(dir, { recursive: true, force: true });
+    }
   },
 });
+
+/** Grants all roles to the user's SSH keys. Resolves to the file's path, if there are any keys. */
+async function writeOperators(dir: string, io: Io): Promise<string | undefined> {
+  const { operators } = await findOperators([], io);
+  if (operators.size === 0) return undefined;
+  const path = join(dir, 'operators');
+  await writeFile(path, operatorsFile(operators));
+  return path;
+}
 
 /** Parses `-with`. Returns `undefined` unless it is a JSON object. */
 function pluginOptions(json = ''): object | undefined {

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { parse } from 'node:path';
+import { parse, resolve, sep } from 'node:path';
 import type { MemberRecord } from '@tserf/client';
 import type { ClusterEvent, ProfileName } from '@tserf/core';
 import { errorText, isFilePath, printable, within } from '@tserf/core/internal';
@@ -150,15 +150,24 @@ export class DevCluster {
   }
 }
 
+/** The plugin that all agents run. */
+export interface DevPlugin {
+  readonly use: string;
+  readonly options?: object | undefined;
+  /** The path of an operators file, for trying signed commands. */
+  readonly operators?: string | undefined;
+}
+
 /**
- * Starts agents in this process, each with its own engine thread and listening on loopback. If
- * `use` is given, they all load that plugin with `options`, and reload it when its file changes.
+ * Starts agents in this process, each with its own engine thread and listening on loopback. They
+ * reload the plugin when its file changes.
  */
-export function startInProcess(use: string | undefined, options?: object): StartDevAgent {
+export function startInProcess(plugin?: DevPlugin): StartDevAgent {
+  const { use, options, operators } = plugin ?? {};
   return async (spec, { onEvent, onLog }) => {
     const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
     const { handlerConfig, PluginError, startAgent } = await import('@tserf/agent');
-    const name = parse(use ?? '').name;
+    const name = handlerNameOf(use ?? '');
     // The uptime plugin responds to queries, so the dashboard has some queries to suggest.
     const uptime =
       name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
@@ -176,6 +185,7 @@ export function startInProcess(use: string | undefined, options?: object): Start
         // The next run may have fewer agents, and must not report this run's agents as missing.
         isEphemeral: true,
         startupGraceMs: 0,
+        ...(operators && { operators, trustDomain: 'dev', auditsToSyslog: false }),
         bind: { host: HOST, port: gossipPort },
         rpcAddr: `${HOST}:${rpcPort}`,
         httpAddr: httpPort === undefined ? '' : `${HOST}:${httpPort}`,
@@ -212,6 +222,14 @@ export function startInProcess(use: string | undefined, options?: object): Start
     }
     return agent;
   };
+}
+
+/** Names the plugin `greeter/index.js`, also within `src` or `dist`, after its package. */
+function handlerNameOf(use: string): string {
+  const { dir, name } = parse(use);
+  if (name !== 'index' || !isFilePath(use)) return name;
+  const parents = resolve(dir).split(sep);
+  return parents.findLast((each) => !['src', 'dist'].includes(each)) || name;
 }
 
 /**

@@ -23,7 +23,7 @@ test('an agent reloads its plugin when the file changes, and when it restarts', 
     // The first change happens while the agent is still starting.
     if (text === 'greeter: one') writeFileSync(file, 'nothing();');
   };
-  const start = () => startInProcess(file)(spec, { onEvent() {}, onLog });
+  const start = () => startInProcess({ use: file })(spec, { onEvent() {}, onLog });
   let agent = await start();
   try {
     await logged(`cannot load '${file}': nothing is not defined (line 1)`);
@@ -49,7 +49,7 @@ test('a plugin gets its options, and an invalid one is reported with the flag th
     profile: 'local',
     join: [],
   } as const;
-  const start = startInProcess('@tserf/handlers/uptime', { cheks: {} });
+  const start = startInProcess({ use: '@tserf/handlers/uptime', options: { cheks: {} } });
 
   await expect(start(spec, { onEvent() {}, onLog() {} })).rejects.toThrow(
     /invalid options for @tserf\/handlers\/uptime \(set them with -with\): .*cheks/,
