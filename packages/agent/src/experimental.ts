@@ -20,10 +20,9 @@ export { type ScheduledTask, ScheduledTasks } from './handlers/schedule/schedule
 
 // Service health.
 
-export { type CheckResult, checkResultOf, type RunningCheck, runCheck } from './health/check.js';
+export { checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export { type Check, checkSchema, checkTargetShape } from './health/check-schema.js';
 export {
-  type ServiceStatus,
   serviceStatusSchema,
   servicesQuery,
   warningsQuery,

@@ -21,6 +21,7 @@
 
 // Defining a plugin.
 
+export type { MemberEvent, QueryEvent, SerfMember, UserEvent } from '@tserf/core';
 export { z } from 'zod';
 export { duration, durationOrZero } from './config/duration-schema.js';
 export { localPath } from './config/path-schema.js';
@@ -45,6 +46,7 @@ export {
   askMembers,
   CallError,
   type CallErrorCode,
+  type CallSpec,
   defineProtocol,
   type InputOf,
   type MemberReplies,
@@ -52,6 +54,7 @@ export {
   outputsOf,
   type Protocol,
   type Reply,
+  type Schema,
 } from '@tserf/client';
 export type { Call, CallFunctions } from './plugins/calls.js';
 export { openEnum } from './system/open-enum.js';
@@ -63,6 +66,8 @@ export { RequestError } from '@tserf/core/internal';
 
 // Services and nodes.
 
+export type { CheckResult } from './health/check.js';
+export type { ServiceStatus } from './health/protocol.js';
 export type { ServiceCheck, Services, WatchOptions } from './health/services.js';
 export { mayBeDown } from './node/tags/down-tag.js';
 export { isDrained } from './node/tags/drain-tag.js';

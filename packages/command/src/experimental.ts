@@ -38,4 +38,4 @@ export { isoTime, showDuration } from './output/time.js';
 export { memberAsker } from './rpc/ask-member.js';
 export { chooseCluster, hasLocalAgent } from './rpc/choose-cluster.js';
 export { failureText, rpcTarget } from './rpc/rpc.js';
-export { namedTrustDomain, type SignerContext } from './signing/sign-flags.js';
+export { namedTrustDomain } from './signing/sign-flags.js';

@@ -35,7 +35,7 @@ export { type JsonValue, toJson } from './output/json.js';
 export { CommandError, printLine, showText, showValue } from './output/output.js';
 export { type AgentContext, agentFlags, defineAgentCommand, withAgent } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
-export { signerFlags } from './signing/sign-flags.js';
+export { type SignerContext, signerFlags } from './signing/sign-flags.js';
 export {
   type AskTargetsOptions,
   askTargets,

@@ -34,7 +34,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ['int', 'a whole number'],
   ['boolean', 'true or false'],
   ['array', 'a list'],
-  ['record', 'an object with string values'],
+  ['record', 'an object'],
   ['object', 'an object'],
 ]);
 

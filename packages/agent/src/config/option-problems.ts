@@ -16,24 +16,11 @@ export function optionProblems(
   schema: object,
   given: unknown,
 ): OptionProblem[] {
-  const { shape = {} } = schema as { readonly shape?: object };
-  const absent = Object.keys(shape).filter((key) => !Object.hasOwn(Object(given), key));
   const others = issues
     .filter((issue) => !isUnknownKey(issue))
     .map((issue) => ({ message: textOf(issue, given), path: pathOf(issue) }));
-  const missing = others
-    .map(({ path }) => path)
-    .filter((path) => valueAt(given, path) === undefined);
-  /**
-   * Returns the keys that are absent from an object. For nested objects, only required keys can be
-   * found, by using the issues that report them as missing.
-   */
-  const absentIn = (parent: readonly string[]) =>
-    parent.length === 0
-      ? absent
-      : missing
-          .filter((path) => isDeepStrictEqual(path.slice(0, -1), parent))
-          .flatMap((path) => path.slice(-1));
+  const absentIn = (path: readonly string[]) =>
+    keysAt(schema, path).filter((key) => valueAt(given, [...path, key]) === undefined);
   const misspelled: string[][] = [];
   // Zod reports unknown keys at the object that contains them.
   const unknown = issues.filter(isUnknownKey).flatMap((issue) =>
@@ -50,6 +37,28 @@ export function optionProblems(
   const isMisspelled = (path: readonly string[]) =>
     misspelled.some((meant) => isDeepStrictEqual(path.slice(0, meant.length), meant));
   return [...unknown, ...others.filter(({ path }) => !isMisspelled(path))];
+}
+
+/** The parts of a Zod schema's definition that lead to other schemas. */
+interface Definition {
+  readonly shape?: Readonly<Record<string, object>>;
+  readonly valueType?: object;
+  readonly element?: object;
+  readonly innerType?: object;
+  readonly in?: object;
+  readonly out?: object;
+  readonly options?: readonly object[];
+}
+
+/** Returns the keys that a Zod schema allows in the object at `path`. */
+function keysAt(schema: object | undefined, path: readonly string[]): string[] {
+  const { def = {} } = (schema ?? {}) as { readonly def?: Definition };
+  const { shape, valueType, element, innerType, options = [] } = def;
+  const wrapped = [innerType, def.in, def.out, ...options].filter((each) => each !== undefined);
+  if (wrapped.length > 0) return wrapped.flatMap((each) => keysAt(each, path));
+  const [key, ...rest] = path;
+  if (key === undefined) return Object.keys(shape ?? {});
+  return keysAt(shape?.[key] ?? valueType ?? element, rest);
 }
 
 /** Rewrites Zod's type errors, which are aimed at programmers. Other messages are kept. */

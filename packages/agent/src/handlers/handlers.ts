@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent } from '@tserf/core';
-import { abortable, memberMismatch, within } from '@tserf/core/internal';
+import { abortable, formatGoDuration, memberMismatch, within } from '@tserf/core/internal';
 import type { Warning } from '../health/protocol.js';
 import {
   type EventPattern,
@@ -101,6 +101,8 @@ export class Handlers {
   #removed: Promise<unknown> = Promise.resolve();
   #started: Promise<unknown> = Promise.resolve();
   #handlers: readonly Handler[] = [];
+  /** The plugins whose entries the latest configuration has added or changed. */
+  #configured: readonly PluginRunner[] = [];
   /** Journals of `once` handlers, by handler name. */
   readonly #journals = new Map<string, EventJournal>();
   /** Keyed by the handler's serialized configuration. */
@@ -212,6 +214,9 @@ export class Handlers {
     const added = new Set(
       this.#handlers.map(({ queue }) => queue).filter((queue) => !before.has(queue)),
     );
+    this.#configured = this.#handlers.flatMap(({ queue, plugin }) =>
+      plugin !== undefined && added.has(queue) ? [plugin] : [],
+    );
     for (const queue of new Set(removed.map(({ queue }) => queue))) {
       const successor = [...added].find(({ state }) => state.name === queue.state.name);
       if (successor !== undefined) added.delete(successor);
@@ -226,6 +231,18 @@ export class Handlers {
   async started(limitMs: number): Promise<void> {
     const started = abortable(this.#ending.signal, () => this.#started).catch(() => undefined);
     await within(limitMs, started, undefined);
+  }
+
+  /** Describes each added or changed plugin that has not taken its options within `limitMs`. */
+  async failures(limitMs: number): Promise<string[]> {
+    const slow = `it is still starting after ${formatGoDuration(limitMs)}`;
+    const failures = this.#configured.map(async (plugin) => {
+      const failure = await within(limitMs, plugin.failure(), slow);
+      return failure === undefined
+        ? []
+        : [`The plugin '${plugin.name}' is not working: ${failure}`];
+    });
+    return (await Promise.all(failures)).flat();
   }
 
   /** Dispatches an event to its handlers without blocking. */

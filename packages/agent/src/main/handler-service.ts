@@ -173,6 +173,7 @@ export async function startHandlers(
         );
     },
     reload: () => configure(agent.config),
+    reloadFailures: (limitMs) => handlers.failures(limitMs),
     async answerRequest(request) {
       const { node } = agent.config;
       const target = builtIn(request.plugin);

@@ -240,6 +240,12 @@ export class Agent<Config = unknown> extends ClusterOperations {
     }
   }
 
+  /** Waits up to `limitMs` for what the latest reload has started, and describes what has failed. */
+  async reloadFailures(limitMs: number): Promise<string[]> {
+    const failures = this.#services.map((service) => service.reloadFailures?.(limitMs) ?? []);
+    return (await Promise.all(failures)).flat();
+  }
+
   /**
    * Returns the sections that `serf info` shows (protocol/rpc §8.14). All values are strings. The
    * operating system and architecture use Go's names so that dashboards built for Serf work.

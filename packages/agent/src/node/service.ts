@@ -27,6 +27,8 @@ export interface Service {
   removing?(node: string): Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
+  /** Describes what the latest reload has started, but is not working after up to `limitMs`. */
+  reloadFailures?(limitMs: number): Promise<readonly string[]>;
   /** Passes a declared request to its plugin, and resolves to the encoded reply. */
   answerRequest?(request: PluginRequest): Promise<Uint8Array>;
   /** The permission that a client needs for a declared request. */

@@ -34,7 +34,7 @@ import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { loggerOf } from '../system/log/log-record.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
-import { Supervisor } from '../system/supervisor.js';
+import { backoffAfter, Supervisor } from '../system/supervisor.js';
 import {
   type Dispatch,
   dispatcher,
@@ -93,8 +93,11 @@ const blockedLimitMs = 1_000;
 /** Grace period for running callbacks between aborting their signal and calling `stop`. */
 const abortLimitMs = 1_000;
 
-/** Failing background loops, `context.problem`, and saving the services' availability. */
-type ProblemSource = 'loops' | 'own' | 'services';
+/**
+ * A failed `reconfigure`, failing background loops, `context.problem`, and saving the services'
+ * availability.
+ */
+type ProblemSource = 'options' | 'loops' | 'own' | 'services';
 
 /** Manages one plugin's lifecycle: `setup`, the event callbacks, and finally `stop`. */
 export class PluginRunner {
@@ -126,6 +129,8 @@ export class PluginRunner {
   #isRetired = false;
   #hasThreadExited = false;
   #setup: Promise<void> | undefined;
+  /** The latest wait before `setup` is repeated. */
+  #retry: { readonly delayMs: number; cancel(): void } | undefined;
   #teardown: Promise<true> | undefined;
 
   constructor(plugin: LoadedPlugin, name: string, host: PluginHost) {
@@ -137,6 +142,7 @@ export class PluginRunner {
     this.#host = host;
     // Every event adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
+    this.#ending.signal.addEventListener('abort', () => this.#retry?.cancel());
     const log = loggerOf((level, text) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`),
     );
@@ -242,8 +248,9 @@ export class PluginRunner {
 
   /** Why `setup` failed, or the problems of the running plugin. */
   get problem(): string | undefined {
-    const { loops, own, services } = this.#problems;
-    return this.#setupError ?? problemText([loops, own, services].flatMap((text) => text ?? []));
+    const { options, loops, own, services } = this.#problems;
+    const problems = [options, loops, own, services].flatMap((text) => text ?? []);
+    return this.#setupError ?? problemText(problems);
   }
 
   /** The reason that the plugin is not fully working, or undefined if it is healthy. */
@@ -255,7 +262,7 @@ export class PluginRunner {
 
   /**
    * Runs `setup` once `previous` has settled, unless `setup` has already run. A failure is logged,
-   * and `setup` is retried on the next event.
+   * and `setup` is retried after a backoff, or earlier if an event arrives.
    */
   async start(previous: Promise<unknown>): Promise<void> {
     if (this.#setup !== undefined) return;
@@ -271,6 +278,12 @@ export class PluginRunner {
     } finally {
       timer.cancel();
     }
+  }
+
+  /** Waits for a running `setup` or `reconfigure`, and resolves to why the latest one failed. */
+  async failure(): Promise<string | undefined> {
+    await this.#setup?.catch(() => undefined);
+    return this.#setupError ?? this.#problems.options;
   }
 
   async run(event: HandlerEvent, signal: AbortSignal): Promise<void> {
@@ -365,7 +378,9 @@ export class PluginRunner {
     this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
-    this.#setupError = `its thread exited: ${reason} (the next event will start a new thread)`;
+    this.#setupError = `its thread exited: ${reason} (a new thread will be started)`;
+    this.#problems.options = undefined;
+    this.#retryLater();
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
 
@@ -381,11 +396,10 @@ export class PluginRunner {
       await before;
       try {
         await reconfigure(this.#context, options);
+        this.#report('options', undefined);
       } catch (error) {
-        this.#report(
-          'own',
-          `cannot apply the new options: ${reasonOf(withPlace(error, plugin.file))}`,
-        );
+        const reason = reasonOf(withPlace(error, plugin.file));
+        this.#report('options', `cannot apply the new options: ${reason}`);
       }
     })();
     return true;
@@ -414,6 +428,27 @@ export class PluginRunner {
     void this.services.stop();
     const text = `agent: No longer waiting for ${this.#label} to stop`;
     this.#host.log('WARN', `${text} (${formatGoDuration(limitMs)})`);
+  }
+
+  /** A plugin that only runs loops or listens on a port gets no event that would restart it. */
+  #retryLater(): void {
+    this.#retry?.cancel();
+    if (this.#ending.signal.aborted) return;
+    const delayMs = backoffAfter(this.#retry?.delayMs);
+    const timer = after(delayMs, () => void this.#retrySetup());
+    this.#retry = { delayMs, cancel: () => timer.cancel() };
+  }
+
+  async #retrySetup(): Promise<void> {
+    if (this.#setup !== undefined) return;
+    const before = this.#setupError;
+    try {
+      await this.ready();
+      if (this.#isReady) this.#host.log('INFO', `agent: Started ${this.#label}`);
+    } catch (error) {
+      if (this.#setupError === before || this.#ending.signal.aborted) return;
+      this.#host.log('ERR', `agent: Error starting ${this.#label}: ${reasonOf(error)}`);
+    }
   }
 
   #warnIfBlocked(blockedMs: number): void {
@@ -479,6 +514,7 @@ export class PluginRunner {
         this.#setup = undefined;
         this.#hasThreadExited = false;
         this.#setupError = reasonOf(placed);
+        this.#retryLater();
         throw placed;
       }
     })();

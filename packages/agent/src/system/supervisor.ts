@@ -114,6 +114,7 @@ export class Supervisor {
   }
 }
 
-function backoffAfter(lastMs: number | undefined): number {
+/** Returns the next delay after a failure, given the one before it, if any. */
+export function backoffAfter(lastMs: number | undefined): number {
   return lastMs === undefined ? backoffMs.first : Math.min(2 * lastMs, backoffMs.longest);
 }

@@ -249,6 +249,25 @@ describe('a plugin', () => {
     expect(handlers.states()).toMatchObject([{ problem: undefined }]);
   });
 
+  test('whose setup fails is set up again without an event, and logs a lasting error once', async () => {
+    await configure(
+      'loop.mjs',
+      `setup({ log }) {
+         globalThis.attempts = (globalThis.attempts ?? 0) + 1;
+         if (globalThis.attempts < 3) throw new Error('the disk is missing');
+         return { stop() {} };
+       }`,
+    );
+    expect(await handlers.failures(600_000)).toEqual([
+      expect.stringContaining("The plugin 'probe' is not working: the disk is missing"),
+    ]);
+
+    await logged("INFO agent: Started plugin 'probe'");
+
+    expect(log.filter((line) => line.includes('the disk is missing'))).toHaveLength(1);
+    expect(await handlers.failures(600_000)).toEqual([]);
+  });
+
   test('stops before an instance with new options starts, and keeps running if nothing changed', async () => {
     await configure(
       'server.mjs',
@@ -343,6 +362,12 @@ describe('a plugin', () => {
       () => handlers.states()[0]?.problem === 'cannot apply the new options: no such directory',
       () => JSON.stringify(handlers.states()),
     );
+    expect(await handlers.failures(600_000)).toEqual([
+      expect.stringContaining('no such directory'),
+    ]);
+
+    await use('probe.mjs', { thread, with: 'two' });
+    expect(await handlers.failures(600_000)).toEqual([]);
   });
 
   test.each([

@@ -4,8 +4,8 @@ import { errorText } from '@tserf/core/internal';
 export const command = defineAgentCommand({
   usage: 'reload [options]',
   description: [
-    'Makes the agent reload its configuration files, as SIGHUP does, and prints what has changed. If a file is invalid, the agent keeps its configuration.',
-    'Exits with 0 if all settings were applied, with 1 if any were rejected, and with 2 if some need a restart.',
+    'Makes the agent reload its configuration files, as SIGHUP does, and prints what has changed. If a file is invalid, the agent keeps its configuration. New code of a plugin takes a restart.',
+    'Exits with 0 if all settings were applied, with 1 if any were rejected or an added or changed plugin fails to start, and with 2 if some need a restart.',
   ],
   examples: [['tserf reload', 'Apply new handlers, tags or tokens.']],
   failure: 'Error reloading',

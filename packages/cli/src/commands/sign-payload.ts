@@ -1,5 +1,5 @@
+import type { SignerContext } from '@tserf/command';
 import { bool, type FlagTable, type FlagValues, type RpcClient, signerFlags } from '@tserf/command';
-import type { SignerContext } from '@tserf/command/experimental';
 import type { Unsigned } from '@tserf/command/signing';
 
 /** Flags for commands where signing is optional. */

@@ -1,7 +1,7 @@
 import { maintenanceProtocol, retireLimitMs } from '@tserf/agent/experimental';
 import type { OutputOf } from '@tserf/agent/plugin';
+import type { SignerContext } from '@tserf/command';
 import { printLine, type RpcClient, showValue } from '@tserf/command';
-import type { SignerContext } from '@tserf/command/experimental';
 import { after, errorCode, pause } from '@tserf/core/internal';
 
 const { retirement } = maintenanceProtocol.queries;

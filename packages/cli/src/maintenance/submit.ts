@@ -4,8 +4,9 @@
 import { randomBytes } from 'node:crypto';
 import { maintenanceProtocol } from '@tserf/agent/experimental';
 import type { OutputOf } from '@tserf/agent/plugin';
+import type { SignerContext } from '@tserf/command';
 import { CommandError, printLine, type RpcClient, showValue } from '@tserf/command';
-import { namedTrustDomain, type SignerContext } from '@tserf/command/experimental';
+import { namedTrustDomain } from '@tserf/command/experimental';
 import { askOperators, findSigner, type Unsigned } from '@tserf/command/signing';
 import { pause } from '@tserf/core/internal';
 import { commandJson, commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing';

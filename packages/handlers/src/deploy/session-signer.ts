@@ -1,5 +1,5 @@
-import type { RpcClient } from '@tserf/command';
-import type { Patterns, SignerContext } from '@tserf/command/experimental';
+import type { RpcClient, SignerContext } from '@tserf/command';
+import type { Patterns } from '@tserf/command/experimental';
 import { findSigner } from '@tserf/command/signing';
 import { commandJson, newTickets, type Subject } from '@tserf/signing';
 import { kind } from './protocol.js';

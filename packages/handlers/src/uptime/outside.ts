@@ -1,10 +1,5 @@
-import {
-  type Check,
-  type CheckResult,
-  checkResultOf,
-  reasonOf,
-  runCheck,
-} from '@tserf/agent/experimental';
+import { type Check, checkResultOf, reasonOf, runCheck } from '@tserf/agent/experimental';
+import type { CheckResult } from '@tserf/agent/plugin';
 import { askMembers, CallError, type HandlerContext, outputsOf, type z } from '@tserf/agent/plugin';
 import { refusalFor, refusalForContent } from './allowed-addresses.js';
 import { maxCheckMs, protocol } from './protocol.js';

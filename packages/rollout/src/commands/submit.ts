@@ -1,6 +1,7 @@
 import { hostname, userInfo } from 'node:os';
 import { abortable, type LeaseHolder } from '@tserf/agent/experimental';
 import { shellWord, TserfError } from '@tserf/agent/plugin';
+import type { SignerContext } from '@tserf/command';
 import {
   type AgentContext,
   CommandError,
@@ -9,7 +10,7 @@ import {
   showText,
   type signerFlags,
 } from '@tserf/command';
-import type { Patterns, SignerContext } from '@tserf/command/experimental';
+import type { Patterns } from '@tserf/command/experimental';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
 import {

@@ -1,5 +1,5 @@
-import { type CheckResult, checkResultOf } from '@tserf/agent/experimental';
-import type { Services } from '@tserf/agent/plugin';
+import { checkResultOf } from '@tserf/agent/experimental';
+import type { CheckResult, Services } from '@tserf/agent/plugin';
 import type { ManagedService } from '../host/host.js';
 import type { ResourceHealth } from '../resource/resource.js';
 

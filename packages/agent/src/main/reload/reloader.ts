@@ -10,7 +10,7 @@ import type { Agent } from '../services.js';
 import type { ConfigChanges } from './changes.js';
 
 export interface ReloaderParts {
-  readonly agent: Pick<Agent, 'config' | 'reload' | 'log' | 'warn'>;
+  readonly agent: Pick<Agent, 'config' | 'reload' | 'reloadFailures' | 'log' | 'warn'>;
   /** Reads the files and applies the original command-line flags. */
   readLayers(): Promise<SettingsLayer[]>;
   readonly console: Console;
@@ -19,6 +19,9 @@ export interface ReloaderParts {
 }
 
 type Notes = Readonly<Record<'warnings' | 'errors', string[]>>;
+
+/** Leaves time for a replaced plugin to stop, which may take ten seconds, and for the new one to start. */
+const pluginStartLimitMs = 30_000;
 
 const interrupted: ReloadReport = {
   applied: [],
@@ -49,8 +52,9 @@ export class Reloader {
     this.#waiting ??= this.#withLock(async () => {
       this.#waiting = undefined;
       const report = await this.#reload();
-      if (report !== interrupted) this.#parts.agent.warn?.('reload', warningAbout(report));
-      return report;
+      if (report === interrupted) return report;
+      this.#parts.agent.warn?.('reload', warningAbout(report));
+      return report.applied.length > 0 ? this.#withPluginFailures(report) : report;
     });
     return this.#waiting;
   }
@@ -81,6 +85,12 @@ export class Reloader {
     // Keep the startup settings so that every reload lists what still requires a restart.
     this.#inUse = { settings: this.#inUse.settings, config: agent.config };
     return { ...changes, ...notes };
+  }
+
+  /** A plugin that fails is already logged and has a warning of its own. */
+  async #withPluginFailures(report: ReloadReport): Promise<ReloadReport> {
+    const failures = await this.#parts.agent.reloadFailures(pluginStartLimitMs);
+    return { ...report, errors: [...report.errors, ...failures] };
   }
 
   /** Prints a line, and keeps it for the report. */

@@ -142,7 +142,7 @@ test('several problems are reported together', async () => {
       `Error decoding '${path}': 3 problems:\n` +
       `    ${path}:1:1: 'node_nme' is not a known key, did you mean 'node_name'?\n` +
       `    ${path}:2:7: 'bind' must be a string, got the number 5\n` +
-      `    ${path}:3:7: 'tags' must be an object with string values, got a list`,
+      `    ${path}:3:7: 'tags' must be an object, got a list`,
   });
 });
 

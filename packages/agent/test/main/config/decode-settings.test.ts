@@ -80,7 +80,7 @@ describe('a file that Serf refuses', () => {
     ['{"protocol":1e999}', "'protocol' must be a number, got the number 1e999"],
     ['{"start_join":"x"}', "'start_join' must be a list of strings, got a string"],
     ['{"start_join":["a",5]}', "'start_join[1]' must be a string, got the number 5"],
-    ['{"tags":[]}', "'tags' must be an object with string values, got a list"],
+    ['{"tags":[]}', "'tags' must be an object, got a list"],
     ['{"tags":{"a":1}}', "'tags[a]' must be a string, got the number 1"],
     ['{"tags":{"a":true}}', "'tags[a]' must be a string, got true"],
     ['{"mdns":"x"}', "'mdns' must be an object, got a string"],

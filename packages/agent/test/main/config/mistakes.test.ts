@@ -36,7 +36,7 @@ const mistakes: Readonly<Record<string, string>> = {
     '1:1: Encryption key not allowed while using a keyring (the keyring file already contains the keys, so remove encrypt_key)',
   'level.yaml':
     '1:1: Invalid log level: WARNING. Valid log levels are: [TRACE DEBUG INFO WARN ERR]',
-  'list-for-tags.yaml': "1:7: 'tags' must be an object with string values, got a list",
+  'list-for-tags.yaml': "1:7: 'tags' must be an object, got a list",
   'list.json': '1:1: the file must contain an object, got a list',
   'long-discover.yaml': `1:1: the cluster name '${'x'.repeat(58)}' cannot be used in a DNS name: use at most 57 bytes, without dots`,
   'long-label.yaml': "2:1: 'cluster' must be at most 255 bytes, got 256",

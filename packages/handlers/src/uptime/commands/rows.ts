@@ -3,10 +3,10 @@ import {
   type NodeSummary,
   readStatus,
   type ServiceInstance,
-  type ServiceStatus,
   servicesQuery,
   warningsQuery,
 } from '@tserf/agent/experimental';
+import type { ServiceStatus } from '@tserf/agent/plugin';
 import { askMembers, type ClusterStatus, outputsOf } from '@tserf/agent/plugin';
 import type { InputOf, OutputOf } from '@tserf/client';
 import { CommandError, type RpcClient } from '@tserf/command';
