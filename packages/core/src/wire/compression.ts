@@ -10,6 +10,9 @@ export const maxDecompressedBytes = 40 * 1024 * 1024;
 
 /** The ID of LZW, the only supported algorithm. */
 const lzw = 0;
+/** Up to this size, taking a sample would cost about as much as it can save. */
+const unsampledLimitBytes = 8 * 1024;
+const sampleBytes = 2 * 1024;
 const writer = new MsgpackWriter();
 
 /** Compresses a message. The result includes the type byte and may be longer than the input. */
@@ -25,6 +28,15 @@ export function encodeCompressed(message: Uint8Array): Uint8Array {
 export function compressedIfShorter(message: Uint8Array): Uint8Array | undefined {
   writeCompressed(message);
   return writer.length < message.length ? writer.view() : undefined;
+}
+
+/**
+ * Whether a message is worth compressing, judging by its last bytes. Compressing data that is
+ * already compressed, such as a batch of a release, is slow and makes it a third longer.
+ */
+export function isCompressible(message: Uint8Array): boolean {
+  if (message.length <= unsampledLimitBytes) return true;
+  return compressLzw(message.subarray(-sampleBytes)).length < sampleBytes;
 }
 
 function writeCompressed(message: Uint8Array): void {

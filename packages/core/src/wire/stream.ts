@@ -1,4 +1,4 @@
-import { encodeCompressed } from './compression.js';
+import { encodeCompressed, isCompressible } from './compression.js';
 import { lengthOf } from './encryption.js';
 import { labelHeader } from './label.js';
 import { messageType } from './messages.js';
@@ -13,7 +13,8 @@ const writer = new MsgpackWriter();
 
 /**
  * Wraps a message (including its type byte) for a stream, applying compression and encryption if
- * they are enabled (protocol/wire §10.1). Only the dialing side sends the label.
+ * they are enabled (protocol/wire §10.1). A large message that wouldn't shrink is not compressed.
+ * Only the dialing side sends the label.
  *
  * @throws {RangeError} If the message exceeds Serf's size limit.
  */
@@ -22,7 +23,7 @@ export function sealStream(
   seal: PacketSeal,
   direction: 'dialed' | 'accepted',
 ): Uint8Array {
-  const content = seal.compression ? encodeCompressed(message) : message;
+  const content = seal.compression && isCompressible(message) ? encodeCompressed(message) : message;
   return joined([...streamPieces([content], seal, direction)]);
 }
 

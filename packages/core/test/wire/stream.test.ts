@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeMessage } from '../../src/wire/message-codec.js';
@@ -87,6 +88,15 @@ test.each(seals)('a large message is decoded from its pieces: %#', (seal) => {
   const message = Array.from(pieces, (piece) => decoder.push(piece)).at(-1);
 
   expect(message?.type === 'user' && Buffer.compare(message.body, body)).toBe(0);
+});
+
+test('a large message is compressed only if that makes it shorter', () => {
+  const seal = { ...plainSeal, compression: true };
+  const text = encodeStreamUser(Buffer.from('{"status":"alive"},'.repeat(5_000)));
+  const packed = encodeStreamUser(Buffer.concat([Buffer.alloc(4_000), randomBytes(90_000)]));
+
+  expect(sealStream(text, seal, 'dialed').length).toBeLessThan(text.length / 2);
+  expect(Buffer.compare(sealStream(packed, seal, 'dialed'), packed)).toBe(0);
 });
 
 test('only the request carries the label', () => {
