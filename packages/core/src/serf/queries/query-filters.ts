@@ -6,7 +6,7 @@ import { decodeFilter, encodeFilter, type QueryFilter } from '../../wire/serf-co
 import type { SerfContext } from '../context.js';
 import type { QueryRequest } from '../input.js';
 import type { SerfMember, Tags } from '../member.js';
-import { tserfTag } from './targeted-event.js';
+import { onlyTserf, tserfTag } from './targeted-event.js';
 
 type Subject = Pick<SerfMember, 'name' | 'tags'>;
 type Filters = Pick<QueryRequest, 'filterNodes' | 'filterTags'>;
@@ -85,6 +85,14 @@ function tagValue(tags: Tags, tag: string): string {
  */
 const matchCostLimit = 100_000;
 
+type TagMatcher = Pick<GoRegex, 'matches' | 'size'>;
+
+/**
+ * Stands in for the expression of `onlyTserf`. Every request and every query of a plugin carries
+ * it, so both ends would otherwise compile it for each message.
+ */
+const tserfMatcher: TagMatcher = { matches: (value) => value === tserfTag.value, size: 0 };
+
 /**
  * Matches tag values against the expressions of one query, which share one compile budget and one
  * matching budget.
@@ -94,7 +102,8 @@ class TagExpressions {
   #matchCost = 0;
 
   /** Returns the compiled expression or an error message. */
-  compile(expression: string): GoRegex | string {
+  compile(expression: string): TagMatcher | string {
+    if (expression === onlyTserf[tserfTag.name]) return tserfMatcher;
     this.#compileCost += compileCost(expression);
     if (this.#compileCost > compileCostLimit) return 'it would take too long to compile';
     try {

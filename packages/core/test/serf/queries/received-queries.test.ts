@@ -265,4 +265,12 @@ describe('a targeted user event', () => {
 
     expect([...acked, ...events()]).toEqual([]);
   });
+
+  test("is not delivered if another tag fails the same expression as tserf's own", () => {
+    const { take, events } = queries();
+
+    take({ name, payload, filters: filters({ role: '^1$' }) });
+
+    expect(events()).toEqual([]);
+  });
 });
