@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { tserfVersion } from '@tserf/agent/experimental';
 import {
   featureRefusal,
@@ -11,6 +12,8 @@ import { describe, expect, test } from 'vitest';
 import { parseNodeCommand } from '../../../agent/src/maintenance/command.js';
 import { decode } from '../../../agent/src/state/format.js';
 import { decodeQuery, decodeReply, parseInput, wireName } from '../../../client/src/calls/wire.js';
+import { readEntries } from '../../../rollout/src/store/jobs.js';
+import { tempDir } from '../../../rollout/test/content/test-store.js';
 import {
   commandSchemas,
   contentSchemas,
@@ -18,6 +21,7 @@ import {
   type Fixture,
   recordedUrl,
   stateFormats,
+  storeLimits,
 } from './formats.js';
 
 const versions = readdirSync(recordedUrl);
@@ -62,6 +66,19 @@ describe.for(versions)('this version reads what tserf %s', (version) => {
 
       expect(damage, name).toBeUndefined();
       expectKept(name, value, Object(file).data);
+    }
+  });
+
+  test('stored of a release: its packs and its manifest', () => {
+    for (const { name, manifest, entries, packs } of recorded(version, 'stores')) {
+      const storeDir = tempDir();
+      for (const [id, pack] of Object.entries(packs))
+        writeFileSync(join(storeDir, id), pack, 'base64');
+
+      // This checks the content of every file against its hashes.
+      const read = readEntries({ storeDir, limits: storeLimits, manifest });
+
+      expectKept(name, read, entries);
     }
   });
 

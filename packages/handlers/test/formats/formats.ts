@@ -25,7 +25,16 @@ export type Fixture = {
   replies: { readonly name: string; readonly payload: string };
   contents: { readonly name: string; readonly content: unknown };
   commands: { readonly name: string; readonly text: string };
+  stores: {
+    readonly name: string;
+    readonly manifest: string;
+    readonly entries: readonly unknown[];
+    /** The files of the store by name, in Base64. */
+    readonly packs: Readonly<Record<string, string>>;
+  };
 };
+
+export const storeLimits = { maxEntries: 100, maxBytes: 10_000_000 };
 
 /** The fields of each kind of signed command, except for those that have no schema. */
 export const commandSchemas: Readonly<Record<string, z.ZodType<object>>> = {

@@ -1,13 +1,20 @@
 // Records the formats of this version. See CONTRIBUTING.md, "Formats".
 
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { tserfVersion } from '@tserf/agent/experimental';
 import { type StateFormat, z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
 import { payloadHash, wrapPayload } from '@tserf/signing';
 import { encode } from '../../../agent/src/state/format.js';
 import { callBody, encodeQuery, encodeSuccess, wireName } from '../../../client/src/calls/wire.js';
+import { chunksIn } from '../../../rollout/src/manifest/batches.js';
+import { chunkBytes } from '../../../rollout/src/manifest/manifest.js';
+import { FileSet } from '../../../rollout/src/source/file-set.js';
+import { findMissing, writeBatch } from '../../../rollout/src/store/jobs.js';
+import { compress } from '../../../rollout/src/store/pack.js';
 import {
   commandSchemas,
   contentSchemas,
@@ -15,6 +22,7 @@ import {
   type Fixture,
   recordedUrl,
   stateFormats,
+  storeLimits,
 } from './formats.js';
 import { samplesOf } from './samples.js';
 
@@ -95,11 +103,42 @@ write('commands', [
   ...maintenanceCommands.map((text) => ({ name: 'maintenance', text })),
   { name: 'event', text: Buffer.from(wrapPayload(event, hello)).toString('base64') },
 ]);
+write('stores', [storeOf('release', sampleRelease())]);
 console.log(`Recorded ${dir.pathname}`);
 
 function stateSamples(name: string, format: StateFormat<unknown>): readonly unknown[] {
   const schema = 'entry' in format ? z.array(format.entry as z.ZodType) : format.schema;
   return handWritten[name] ?? samplesOf(schema as z.ZodType, [name]);
+}
+
+/** Has every type of entry, an empty file, and a file of two chunks. */
+function sampleRelease(): FileSet {
+  const contents = new Map([
+    ['empty', Buffer.alloc(0)],
+    ['lib/large.txt', Buffer.alloc(chunkBytes + 1, 'tserf')],
+    ['lib/small.txt', hello],
+  ]);
+  const files = FileSet.of(contents, storeLimits);
+  const link = { path: 'link', type: 'link', target: 'lib/small.txt' } as const;
+  return new FileSet([...files.contents.entries, link], files, storeLimits);
+}
+
+/** Uploads the files to an empty store, and returns what that leaves on disk. */
+function storeOf(name: string, files: FileSet): Fixture['stores'] {
+  const { manifest } = files;
+  const storeDir = mkdtempSync(join(tmpdir(), 'tserf-store-'));
+  const input = { storeDir, limits: storeLimits, manifest };
+  const nextBatch = () => findMissing({ ...input, withFiles: true, scrubs: false }).batches[0];
+  for (let batch = nextBatch(); batch !== undefined; batch = nextBatch()) {
+    const chunks = chunksIn(batch, files.chunks) ?? [];
+    const bytes = compress(Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256))));
+    if (!writeBatch({ ...input, batch, bytes })) throw new Error(`the batch ${batch} was refused`);
+  }
+  const packs = Object.fromEntries(
+    readdirSync(storeDir).map((id) => [id, readFileSync(join(storeDir, id), 'base64')]),
+  );
+  rmSync(storeDir, { recursive: true });
+  return { name, manifest, entries: files.contents.entries, packs };
 }
 
 function write<Kind extends keyof Fixture>(kind: Kind, fixtures: readonly Fixture[Kind][]): void {
