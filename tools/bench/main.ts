@@ -2,7 +2,7 @@
  * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
  * (tserf / Serf). Requires a build.
  *
- * `npm run bench` runs all benchmarks, which takes about 45 minutes. `npm run bench -- start
+ * `npm run bench` runs all benchmarks, which takes about 50 minutes. `npm run bench -- start
  * propagation` runs the named ones.
  *
  * - `--json` prints JSON.
@@ -19,6 +19,7 @@ import { type CommandLine, call, tserf } from '../../test/harness/agents.ts';
 import { killAll } from '../../test/harness/processes.ts';
 import { serfBinaries } from '../components.mjs';
 import { root } from '../setup.mjs';
+import { archive } from './archive.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
 import { deploy } from './deploy.ts';
@@ -42,6 +43,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   exchange,
   request,
   deploy,
+  archive,
   everyday,
   run,
   rollout,
