@@ -52,7 +52,8 @@ interface Definition {
 
 /** Returns the keys that a Zod schema allows in the object at `path`. */
 function keysAt(schema: object | undefined, path: readonly string[]): string[] {
-  const { def = {} } = (schema ?? {}) as { readonly def?: Definition };
+  // A schema that only wraps one of Zod has just its `shape`.
+  const def: Definition = (schema as { readonly def?: Definition } | undefined)?.def ?? schema ?? {};
   const { shape, valueType, element, innerType, options = [] } = def;
   const wrapped = [innerType, def.in, def.out, ...options].filter((each) => each !== undefined);
   if (wrapped.length > 0) return wrapped.flatMap((each) => keysAt(each, path));
