@@ -81,7 +81,8 @@ const checksums = selected.map(({ name }) => {
   const hash = createHash('sha256').update(readFileSync(join(dist, `tserf-${name}`)));
   return `${hash.digest('hex')}  tserf-${name}\n`;
 });
-writeFileSync(join(dist, 'SHA256SUMS'), checksums.join(''));
+// sha256sum ignores the comment, which ties the signature to a version for `tserf setup`.
+writeFileSync(join(dist, 'SHA256SUMS'), `# tserf ${version}\n${checksums.join('')}`);
 console.log(`Packages and install.sh: ${dist}`);
 
 /** The pages, and the examples and READMEs that they link to. */

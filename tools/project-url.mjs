@@ -1,5 +1,5 @@
 // `repository` in the root package.json is the source of truth for the project's URL. The package
-// manifests and the installer contain copies, which `node tools/project-url.mjs` updates.
+// manifests, the installer and the core contain copies, which `node tools/project-url.mjs` updates.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './setup.mjs';
@@ -14,6 +14,7 @@ const copies = [
     pattern: /(?<="url": "git\+).*(?=\.git")/,
   })),
   { file: 'packaging/install.sh', pattern: /(?<=^release=).*(?=\/releases\/)/m },
+  { file: 'packages/core/src/common/release.ts', pattern: /(?<=^const projectUrl = ').*(?=')/m },
 ];
 
 /**

@@ -25,6 +25,9 @@ const compilerOptions = {
   typeRoots: [tool('@types')],
 };
 
+/** A published build links to the pages in the repository. */
+const withRelativeLinks = (text: string) => text.replace(/https:\S+\/docs\//, 'docs/');
+
 let workshop = '';
 let tarballs = new Map<string, string>();
 
@@ -88,14 +91,14 @@ test.each([
     const program = join(home, 'node_modules', '.bin', 'tserf');
     const { code, stderr } = await run(program, [name, ...args]);
 
-    expect(stderr).toBe(
+    expect(withRelativeLinks(stderr)).toBe(
       `Error: "tserf ${name}" needs the package ${tools}\nWhat to do: install it alongside tserf: see docs/guides/install.md\n`,
     );
     expect(code).toBe(1);
 
     const address = `provider=${name} ${keys}`;
     const agent = await run(program, ['agent', '-rpc-addr=127.0.0.1:0', `-retry-join=${address}`]);
-    expect(agent.stdout).toContain(
+    expect(withRelativeLinks(agent.stdout)).toContain(
       `'retry_join[0]': provider=${name} needs the package ${tools} (install it alongside tserf: see docs/guides/install.md)`,
     );
     expect(agent.code).toBe(1);

@@ -53,6 +53,7 @@ export {
 } from './common/operation.js';
 export { printable } from './common/printable.js';
 export { readJson } from './common/read-json.js';
+export { docsLink, publishedRelease } from './common/release.js';
 export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
 export { checkReplaceable, isDirRefusal, replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { errorCode, systemErrorText } from '@tserf/core/internal';
+import { docsLink, errorCode, systemErrorText } from '@tserf/core/internal';
 
 export interface ControlOptions {
   /** Closes the connection. Work that the root script has already started continues. */
@@ -21,7 +21,7 @@ export class ControlError extends Error {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOENT: ' (the tserf service provides this socket: see docs/guides/service.md)',
+  ENOENT: ` (the tserf service provides this socket: see ${docsLink('guides/service.md')})`,
   EACCES: ' (only root and the tserf user may use this socket)',
 };
 

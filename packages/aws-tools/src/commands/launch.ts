@@ -63,7 +63,7 @@ export const command = defineAwsCommand({
     ],
     [
       'tserf aws launch -cluster=lab -n=3 -sg=lab -instance-profile=tserf -agent=agent.yaml $packages',
-      'Launch three agents that join each other. $packages holds the -agent-package flags.',
+      'Launch three agents that join each other. $packages holds any -agent-package flags.',
     ],
   ],
   check({ flags: { ami, 'ami-owner': owner, 'ami-name': name } }) {

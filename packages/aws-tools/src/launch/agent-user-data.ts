@@ -8,7 +8,7 @@ export interface AgentUserData {
   readonly config: string;
   /** The agent joins the other instances of this cluster. */
   readonly cluster: string;
-  /** The packages for npm to install: the URLs of all tserf tarballs, plus any plugins. */
+  /** The packages for npm to install: tserf, `@tserf/aws-tools` and any plugins, as names or URLs. */
   readonly packages: readonly string[];
 }
 

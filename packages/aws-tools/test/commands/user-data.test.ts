@@ -1,9 +1,15 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { publishedRelease } from '@tserf/core/internal';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { userDataOf } from '../../src/commands/common/user-data.js';
 import * as tools from '../../src/index.js';
+
+vi.mock(import('@tserf/core/internal'), async (original) => ({
+  ...(await original()),
+  publishedRelease: vi.fn(),
+}));
 
 let dir: string;
 beforeAll(() => {
@@ -36,10 +42,23 @@ test('the script contains the configuration, but the printed version does not', 
 });
 
 test.each([
+  [[], "'tserf@1.2.3' '@tserf/aws-tools@1.2.3'"],
+  [['tserf-backup'], "'tserf@1.2.3' '@tserf/aws-tools@1.2.3' 'tserf-backup'"],
+  [['tserf@2.0.0'], "'tserf@2.0.0'"],
+  [['https://example.com/tserf-2.0.0.tgz'], "'https://example.com/tserf-2.0.0.tgz'"],
+])('with the packages %j, a published tserf installs %s', async (packages, installed) => {
+  vi.mocked(publishedRelease).mockReturnValue({ version: '1.2.3', url: '', key: '' });
+  onTestFinished(() => void vi.mocked(publishedRelease).mockReset());
+
+  expect((await launching('', { packages }))?.script).toContain(`--ignore-scripts ${installed}\n`);
+});
+
+test.each([
   ['nodename: a', {}, /agent\.yaml:1:1: 'nodename' is not a known key/],
   ['node_name: a', {}, /sets node_name, but 3 instances would share this file/],
   ['{}', { name: 'agent.json' }, /agent\.json must be a YAML file/],
   ['', { packages: [] }, /-agent needs -agent-package/],
+  ['', { packages: ['tserf-backup'] }, /-agent needs -agent-package/],
   ['', { userData: 'x.sh' }, /-agent and -user-data are mutually exclusive/],
 ])('%j with %j is rejected', async (config, options, message) => {
   await expect(launching(config, options)).rejects.toMatchObject({

@@ -19,7 +19,7 @@ import {
   toJson,
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
-import { errorText, joinHostPort, shellPath } from '@tserf/core/internal';
+import { docsLink, errorText, joinHostPort, shellPath } from '@tserf/core/internal';
 import { parseTrust, readStampedFiles, readTrustFiles } from '@tserf/signing';
 import { editWarnings } from '../init/edit-warnings.js';
 import { firstOperators } from '../init/first-operators.js';
@@ -200,7 +200,7 @@ async function invitationOf(config: AgentConfig, dir: string): Promise<Invitatio
   const key = await primaryKey(config, serviceUser(dir));
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
-      `${dir} was set up by hand: copy its files to the other machines (docs/guides/operators.md explains how to add operators)`,
+      `${dir} was set up by hand: copy its files to the other machines (${docsLink('guides/operators.md')} explains how to add operators)`,
     );
   const files = { operators, revokedKeys };
   const trust = await asUser(serviceUser(dir), async () => {

@@ -7,6 +7,7 @@ import {
   printText,
   toJson,
 } from '@tserf/command';
+import { docsLink } from '@tserf/core/internal';
 import { askKeyStorage } from '../keys/key-storage.js';
 import { findRisks, type Risk, requirementOf, riskText } from '../keys/risks.js';
 import { rotateKey } from '../keys/rotation.js';
@@ -41,7 +42,7 @@ export const command = defineAgentCommand({
     const removedKeys = await rotateKey({ client, nodes, progress }, key);
     return {
       text: 'Earlier invitations no longer work. Run "tserf init" to print an invitation with the new key.',
-      note: 'Note: every member has received the new key. If the old one has leaked, block the intruder and rotate again. See docs/guides/security.md#runbooks',
+      note: `Note: every member has received the new key. If the old one has leaked, block the intruder and rotate again. See ${docsLink('guides/security.md#runbooks')}`,
       json: toJson({ nodes: nodes.sort(), removedKeys, warnings: risks }),
     };
   },

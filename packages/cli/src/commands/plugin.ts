@@ -9,7 +9,7 @@ import {
   printLine,
   showText,
 } from '@tserf/command';
-import { errorText, shellPath } from '@tserf/core/internal';
+import { errorText, publishedRelease, shellPath } from '@tserf/core/internal';
 import type { Catalog } from '../discovery/catalog.js';
 import { commandName } from '../discovery/manifest.js';
 import { pluginPackage, type Scaffold } from '../scaffold/plugin-package.js';
@@ -108,9 +108,11 @@ function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
   const manifestOf = (name: string) =>
     createRequire(import.meta.url).resolve(`${name}/package.json`);
   const { version } = JSON.parse(readFileSync(manifestOf('@tserf/agent'), 'utf8'));
+  // A clone may be ahead of the release, so its plugins link to it.
+  const isClone = !manifestOf('@tserf/agent').split(sep).includes('node_modules');
+  const isOnNpm = !isClone && publishedRelease() !== undefined;
   return {
     version,
-    // tserf is not on the npm registry, so the new package links to this installation.
-    sourceOf: (name) => `file:${dirname(manifestOf(name))}`,
+    sourceOf: (name) => (isOnNpm ? `^${version}` : `file:${dirname(manifestOf(name))}`),
   };
 }

@@ -1,5 +1,5 @@
 import { defineAgentCommand, type RpcClient, showValue, signerFlags } from '@tserf/command';
-import { errorCode } from '@tserf/core/internal';
+import { docsLink, errorCode } from '@tserf/core/internal';
 import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outcome.js';
 import { awaitStop, offline } from '../maintenance/retirement.js';
 import { submitIntent } from '../maintenance/submit.js';
@@ -8,7 +8,7 @@ const reminder = [
   'Power the machine off or wipe it: it still has the gossip key and its secrets.',
   'Before you wipe it, save what you need from the shared directories and volumes of its apps. tserf has not copied them to other nodes.',
   'If the machine leaves your control, run "tserf keys rotate", change those secrets, and remove the node from your recipients. For details, see:',
-  'docs/guides/security.md#a-compromised-server',
+  docsLink('guides/security.md#a-compromised-server'),
 ];
 
 export const command = defineAgentCommand({

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CommandEntry } from '@tserf/command/experimental';
+import { docsLink } from '@tserf/core/internal';
 import { LoadError, loadBuiltIn, loadThirdParty } from './load.js';
 import { findDependency, findSiblings, type PackageLocation } from './locations.js';
 import { type Declaration, readDeclarations } from './manifest.js';
@@ -73,7 +74,7 @@ export class Catalog {
     for (const { name, summary, group, packageName } of optionalCommands) {
       if (named([...found.commands, ...found.broken], name) !== undefined) continue;
       const message = `"tserf ${name}" needs the package ${packageName}`;
-      const remedy = 'install it alongside tserf: see docs/guides/install.md';
+      const remedy = `install it alongside tserf: see ${docsLink('guides/install.md')}`;
       found.commands.push({ ...failing(name, summary, message, remedy), group });
     }
     this.#builtIn = found;

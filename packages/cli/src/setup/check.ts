@@ -15,7 +15,8 @@ import {
   type Server,
   type ServerPlan,
 } from './plan.js';
-import { findPackage, type ServerPackage } from './server-package.js';
+import type { ServerPackage } from './released-package.js';
+import { findPackage } from './server-package.js';
 import type { Session } from './session.js';
 
 export interface Setup {
@@ -56,6 +57,8 @@ export async function checkSetup(
 
   const packages = await findPackages(context, session, servers);
   const plans = planServers(servers, cluster, { packages, isSelfManaged: flags['self-managed'] });
+  // A download can fail, so it must finish before the first server changes.
+  for (const { tserfPackage } of plans) await tserfPackage?.read();
   if (cluster === undefined) {
     const invitation = newInvitation(name, operatorsFile(operators));
     return { name: invitation.name, address: first, invitation, plans };

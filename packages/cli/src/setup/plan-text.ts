@@ -11,7 +11,7 @@ export function changesText(plan: ServerPlan): string[] {
   const listed = (verb: string, names: readonly string[]) =>
     names.length > 0 && `${verb} ${shortList(names, listLimit)}`;
   return [
-    tserfPackage !== undefined && `install ${tserfPackage.path}`,
+    tserfPackage !== undefined && `install ${tserfPackage.source}`,
     listed('install', plan.systemPackages),
     outsider !== undefined && `add ${outsider} to the group tserf`,
     membership !== 'keep' && `${membership} the cluster`,

@@ -7,7 +7,7 @@ import { type Grant, grantsOf } from '../init/grants.js';
 import type { ConfigFile } from '../setup-server/protocol.js';
 import { type Configuration, digestOf } from './configuration.js';
 import type { Facts, Membership } from './facts.js';
-import type { ServerPackage } from './server-package.js';
+import type { ServerPackage } from './released-package.js';
 
 export interface Server {
   readonly address: SshAddress;

@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -7,16 +6,12 @@ import { promisify } from 'node:util';
 import { CommandError, printLine } from '@tserf/command';
 import type { CommandEnvironment } from '@tserf/command/experimental';
 import { errorText, systemErrorText } from '@tserf/core/internal';
-
-export interface ServerPackage {
-  readonly path: string;
-  readonly hash: string;
-}
+import { hashOf, releasedPackage, type ServerPackage } from './released-package.js';
 
 /**
  * Finds the package of a kind, such as `x64.deb`. Unless the user has `given` a file or directory,
- * it comes from the clone that this command runs from, and is built if necessary. Resolves to
- * undefined if there is no such clone.
+ * it comes from the clone that this command runs from, where it is built if necessary, or else from
+ * the release. Resolves to undefined if there is neither.
  */
 export async function findPackage(
   kind: string,
@@ -24,11 +19,11 @@ export async function findPackage(
   environment: CommandEnvironment,
 ): Promise<ServerPackage | undefined> {
   const path = given ? givenPackage(kind, given) : await packageOfClone(kind, environment);
-  if (path === undefined) return undefined;
+  if (path === undefined) return releasedPackage(`tserf-${kind}`, environment);
   const bytes = await readFile(path).catch((cause) => {
     throw new CommandError(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
   });
-  return { path, hash: createHash('sha256').update(bytes).digest('hex') };
+  return { source: path, hash: hashOf(bytes), read: async () => bytes };
 }
 
 function givenPackage(kind: string, given: string): string {

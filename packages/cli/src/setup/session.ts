@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { z } from '@tserf/agent/plugin';
 import { CommandError, printLine, showValue } from '@tserf/command';
 import { failureText } from '@tserf/command/experimental';
@@ -77,12 +76,7 @@ export class Session {
     const { bind, timeout } = this.#context.flags;
     if (tserfPackage !== undefined || systemPackages.length > 0) {
       const args = [facts.format ?? '', tserfPackage?.hash ?? '', ...systemPackages];
-      await this.#run(
-        address,
-        installScript,
-        args,
-        tserfPackage && (await readFile(tserfPackage.path)),
-      );
+      await this.#run(address, installScript, args, await tserfPackage?.read());
     }
     const request: Request = {
       init: invitation && { invitation: encodeInvitation(invitation), bind },

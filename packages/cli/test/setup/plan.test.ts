@@ -16,7 +16,9 @@ type Said = Readonly<Record<string, string | string[]>>;
 
 const file = (name: string, text = '') => ({ name, base64: btoa(text), isExecutable: false });
 const shop = file('shop.yaml');
-const packages = new Map([['x64.deb', { path: 'tserf-x64.deb', hash: 'new' }]]);
+const packages = new Map([
+  ['x64.deb', { source: 'tserf-x64.deb', hash: 'new', read: async () => new Uint8Array() }],
+]);
 
 function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };

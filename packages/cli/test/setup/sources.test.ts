@@ -53,7 +53,7 @@ test("a clone's package is used until the code is newer", async () => {
   const environment = { io: recordIo().io, cliDir: join(clone, 'packages/cli') };
   const find = () => findPackage('x64.deb', undefined, environment);
 
-  expect(await find()).toMatchObject({ path: join(clone, 'dist/tserf-x64.deb') });
+  expect(await find()).toMatchObject({ source: join(clone, 'dist/tserf-x64.deb') });
   utimesSync(join(clone, 'dist/SHA256SUMS'), 1, 1);
   await expect(find()).rejects.toThrow(/cannot build tserf-x64.deb.*no nfpm/s);
 });

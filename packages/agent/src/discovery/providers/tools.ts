@@ -1,4 +1,4 @@
-import { isOperationError, printable } from '@tserf/core/internal';
+import { docsLink, isOperationError, printable } from '@tserf/core/internal';
 import { ProviderError } from '../../node/provider-address.js';
 import { reasonOf } from '../../system/reason-of.js';
 
@@ -19,7 +19,7 @@ export async function importTools(
     // Distinguish a missing package from a missing module inside it.
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && message.includes(`'${name}'`);
     const problem = isMissing
-      ? `${neededBy} needs the package ${name} (install it alongside tserf: see docs/guides/install.md)`
+      ? `${neededBy} needs the package ${name} (install it alongside tserf: see ${docsLink('guides/install.md')})`
       : `cannot load the package ${name}: ${reasonOf(cause)}`;
     throw new ProviderError(problem, { code: 'FAILED', cause, isNotInstalled: isMissing });
   }

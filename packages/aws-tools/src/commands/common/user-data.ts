@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { type FlagTable, type FlagValues, list, text } from '@tserf/command';
-import { OperationError } from '@tserf/core/internal';
+import { OperationError, publishedRelease } from '@tserf/core/internal';
 import type { AwsSession } from './client.js';
 
 /** Flags that control what new instances run on first boot. */
@@ -12,7 +13,7 @@ export const userDataFlags = {
   ),
   'agent-package': list(
     'PACKAGE',
-    'An npm package to install with -agent. Pass the URL of each tserf tarball, plus any plugins.',
+    'An npm package to install with -agent, such as a plugin. Unless tserf is one of them, the release of this version is added.',
   ),
 } satisfies FlagTable;
 
@@ -29,20 +30,16 @@ export async function userDataOf(
   tools: AwsSession['tools'],
   flags: FlagValues<typeof userDataFlags> & { readonly cluster: string; readonly n: number },
 ): Promise<UserData | undefined> {
-  const { 'user-data': file, agent, 'agent-package': packages, cluster, n } = flags;
+  const { 'user-data': file, agent, 'agent-package': given, cluster, n } = flags;
   if (agent === undefined) {
-    if (packages.length > 0) throw new OperationError('INVALID', '-agent-package needs -agent');
+    if (given.length > 0) throw new OperationError('INVALID', '-agent-package needs -agent');
     if (file === undefined) return undefined;
     const script = await read(file);
     return { script, shown: `(${file})`, notices: [] };
   }
   if (file !== undefined)
     throw new OperationError('INVALID', '-agent and -user-data are mutually exclusive');
-  if (packages.length === 0) {
-    throw new OperationError('INVALID', '-agent needs -agent-package', {
-      remedy: 'tserf is not on npm yet, so pack and host it: see docs/guides/aws.md#launch',
-    });
-  }
+  const packages = withTserf(given);
   const config = await read(agent);
   if (!/\.ya?ml$/.test(agent))
     throw new OperationError(
@@ -68,6 +65,18 @@ export async function userDataOf(
       `Warning: ${agent} is stored in the user data, where every process on the instances, and anyone in the account who may view their attributes, can read ${secrets.join(', ')}.`,
     );
   return { script: make(config), shown: make(`# (the content of ${agent})`), notices };
+}
+
+/** Adds tserf to the packages, unless the user has chosen one, as in `tserf@1.2.3` or `tserf-1.2.3.tgz`. */
+function withTserf(packages: readonly string[]): readonly string[] {
+  if (packages.some((each) => /^tserf($|[@.]|-\d)/.test(basename(each)))) return packages;
+  const release = publishedRelease();
+  if (release === undefined) {
+    throw new OperationError('INVALID', '-agent needs -agent-package with the tarballs of tserf', {
+      remedy: 'this build is not on npm, so pack and host it: see docs/guides/aws.md#launch',
+    });
+  }
+  return [`tserf@${release.version}`, `@tserf/aws-tools@${release.version}`, ...packages];
 }
 
 async function read(file: string): Promise<string> {

@@ -1,0 +1,94 @@
+// Downloads a server package, with the checks of packaging/install.sh. That script needs programs
+// that a laptop may lack.
+import { createHash, createPublicKey, type KeyObject, verify } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { CommandError, printLine } from '@tserf/command';
+import type { CommandEnvironment } from '@tserf/command/experimental';
+import { publishedRelease, systemErrorText, tserfVersion } from '@tserf/core/internal';
+
+export interface ServerPackage {
+  /** Its path or URL. */
+  readonly source: string;
+  readonly hash: string;
+  /** @throws {CommandError} If it cannot be downloaded, or doesn't match `hash`. */
+  read(): Promise<Uint8Array>;
+}
+
+/** Several times the size of a package. */
+const downloadLimitBytes = 256 * 1_024 * 1_024;
+
+export const hashOf = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
+
+/**
+ * Looks up a file in the signed checksums of this version's release, and downloads it only when it
+ * is read. Resolves to undefined if there is no release that can be verified.
+ *
+ * @throws {CommandError} If the release is unreachable, forged, or of another version.
+ */
+export async function releasedPackage(
+  name: string,
+  { io }: CommandEnvironment,
+): Promise<ServerPackage | undefined> {
+  const published = publishedRelease();
+  const url = io.env['TSERF_URL'] || published?.url;
+  const keyFile = io.env['TSERF_RELEASE_KEY'];
+  if (url === undefined) return undefined;
+  const key = keyFile ? await readKey(keyFile) : published?.key;
+  if (key === undefined) return undefined;
+
+  const checksums = await download(`${url}/SHA256SUMS`);
+  if (!verify('sha256', checksums, key, await download(`${url}/SHA256SUMS.sig`)))
+    throw new CommandError(`${url}/SHA256SUMS is not signed by the release key`);
+  const [heading, ...lines] = checksums.toString().split('\n');
+  // Every release has a valid signature, including old ones with known vulnerabilities.
+  if (heading !== `# tserf ${tserfVersion()}`)
+    throw new CommandError(`${url} is not the release of your tserf, ${tserfVersion()}`);
+  const hash = lines.find((line) => line.endsWith(`  ${name}`))?.split(' ')[0];
+  if (hash === undefined) throw new CommandError(`the release at ${url} has no ${name}`);
+
+  const source = `${url}/${name}`;
+  const downloadVerified = async () => {
+    printLine(io.stdout, `Downloading ${name}`);
+    const bytes = await download(source);
+    if (hashOf(bytes) !== hash)
+      throw new CommandError(`${source} does not match the signed SHA256SUMS`);
+    return bytes;
+  };
+  let content: Promise<Uint8Array> | undefined;
+  return { source, hash, read: () => (content ??= downloadVerified()) };
+}
+
+async function readKey(file: string): Promise<KeyObject> {
+  try {
+    return createPublicKey(await readFile(file));
+  } catch (cause) {
+    const problem = `cannot read the public key in TSERF_RELEASE_KEY, ${file}`;
+    throw new CommandError(`${problem}: ${systemErrorText(cause)}`, { cause });
+  }
+}
+
+async function download(url: string): Promise<Buffer> {
+  try {
+    return url.startsWith('file:') ? await readFile(new URL(url)) : await fetchBounded(url);
+  } catch (cause) {
+    // The message of a failed `fetch` is only "fetch failed".
+    const reason = systemErrorText((cause as Error).cause ?? cause);
+    throw new CommandError(
+      `cannot download ${url}: ${reason} (set TSERF_URL to a mirror, or pass -package)`,
+      { cause },
+    );
+  }
+}
+
+async function fetchBounded(url: string): Promise<Buffer> {
+  const { ok, status, body } = await fetch(url);
+  if (!ok) throw new Error(`HTTP status ${status}`);
+  const chunks: Uint8Array[] = [];
+  let sizeBytes = 0;
+  for await (const chunk of body ?? []) {
+    sizeBytes += chunk.length;
+    if (sizeBytes > downloadLimitBytes) throw new Error('the response is too large');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
