@@ -1,5 +1,5 @@
 // Enforces repository rules that no other tool checks.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { deadReferences } from './check-references.mjs';
 import { projectUrlProblem } from './project-url.mjs';
@@ -47,13 +47,26 @@ for (const file of files) {
   }
   const urlProblem = projectUrlProblem(file, text);
   if (urlProblem !== undefined) problems.push(urlProblem);
-  // Until the project owns these package names on npm, they could resolve to someone else's
-  // packages.
-  if (/npm (install|i|add)( --?[\w-]+)* (@tserf\/|tserf(?![\w-]))/.test(text)) {
-    problems.push(`${file} installs tserf from the npm registry; link to docs/guides/install.md`);
-  }
   problems.push(...deadReferences(file, text));
 }
+
+// Until the project owns its names on npm, they could resolve to someone else's packages.
+const firstRelease = 'tools/first-release.patch';
+const npmInstall = /npm (install|i|add)( --?[\w-]+)* (@tserf\/|tserf(?![\w-]))/;
+for (const file of files) {
+  if (file !== firstRelease && npmInstall.test(readFileSync(file, 'utf8')))
+    problems.push(`${file} installs tserf from the npm registry; link to docs/guides/install.md`);
+}
+const applied = spawnSync('git', ['apply', '--recount', '--check', firstRelease]);
+if (applied.status !== 0)
+  problems.push(`${firstRelease} no longer applies; edit its lines to match:\n${applied.stderr}`);
+
+const [, installerKey] = /^release_key='([^']*)'/m.exec(
+  readFileSync('packaging/install.sh', 'utf8'),
+);
+const releaseFile = 'packages/core/src/common/release.ts';
+if (/releaseKey = ['`]([^'`]*)/.exec(readFileSync(releaseFile, 'utf8'))?.[1] !== installerKey)
+  problems.push(`${releaseFile} and packaging/install.sh must have the same release key`);
 
 // The packages are published together, so they share one version and pin each other exactly.
 const manifests = files
