@@ -1,10 +1,10 @@
 // @module-tag nightly
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
+import { buildRelease, removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
 import { docker, inside } from '../harness/docker.ts';
 import { buildSshImage } from '../harness/docker-images.ts';
 import { root } from '../harness/pages.ts';
@@ -15,7 +15,7 @@ import { killAll, Running } from '../harness/processes.ts';
  * without a password, and Bob with one. The tests build on each other.
  */
 
-const hosts = ['web-1', 'web-2', 'web-3', 'test-1', 'test-2'] as const;
+const hosts = ['web-1', 'web-2', 'web-3', 'test-1', 'test-2', 'demo-1'] as const;
 const laptop = mkdtempSync(join(tmpdir(), 'tserf-laptop-'));
 const env = {
   PATH: `${laptop}/bin:${root}/node_modules/.bin:${process.env['PATH']}`,
@@ -232,4 +232,23 @@ test('-bind and -operator can only repeat what is in effect', async () => {
   expect(await tserf(`${line} -operator=other.pub`, 1)).toContain('tserf operators add');
   expect(stateOf('test-1')).toBe(before);
   await tserf(`${line} -bind=${on('test-1', 'hostname -i')} -operator=key.pub`);
+});
+
+test('a tserf that is not in a clone installs the release, unless it was tampered with', async () => {
+  const name = `tserf-${process.arch}.deb`;
+  await buildRelease(`${process.arch}.deb`);
+  cpSync(join(root, 'dist'), join(laptop, 'mirror'), { recursive: true });
+  execFileSync('dpkg-deb', ['--extract', join(root, 'dist', name), join(laptop, 'installed')]);
+  const setup = `env TSERF_URL=file://${laptop}/mirror TSERF_RELEASE_KEY=mirror/test-key.pem \
+    installed/usr/lib/tserf/tserf setup ssh://root@demo-1 -trust-domain=demo`;
+
+  write(`mirror/${name}`, 'forged');
+  for (const flag of ['-dry-run', ''])
+    expect(await outputOf(start(`${setup} ${flag}`), 1)).toContain('does not match the signed');
+  expect(on('demo-1', "find /etc /run /var -name 'tserf*'")).toBe('');
+
+  cpSync(join(root, 'dist', name), join(laptop, 'mirror', name));
+  expect(await outputOf(start(setup))).toContain('Downloading');
+  expect(on('demo-1', 'tserf members')).toMatch(/demo-1 .* alive/);
+  expect(await outputOf(start(setup))).not.toContain('Downloading');
 });
