@@ -4,7 +4,12 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildRelease, removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
+import {
+  buildRelease,
+  removeServers,
+  startServer,
+  untilBooted,
+} from '../harness/debian-servers.ts';
 import { docker, inside } from '../harness/docker.ts';
 import { buildSshImage } from '../harness/docker-images.ts';
 import { root } from '../harness/pages.ts';
