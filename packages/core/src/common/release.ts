@@ -6,7 +6,7 @@ const projectUrl = 'https://github.com/tserf/tserf';
 const releaseKey = '';
 
 /** This version of tserf, as the project publishes it. */
-export interface PublishedRelease {
+interface PublishedRelease {
   readonly version: string;
   /** The directory with its server packages. */
   readonly url: string;
