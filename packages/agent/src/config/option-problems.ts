@@ -53,7 +53,8 @@ interface Definition {
 /** Returns the keys that a Zod schema allows in the object at `path`. */
 function keysAt(schema: object | undefined, path: readonly string[]): string[] {
   // A schema that only wraps one of Zod has just its `shape`.
-  const def: Definition = (schema as { readonly def?: Definition } | undefined)?.def ?? schema ?? {};
+  const def: Definition =
+    (schema as { readonly def?: Definition } | undefined)?.def ?? schema ?? {};
   const { shape, valueType, element, innerType, options = [] } = def;
   const wrapped = [innerType, def.in, def.out, ...options].filter((each) => each !== undefined);
   if (wrapped.length > 0) return wrapped.flatMap((each) => keysAt(each, path));

@@ -2,7 +2,7 @@ import { randomFillSync } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { systemErrorText } from '../common/error-text.js';
 import { isLoopback, joinHostPort } from '../common/host-port.js';
-import { after } from '../common/timer.js';
+import { after, within } from '../common/timer.js';
 import { type AdvertiseChoice, addressInPeerSubnet } from '../net/advertise.js';
 import { accepted, type Connection, ConnectionError, Dialer } from '../net/connection.js';
 import { networkAddresses } from '../net/interfaces.js';
@@ -27,6 +27,9 @@ import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from '.
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
 import { TimerQueue } from './timer-queue.js';
+
+/** How long a node that has left may take to deliver its last responses. */
+const flushLimitMs = 1_000;
 
 /**
  * Runs one node with real sockets and a real clock, either in a worker thread or in the
@@ -323,10 +326,9 @@ export class Engine {
     return this.#closing;
   }
 
-  #shutDown(): Promise<void> {
-    if (this.#node.state !== 'left') {
-      this.#shell.log.write({ level: 'WARN', text: 'serf: Shutdown without a Leave' });
-    }
+  async #shutDown(): Promise<void> {
+    if (this.#node.state === 'left') await within(flushLimitMs, this.#shell.sent(), undefined);
+    else this.#shell.log.write({ level: 'WARN', text: 'serf: Shutdown without a Leave' });
     return this.#release();
   }
 

@@ -60,6 +60,7 @@ export class Shell {
   readonly #metrics: NodeMetrics;
   readonly #world: World;
   readonly #exchanges: Exchanges;
+  readonly #sending = new Set<Promise<unknown>>();
   readonly #dialed: DialedStreams;
   readonly #accepted: AcceptedStreams;
   readonly #smallSeal: PacketSeal;
@@ -153,6 +154,11 @@ export class Shell {
    */
   join(to: Endpoint, replay: boolean): Promise<void> {
     return this.#dialed.pushPull(to, true, !replay);
+  }
+
+  /** Resolves once the messages that are now being sent by stream have arrived or failed. */
+  async sent(): Promise<void> {
+    await Promise.allSettled(this.#sending);
   }
 
   /** Resolves once the keyring has been written or the write has failed. */
@@ -251,7 +257,9 @@ export class Shell {
 
   async #sendByStream(output: Extract<SerfEffect, { type: 'streamUser' }>): Promise<void> {
     const { request, node } = output;
-    const reason = await this.#dialed.sendUser(output);
+    const sending = this.#dialed.sendUser(output);
+    this.#sending.add(sending);
+    const reason = await sending.finally(() => this.#sending.delete(sending));
     if (reason !== undefined && request !== undefined)
       this.#world.notify({ type: 'queryUndelivered', request, node, reason });
   }

@@ -19,7 +19,7 @@ const eventually = <T>(check: () => T) => vi.waitFor(check, { timeout: 30_000 })
 
 function start(nginx: {
   readonly upstream?: string;
-  readonly check?: string;
+  readonly validate?: string;
   readonly pid?: string;
 }) {
   const options = {

@@ -383,7 +383,7 @@ export class App implements Resource {
       return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
     if (active !== undefined || unrecorded !== 'app') return undefined;
     if (!(await this.#state.runtime.mayHaveHadSecrets())) return undefined;
-    return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} (if it needs none, run ${forget})`;
+    return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} for all of them (if it needs none, run ${forget})`;
   }
 
   /** Describes the variables and secrets that have no effect. */
