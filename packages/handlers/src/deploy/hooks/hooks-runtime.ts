@@ -65,7 +65,11 @@ export class HooksRuntime implements Runtime {
     return this.#dirs.isEmpty();
   }
 
-  async mayHaveHadSecrets(): Promise<boolean> {
+  mayHaveHadSecrets(): Promise<boolean> {
+    return this.hadSecrets();
+  }
+
+  async hadSecrets(): Promise<boolean> {
     const current = await this.current();
     return current !== undefined && this.#dirs.hadSecrets(current.version);
   }

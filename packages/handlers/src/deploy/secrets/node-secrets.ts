@@ -67,16 +67,18 @@ export class NodeSecrets implements AppSecrets {
     return (await this.refusal(desired)) ?? `waiting for the secrets of ${this.app}`;
   }
 
-  async unrecorded(): Promise<'secrets' | 'app' | undefined> {
+  async unrecorded(): Promise<'values' | 'secrets' | 'app' | undefined> {
     const { context, rollouts } = this.host;
     // Without operators, there are no secrets.
     if (context.operators === undefined || this.desired !== undefined) return undefined;
-    if ((await this.#file()).value !== storedSecretsFormat.empty) return undefined;
+    const stored = (await this.#file()).value;
+    if (stored !== storedSecretsFormat.empty) return stored.hasHeldValues ? undefined : 'values';
     return rollouts.desired(this.app) === undefined ? 'app' : 'secrets';
   }
 
   async recordNone(): Promise<void> {
-    if ((await this.unrecorded()) !== undefined)
+    const unrecorded = await this.unrecorded();
+    if (unrecorded === 'secrets' || unrecorded === 'app')
       await (await this.#file()).update((stored) => ({ ...stored }));
   }
 

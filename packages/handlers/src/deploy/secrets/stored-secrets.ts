@@ -33,6 +33,8 @@ const storedSchema = z.object({
   previous: keysSchema.optional(),
   /** Whether the last change includes a restart of the app, which may or may not have happened. */
   restartsApp: z.boolean(),
+  /** Whether this node has ever stored values, even if the change was undone. */
+  hasHeldValues: z.boolean().optional(),
 });
 
 export type StoredSecrets = Readonly<z.output<typeof storedSchema>>;
@@ -49,7 +51,7 @@ export type ChangeCause = 'rollout' | 'rollout-without-restart' | 'undo' | 'reco
 
 /** Replaces all values at once. Without `next`, it also drops the file keys. */
 export function withSecrets(
-  { current, previous, restartsApp }: StoredSecrets,
+  { current, previous, restartsApp, hasHeldValues }: StoredSecrets,
   next: OpenedSecrets | undefined,
   cause: ChangeCause,
 ): StoredSecrets {
@@ -64,5 +66,6 @@ export function withSecrets(
       undo: restartsApp,
       reconciliation: restartsApp || hasChanged,
     }[cause],
+    hasHeldValues: hasHeldValues || next !== undefined,
   };
 }

@@ -67,6 +67,10 @@ export class SystemdRuntime implements Runtime {
     return this.#units.exists();
   }
 
+  hadSecrets(): Promise<boolean> {
+    return this.#units.hadSecrets();
+  }
+
   has({ version }: Release): Promise<boolean> {
     return this.#units.hasRelease(version);
   }
@@ -154,6 +158,7 @@ export class SystemdRuntime implements Runtime {
   }
 
   async select(settings: Settings, { signal, toPort }: StepContext): Promise<void> {
+    if (Object.keys(settings.secrets).length > 0) await this.#units.noteSecrets();
     if (toPort === undefined) await this.#link(settings, signal);
     await this.#define(
       toPort === undefined ? commandsOf(settings) : otherCommandsOf(settings),

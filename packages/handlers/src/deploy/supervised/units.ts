@@ -13,6 +13,9 @@ import { appUserPrefix, userNames } from '../../shared/listeners.js';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { countOomKills, failureOf } from './unit-result.js';
 
+/** An empty file among the scripts, which outlasts the loss of the agent's state. */
+const secretsNote = 'had-secrets';
+
 /** The directories of all apps, and the function that sends requests to the root script. */
 interface AppSystem {
   readonly appsDir: string;
@@ -143,6 +146,15 @@ export class AppUnits {
 
   async exists(): Promise<boolean> {
     return (await unlessMissing(lstat(this.#dir))) !== undefined;
+  }
+
+  /** Whether a release has ever been selected with secrets. */
+  async hadSecrets(): Promise<boolean> {
+    return (await unlessMissing(lstat(join(this.controlDir, secretsNote)))) !== undefined;
+  }
+
+  async noteSecrets(): Promise<void> {
+    if (!(await this.hadSecrets())) await this.writeScript(secretsNote, '');
   }
 
   /** Whether the app's user exists and owns its directories, unlike after a restore. */

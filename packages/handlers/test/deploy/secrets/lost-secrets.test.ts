@@ -1,5 +1,5 @@
 // @module-tag slow
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, TestOperator, waitFor } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
@@ -75,6 +75,27 @@ test('a node that still has its settings names the lost secrets, which can be fo
   expect(await run('forget', 'shop/secrets', '-yes')).toMatchObject({ code: 0 });
   expect(await deploy('2')).toMatchObject({ code: 0 });
   expect(starts()).toEqual(['1:swordfish', '2:']);
+});
+
+test('a data_dir from before the first secret does not start the app without it', async () => {
+  const { node, deploy, setSecret, starts } = await startNode();
+  const data = join(node.dir, '.agent/data/web');
+  const backup = testDir();
+  await deploy('1');
+  await node.stop();
+  cpSync(data, backup, { recursive: true });
+  await node.start();
+  await setSecret('swordfish');
+
+  await node.stop();
+  rmSync(data, { recursive: true });
+  cpSync(backup, data, { recursive: true });
+  await node.start();
+
+  expect(await deploy('2')).toMatchObject(refusal('from before they were set'));
+  await setSecret('marlin');
+  expect(await deploy('2')).toMatchObject({ code: 0 });
+  expect(starts()).toEqual(['1:', '1:swordfish', '1:marlin', '2:marlin']);
 });
 
 test("an app with 'dir' that never had secrets needs no data_dir", async () => {

@@ -210,6 +210,16 @@ test('a node remembers that an app has no secrets, even if the cluster never rec
   await web.secrets.recordNone();
   desired.clear();
 
+  expect(await web.open().unrecorded()).toBe('values');
+});
+
+test('secrets that were stored and undone stay on record', async () => {
+  const web = new Node();
+  const opened = { spec: { id: 'a', atMs: 1 }, keys: [], values: { A: 'swordfish' } };
+
+  await web.secrets.store(opened, 'rollout');
+  await web.secrets.store(undefined, 'undo');
+
   expect(await web.open().unrecorded()).toBeUndefined();
 });
 
