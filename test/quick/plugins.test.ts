@@ -126,10 +126,7 @@ test('a threaded plugin harms neither the agent nor other plugins, and handlers 
 
   await call(tserf, 'event', '-coalesce=false', rpc, 'go');
 
-  const ended = (reason: string) => ({
-    state: 'thread exited',
-    problem: expect.stringContaining(reason),
-  });
+  const restarted = { state: 'idle', counters: { thread_exits: 1 } };
   const withinMs = 60_000;
   await eventually(
     async () =>
@@ -147,13 +144,17 @@ test('a threaded plugin harms neither the agent nor other plugins, and handlers 
     async () =>
       expect(await states()).toMatchObject({
         blocked: { state: 'idle', succeeded: 1 },
-        endless: { ...ended('it kept running after its timeout'), timed_out: 1 },
-        hungry: { ...ended('it needed more than 256 MiB of memory'), failed: 1 },
-        leaving: { ...ended('exited with code: 3'), failed: 1 },
+        endless: { ...restarted, timed_out: 1 },
+        hungry: { ...restarted, failed: 1 },
+        leaving: { ...restarted, failed: 1 },
         silent: { timed_out: 1 },
       }),
     { withinMs },
   );
+  const exits = agent.process.stdout.match(/The thread of plugin .*/g)?.join('\n');
+  expect(exits).toContain("'endless' exited: it kept running after its timeout");
+  expect(exits).toContain("'hungry' exited: it needed more than 256 MiB of memory");
+  expect(exits).toMatch(/'leaving' exited: .*exited with code: 3/);
 
   await call(tserf, 'event', '-coalesce=false', rpc, 'go');
   await eventually(

@@ -380,6 +380,7 @@ export class PluginRunner {
     void this.services.clear();
     this.#setupError = `its thread exited: ${reason} (a new thread will be started)`;
     this.#problems.options = undefined;
+    this.#context.count('thread_exits');
     this.#retryLater();
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }

@@ -218,7 +218,7 @@ export interface HandlerRecord {
   readonly kind: string;
   /**
    * `idle`, `running`, `hung`, or `inactive` if the handler's `where` does not select the node.
-   * Plugins can also be `starting`, `setup failed`, `problem` or `thread ended`.
+   * Plugins can also be `starting`, `setup failed`, `problem` or `thread exited`.
    */
   readonly state: string;
   /** Why `where` does not select the node, such as `role=web does not match db`. */
