@@ -51,7 +51,7 @@ test.each([
   ['deploy', 'unsigned: yes', '/unsigned'],
   ['config-push', 'files: [{ reload: x }]', '/files/0/path'],
   ['config-push', 'files: [{ path: relative }]', '/files/0/path'],
-  ['dns', 'ttl: 10s', '/ttl'],
+  ['dns', 'ttl: 10', '/ttl'],
   ['exec', 'command_timeout: 1 hour', '/command_timeout'],
   ['load-balancer', 'haproxy: { socket: /run/admin.sock }', '/haproxy/backend'],
   ['cache-pool', 'redis: 1', '/redis'],
@@ -63,9 +63,9 @@ test.each([
 });
 
 test("a file may set only some of a plugin's options, because files are merged", () => {
-  expect(errorIn(using('dns', 'ttl: 5'))).toBeUndefined();
+  expect(errorIn(using('dns', 'ttl: 5s'))).toBeUndefined();
 });
 
 test('other plugins may have any options', () => {
-  expect(errorIn({ handlers: [{ use: './mine.js', with: { ttl: '10s' } }] })).toBeUndefined();
+  expect(errorIn({ handlers: [{ use: './mine.js', with: { ttl: 10 } }] })).toBeUndefined();
 });
