@@ -52,7 +52,7 @@ interface Definition {
 
 /** Returns the keys that a Zod schema allows in the object at `path`. */
 function keysAt(schema: object | undefined, path: readonly string[]): string[] {
-  // A schema that only wraps one of Zod has just its `shape`.
+  // A wrapper around a Zod schema has no `def`, and exposes `shape` directly.
   const def: Definition =
     (schema as { readonly def?: Definition } | undefined)?.def ?? schema ?? {};
   const { shape, valueType, element, innerType, options = [] } = def;

@@ -282,6 +282,7 @@ export class PluginRunner {
 
   /** Waits for a running `setup` or `reconfigure`, and resolves to why the latest one failed. */
   async failure(): Promise<string | undefined> {
+    // `ready` has recorded the reason by the time it rejects.
     await this.#setup?.catch(() => undefined);
     return this.#setupError ?? this.#problems.options;
   }

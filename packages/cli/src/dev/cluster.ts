@@ -224,7 +224,7 @@ export function startInProcess(plugin?: DevPlugin): StartDevAgent {
   };
 }
 
-/** Names the plugin `greeter/index.js`, also within `src` or `dist`, after its package. */
+/** Returns the file's name, or for `greeter/index.js` and `greeter/src/index.js`, `greeter`. */
 function handlerNameOf(use: string): string {
   const { dir, name } = parse(use);
   if (name !== 'index' || !isFilePath(use)) return name;

@@ -453,8 +453,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /**
    * Leaves the cluster gracefully and finishes the requests that have already arrived, waiting up
-   * to five seconds in all, and then stops the node. Call it on SIGINT and SIGTERM. It is idempotent
-   * and never rejects.
+   * to five seconds for both, and then calls `shutdown`. Call it on SIGINT and SIGTERM. It is
+   * idempotent and never rejects.
    */
   async close(): Promise<void> {
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
@@ -470,7 +470,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /**
    * Stops the node. Unless `leave` was called first, the other members will report it as failed.
-   * Idempotent.
+   * After a leave, it waits up to a second for its last responses to arrive. Idempotent.
    */
   shutdown(): Promise<void> {
     return this.#state.link.shutdown();

@@ -49,7 +49,7 @@ const directQueryLimitBytes = 60_000;
 /** Maximum total payload size of the responses to one query. */
 const responseBytesLimit = 64 * 1_024 * 1_024;
 
-/** How long a member that closes goes on to answer the requests that it has already received. */
+/** How long a closing member keeps answering the requests that it has already received. */
 export const closeLimitMs = 5_000;
 
 /** The bit in a response's `flags` that marks it as an ack. */
