@@ -2,12 +2,13 @@
 // that a laptop may lack.
 import { createHash, createPublicKey, type KeyObject, verify } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { httpRequest, redactUrl } from '@tserf/agent/plugin';
 import { CommandError, printLine } from '@tserf/command';
 import type { CommandEnvironment } from '@tserf/command/experimental';
 import { publishedRelease, systemErrorText, tserfVersion } from '@tserf/core/internal';
 
 export interface ServerPackage {
-  /** Its path or URL. */
+  /** Its path, or its URL without credentials. */
   readonly source: string;
   readonly hash: string;
   /** @throws {CommandError} If it cannot be downloaded, or doesn't match `hash`. */
@@ -16,6 +17,9 @@ export interface ServerPackage {
 
 /** Several times the size of a package. */
 const downloadLimitBytes = 256 * 1_024 * 1_024;
+
+/** Enough for a package at half a megabit per second. */
+const downloadLimitMs = 15 * 60_000;
 
 export const hashOf = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 
@@ -36,20 +40,21 @@ export async function releasedPackage(
   const key = keyFile ? await readKey(keyFile) : published?.key;
   if (key === undefined) return undefined;
 
+  const shown = showUrl(url);
   const checksums = await download(`${url}/SHA256SUMS`);
   if (!verify('sha256', checksums, key, await download(`${url}/SHA256SUMS.sig`)))
-    throw new CommandError(`${url}/SHA256SUMS is not signed by the release key`);
+    throw new CommandError(`${shown}/SHA256SUMS is not signed by the release key`);
   const [heading, ...lines] = checksums.toString().split('\n');
   // Every release has a valid signature, including old ones with known vulnerabilities.
   if (heading !== `# tserf ${tserfVersion()}`)
-    throw new CommandError(`${url} is not the release of your tserf, ${tserfVersion()}`);
+    throw new CommandError(`${shown} is not the release of your tserf, ${tserfVersion()}`);
   const hash = lines.find((line) => line.endsWith(`  ${name}`))?.split(' ')[0];
-  if (hash === undefined) throw new CommandError(`the release at ${url} has no ${name}`);
+  if (hash === undefined) throw new CommandError(`the release at ${shown} has no ${name}`);
 
-  const source = `${url}/${name}`;
+  const source = `${shown}/${name}`;
   const downloadVerified = async () => {
     printLine(io.stdout, `Downloading ${name}`);
-    const bytes = await download(source);
+    const bytes = await download(`${url}/${name}`);
     if (hashOf(bytes) !== hash)
       throw new CommandError(`${source} does not match the signed SHA256SUMS`);
     return bytes;
@@ -67,28 +72,33 @@ async function readKey(file: string): Promise<KeyObject> {
   }
 }
 
+/** A mirror's URL may contain credentials. */
+function showUrl(url: string): string {
+  return url.startsWith('file:') ? url : redactUrl(url).replace(/\/$/, '');
+}
+
 async function download(url: string): Promise<Buffer> {
   try {
     return url.startsWith('file:') ? await readFile(new URL(url)) : await fetchBounded(url);
   } catch (cause) {
-    // The message of a failed `fetch` is only "fetch failed".
-    const reason = systemErrorText((cause as Error).cause ?? cause);
-    throw new CommandError(
-      `cannot download ${url}: ${reason} (set TSERF_URL to a mirror, or pass -package)`,
-      { cause },
-    );
+    const problem = `cannot download ${showUrl(url)}: ${systemErrorText(cause)}`;
+    throw new CommandError(`${problem} (set TSERF_URL to a mirror, or pass -package)`, { cause });
   }
 }
 
 async function fetchBounded(url: string): Promise<Buffer> {
-  const { ok, status, body } = await fetch(url);
-  if (!ok) throw new Error(`HTTP status ${status}`);
-  const chunks: Uint8Array[] = [];
-  let sizeBytes = 0;
-  for await (const chunk of body ?? []) {
-    sizeBytes += chunk.length;
-    if (sizeBytes > downloadLimitBytes) throw new Error('the response is too large');
-    chunks.push(chunk);
+  const response = await httpRequest(url, { signal: AbortSignal.timeout(downloadLimitMs) });
+  try {
+    if (response.status !== 200) throw new Error(`HTTP status ${response.status}`);
+    const chunks: Uint8Array[] = [];
+    let sizeBytes = 0;
+    for await (const chunk of response.body) {
+      sizeBytes += chunk.length;
+      if (sizeBytes > downloadLimitBytes) throw new Error('the response is too large');
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
+  } finally {
+    response.close();
   }
-  return Buffer.concat(chunks);
 }

@@ -22,12 +22,14 @@ const genuine = Buffer.from('genuine');
 let files: Map<string, Buffer>;
 let requested: string[];
 let url: string;
+let authorization: string | undefined;
 
 beforeEach(async () => {
   requested = [];
   const server = createServer((request, response) => {
     const name = request.url?.slice(1) ?? '';
     requested.push(name);
+    authorization = request.headers.authorization;
     response.writeHead(files.has(name) ? 200 : 404).end(files.get(name));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -73,6 +75,16 @@ test.each([
   tamper();
 
   await expect(find().then((found) => found?.read())).rejects.toThrow(message);
+});
+
+test("a mirror's password is sent, but never shown", async () => {
+  const env = { TSERF_URL: url.replace('//', '//ada:swordfish@') };
+  const found = await find(env);
+  files.delete('tserf-x64.deb');
+
+  expect(found?.source).toBe(`${url}/tserf-x64.deb`);
+  await expect(found?.read()).rejects.toThrow(`cannot download ${url}/tserf-x64.deb: HTTP status`);
+  expect(authorization).toBe(`Basic ${btoa('ada:swordfish')}`);
 });
 
 test('a build without a release key downloads nothing', async () => {
