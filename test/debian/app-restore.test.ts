@@ -39,9 +39,24 @@ async function expectRunning(version: string): Promise<void> {
   }, patiently);
 }
 
-test("an app comes back from a copy of its whole directory, with another user's ID", async () => {
+test('a data_dir from before the first secret does not start the app without it', async () => {
+  const first = await deploy(definition);
+  await backUp('var/lib/tserf');
   await sh('echo swordfish > token; tserf secret grant shop -new-recipients=accept');
   await sh('tserf secret set shop TOKEN < token');
+  await expectRunning(first);
+
+  await sh(`systemctl stop tserf; rm -r /var/lib/tserf; tar -xf /root/backup.tar -C /
+    systemctl start tserf`);
+
+  await eventually(() => sh('tserf status | grep lost-secrets'), patiently);
+  await expect(deploy(definition)).rejects.toThrow('data_dir is from before they were set');
+  expect(await sh('curl -fsS 127.0.0.1:8000/data/started')).toBe(`${first} swordfish`);
+  await sh('tserf secret set shop TOKEN < token');
+  await expectRunning(await deploy(definition));
+});
+
+test("an app comes back from a copy of its whole directory, with another user's ID", async () => {
   const first = await deploy(definition);
   const second = await deploy(definition);
   await sh(`cd ${shop}/shared/data
