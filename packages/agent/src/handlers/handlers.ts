@@ -10,6 +10,7 @@ import {
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
+import type { ReloadFailures } from '../node/service.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
@@ -233,16 +234,28 @@ export class Handlers {
     await within(limitMs, started, undefined);
   }
 
-  /** Describes each added or changed plugin that has not taken its options within `limitMs`. */
-  async failures(limitMs: number): Promise<string[]> {
+  /**
+   * Describes each plugin that has not taken its options within `limitMs`. One that was already
+   * failing is only a warning, so that it doesn't stand in the way of unrelated changes.
+   */
+  async failures(limitMs: number): Promise<ReloadFailures> {
     const slow = `it is still starting after ${formatGoDuration(limitMs)}`;
-    const failures = this.#configured.map(async (plugin) => {
-      const failure = await within(limitMs, plugin.failure(), slow);
-      return failure === undefined
-        ? []
-        : [`The plugin '${plugin.name}' is not working: ${failure}`];
-    });
-    return (await Promise.all(failures)).flat();
+    const describe = async (plugins: readonly PluginRunner[], state: string) => {
+      const lines = plugins.map(async (plugin) => {
+        const settled = plugin.settled().then(() => plugin.failure);
+        const failure = await within(limitMs, settled, slow);
+        return failure === undefined ? [] : [`The plugin '${plugin.name}' is ${state}: ${failure}`];
+      });
+      return (await Promise.all(lines)).flat();
+    };
+    const failing = [...this.#runners.values()].flatMap(({ plugin }) =>
+      plugin?.failure === undefined || this.#configured.includes(plugin) ? [] : [plugin],
+    );
+    const [errors, warnings] = await Promise.all([
+      describe(this.#configured, 'not working'),
+      describe(failing, 'still not working'),
+    ]);
+    return { errors, warnings };
   }
 
   /** Dispatches an event to its handlers without blocking. */
@@ -317,8 +330,8 @@ export class Handlers {
         nextRun: this.schedules.nextRun(state.name),
         lastError: state.lastError?.slice(0, reasonLengthLimit),
         problem: plugin?.problem?.slice(0, reasonLengthLimit),
-        counters: plugin?.counters ?? {},
-        gauges: plugin?.gauges.summary() ?? [],
+        counters: plugin?.resources.counters ?? {},
+        gauges: plugin?.resources.gauges.summary() ?? [],
         plugin: plugin?.shape.name,
         traits: plugin?.shape.protocol.traits ?? [],
       };

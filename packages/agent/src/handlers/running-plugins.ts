@@ -112,7 +112,7 @@ export class RunningPlugins {
   }
 
   services(): ServiceStatus[] {
-    return this.#runners().flatMap(({ services }) => services.list());
+    return this.#runners().flatMap(({ resources }) => resources.services.list());
   }
 
   /** Whether every plugin has finished its `setup`, and none has crashed since. */
@@ -121,7 +121,7 @@ export class RunningPlugins {
   }
 
   warnings(): Warning[] {
-    return this.#runners().flatMap(({ services }) => services.warnings());
+    return this.#runners().flatMap(({ resources }) => resources.services.warnings());
   }
 
   /** Has all plugins stop what they run on this node for good. Never rejects. */
@@ -145,7 +145,7 @@ export class RunningPlugins {
 
   /** The gauges of all plugins and their services. */
   gauges(): GaugeRecord[] {
-    return this.#runners().flatMap(({ metrics }) => metrics);
+    return this.#runners().flatMap(({ resources }) => resources.metrics);
   }
 
   /** Returns the runners without duplicates, since identical entries share a runner. */

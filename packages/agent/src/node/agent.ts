@@ -24,7 +24,7 @@ import { Telemetry } from '../telemetry/telemetry.js';
 import { ClusterOperations } from './cluster-operations.js';
 import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
-import type { PluginRequest, Service } from './service.js';
+import type { PluginRequest, ReloadFailures, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
 import type { LocalTags, TagsListener } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
@@ -241,9 +241,14 @@ export class Agent<Config = unknown> extends ClusterOperations {
   }
 
   /** Waits up to `limitMs` for what the latest reload has started, and describes what has failed. */
-  async reloadFailures(limitMs: number): Promise<string[]> {
-    const failures = this.#services.map((service) => service.reloadFailures?.(limitMs) ?? []);
-    return (await Promise.all(failures)).flat();
+  async reloadFailures(limitMs: number): Promise<ReloadFailures> {
+    const all = await Promise.all(
+      this.#services.flatMap((service) => service.reloadFailures?.(limitMs) ?? []),
+    );
+    return {
+      errors: all.flatMap(({ errors }) => errors),
+      warnings: all.flatMap(({ warnings }) => warnings),
+    };
   }
 
   /**

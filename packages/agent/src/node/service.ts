@@ -1,4 +1,4 @@
-import type { GaugeRecord, HandlerRecord, Stats } from '@tserf/client';
+import type { GaugeRecord, HandlerRecord, ReloadReport, Stats } from '@tserf/client';
 import type { CallBody } from '@tserf/client/protocol';
 import type { Action } from '../auth/permissions.js';
 
@@ -11,6 +11,9 @@ export interface PluginRequest extends CallBody {
   /** Aborted when the RPC connection that sent the request closes. */
   readonly disconnected?: AbortSignal;
 }
+
+/** What doesn't work after a reload: `errors` that it has caused, and `warnings` about older ones. */
+export type ReloadFailures = Pick<ReloadReport, 'errors' | 'warnings'>;
 
 /** A component that an agent runs alongside its cluster node, such as the RPC server. */
 export interface Service {
@@ -27,8 +30,8 @@ export interface Service {
   removing?(node: string): Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
-  /** Describes what the latest reload has started, but is not working after up to `limitMs`. */
-  reloadFailures?(limitMs: number): Promise<readonly string[]>;
+  /** Waits up to `limitMs` for what the latest reload has started, and describes what has failed. */
+  reloadFailures?(limitMs: number): Promise<ReloadFailures>;
   /** Passes a declared request to its plugin, and resolves to the encoded reply. */
   answerRequest?(request: PluginRequest): Promise<Uint8Array>;
   /** The permission that a client needs for a declared request. */

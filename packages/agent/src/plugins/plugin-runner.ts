@@ -1,40 +1,16 @@
 import { setMaxListeners } from 'node:events';
-import { resolve } from 'node:path';
-import type { GaugeRecord } from '@tserf/client';
-import type {
-  EventOptions,
-  IncomingRequest,
-  LogLevel,
-  Payload,
-  Query,
-  QueryOptions,
-  SerfMember,
-} from '@tserf/core';
+import type { IncomingRequest, Payload } from '@tserf/core';
 import {
   after,
-  checkEventOptions,
   formatGoDuration,
   printable,
   RequestRefusal,
   within,
   withSignal,
 } from '@tserf/core/internal';
-import type { Operators } from '@tserf/signing';
-import type { NodeServices } from '../health/node-services.js';
-import { ServiceTracker } from '../health/services.js';
-import type { LocalLeases } from '../leases/lease-table.js';
-import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
-import type { Peers } from '../node/peers.js';
-import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
-import { StateFiles, stateWarning } from '../state/state-files.js';
-import { pluginStorage } from '../state/storage.js';
-import type { InventoryOptions } from '../status/facts.js';
-import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
-import { createDir } from '../system/create-dir.js';
-import { loggerOf } from '../system/log/log-record.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
-import { backoffAfter, Supervisor } from '../system/supervisor.js';
+import { backoffAfter } from '../system/supervisor.js';
 import {
   type Dispatch,
   dispatcher,
@@ -47,35 +23,19 @@ import {
   type Outcome,
 } from './calls.js';
 import type { HandlerFunctions } from './define-handler.js';
-import { eventIdOf, handleEvent, jsonPayload } from './handle-event.js';
-import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
+import { eventIdOf, handleEvent } from './handle-event.js';
+import { eventContext } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
-import { Counters, Gauges } from './measurements.js';
-import { PluginPeers } from './plugin-peers.js';
+import { PluginResources, type ResourceHost, type ResourceProblem } from './plugin-resources.js';
 import type { RequestData } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { problemText } from './problem-text.js';
 import { SignedCall } from './signed-call.js';
 
 /** The parts of the agent that plugins need. */
-export interface PluginHost {
-  self(): SerfMember;
-  members(): readonly SerfMember[];
-  readonly peers: Peers;
+export interface PluginHost extends ResourceHost {
   /** Applies the rules of the plugin's entry to a member's request, and then calls `respond`. */
   routeRequest?(runner: PluginRunner, request: IncomingRequest): Promise<Payload>;
-  event(name: string, payload: Payload, options: EventOptions): Promise<void>;
-  query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
-  setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
-  readonly services: NodeServices;
-  status(): Promise<ClusterStatus>;
-  inventory(options?: InventoryOptions): Promise<readonly InventoryNode[]>;
-  readonly leases?: LocalLeases;
-  operators?(): Operators | undefined;
-  timeline?(entry: TimelineEntry): void;
-  log(level: LogLevel, text: string): void;
-  /** Returns the path of a handler's data directory, which may not exist yet. */
-  dir(handler: string): string;
 }
 
 /** The key under which a threaded plugin's proxy returns its own `Dispatch` from `setup`. */
@@ -93,35 +53,22 @@ const blockedLimitMs = 1_000;
 /** Grace period for running callbacks between aborting their signal and calling `stop`. */
 const abortLimitMs = 1_000;
 
-/**
- * A failed `reconfigure`, failing background loops, `context.problem`, and saving the services'
- * availability.
- */
-type ProblemSource = 'options' | 'loops' | 'own' | 'services';
+/** `options` is a failed `reconfigure`. */
+type ProblemSource = ResourceProblem | 'options';
 
 /** Manages one plugin's lifecycle: `setup`, the event callbacks, and finally `stop`. */
 export class PluginRunner {
-  readonly services: ServiceTracker;
-  /** The plugin's own gauges. */
-  readonly gauges = new Gauges();
+  readonly resources: PluginResources;
   readonly name: string;
   /** Incomplete until `setup` has run. */
   shape: PluginShape;
   #functions: HandlerFunctions;
   #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
-  readonly #counters = new Counters();
-  /** These gauges need no limit, because the number of services and warnings is already bounded. */
-  readonly #serviceGauges = new Gauges(Infinity);
   readonly #label: string;
   readonly #host: PluginHost;
   readonly #ending = new AbortController();
-  readonly #peers: PluginPeers;
-  readonly #context: HandlerContext;
   readonly #runs = new Set<Promise<unknown>>();
-  /** The names of the tags that the plugin has set. */
-  readonly #tags = new Set<string>();
-  readonly #supervisor: Supervisor;
   readonly #problems: Partial<Record<ProblemSource, string | undefined>> = {};
   /** Why the latest `setup` failed. */
   #setupError: string | undefined;
@@ -143,107 +90,16 @@ export class PluginRunner {
     // Every event adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
     this.#ending.signal.addEventListener('abort', () => this.#retry?.cancel());
-    const log = loggerOf((level, text) =>
-      host.log(level, `agent: ${name}: ${printable(String(text))}`),
-    );
-    this.#supervisor = new Supervisor({
-      signal: this.#ending.signal,
-      logError: log.error,
-      report: (problems) => this.#report('loops', problemText(problems)),
-    });
-    const { supervise } = this.#supervisor;
-    const current = () => this.#plugin;
-    let created: string | undefined;
-    const ownDir = () => {
-      const dir = host.dir(name);
-      // Create it only once, because the call is synchronous and blocks the agent.
-      if (dir !== created) createDir(dir, 0o700);
-      created = dir;
-      return dir;
-    };
-    const stateFiles = new StateFiles(
+    this.resources = new PluginResources(
       {
-        warn: (message) => this.services.warn(stateWarning, message),
-        logError: log.error,
+        name,
+        signal: this.#ending.signal,
+        options: () => this.#plugin.options,
+        respond: (request) => host.routeRequest?.(this, request) ?? this.respond(request),
+        report: (source, problem) => this.#report(source, problem),
       },
-      pluginStorage(ownDir),
+      host,
     );
-    this.services = new ServiceTracker(
-      {
-        log,
-        supervise,
-        stateFiles,
-        gauge: this.#serviceGauges.set,
-        setTag: (tag, value) => host.setTag(this.services, tag, value),
-        changed: () => host.services.checksChanged(),
-        isPaused: (service) => host.services.isChanging(service),
-        problem: (text) => this.#report('services', text),
-        get dir() {
-          return ownDir();
-        },
-      },
-      host.services,
-    );
-    const { watch, report, warn, remove, list, declare, check, watchPool, routing } = this.services;
-    this.#peers = new PluginPeers(
-      host.peers,
-      (request) => host.routeRequest?.(this, request) ?? this.respond(request),
-    );
-    this.#context = {
-      get options() {
-        return current().options;
-      },
-      get operators() {
-        return host.operators?.();
-      },
-      get dir() {
-        return ownDir();
-      },
-      stateFile: async (path, format) => stateFiles.open(resolve(ownDir(), path), format),
-      stateDirectory: async (path, format) =>
-        stateFiles.openDirectory(resolve(ownDir(), path), format),
-      self: liveMember(() => host.self()),
-      log,
-      members: () => host.members(),
-      ...this.#peers.functions,
-      async event(name, payload, options = {}) {
-        checkEventOptions(options);
-        await host.event(name, jsonPayload(payload), options);
-      },
-      query: async (name, payload, options = {}) => host.query(name, jsonPayload(payload), options),
-      ...askerOf((name, payload, options) => host.query(name, payload, options)),
-      setTag: (tag, value) => {
-        this.#tags.add(tag);
-        return host.setTag(this, tag, value);
-      },
-      services: { watch, report, warn, remove, list, declare, check, watchPool, routing },
-      status: () => host.status(),
-      inventory: (options) => host.inventory(options),
-      leases: host.leases,
-      timeline(note) {
-        const entry = timelineEntry(note, name, host.self().name);
-        host.timeline?.(entry);
-      },
-      signal: this.#ending.signal,
-      supervise,
-      count: this.#counters.add,
-      gauge: this.gauges.set,
-      problem: (text) =>
-        this.#report('own', text === undefined ? undefined : printable(String(text))),
-    };
-  }
-
-  /** The plugin's own counters. */
-  get counters(): Readonly<Record<string, number>> {
-    return this.#counters.values();
-  }
-
-  /** The gauges of the plugin and of its services, for the agent's metrics. */
-  get metrics(): GaugeRecord[] {
-    return [...this.gauges.all(), ...this.#serviceGauges.all()].map((gauge) => ({
-      ...gauge,
-      labels: { handler: this.name, ...gauge.labels },
-    }));
   }
 
   /** Why `setup` failed, or the problems of the running plugin. */
@@ -280,11 +136,14 @@ export class PluginRunner {
     }
   }
 
-  /** Waits for a running `setup` or `reconfigure`, and resolves to why the latest one failed. */
-  async failure(): Promise<string | undefined> {
-    // `ready` has recorded the reason by the time it rejects.
-    await this.#setup?.catch(() => undefined);
+  /** Why the latest `setup` or `reconfigure` that has finished has failed. */
+  get failure(): string | undefined {
     return this.#setupError ?? this.#problems.options;
+  }
+
+  /** Waits for a running `setup` or `reconfigure`, whether it succeeds or not. */
+  async settled(): Promise<void> {
+    await this.#setup?.catch(() => undefined);
   }
 
   async run(event: HandlerEvent, signal: AbortSignal): Promise<void> {
@@ -294,7 +153,10 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (ending.aborted) throw new Error('the plugin was stopped before it could handle the event');
     return withSignal([signal, ending], Number.POSITIVE_INFINITY, async (limited) => {
-      const context = eventContext(this.#context, { eventId: eventIdOf(event), signal: limited });
+      const context = eventContext(this.resources.context, {
+        eventId: eventIdOf(event),
+        signal: limited,
+      });
       const startMs = performance.now();
       const run = handleEvent(this.#functions, event, context);
       this.#warnIfBlocked(performance.now() - startMs);
@@ -364,7 +226,7 @@ export class PluginRunner {
     if (isExpired(request))
       throw new RequestRefusal('REFUSED', `the request expired while ${this.#label} was starting`);
     const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
-      this.#peers.responders.respond(request, limit),
+      this.resources.peers.responders.respond(request, limit),
     );
     this.#runs.add(run);
     return run.finally(() => this.#runs.delete(run));
@@ -376,12 +238,12 @@ export class PluginRunner {
     this.#isReady = false;
     this.#hasThreadExited = true;
     this.#problems.own = undefined;
-    this.#peers.reset();
-    void this.#removeTags();
-    void this.services.clear();
+    this.resources.peers.reset();
+    void this.resources.removeTags();
+    void this.resources.services.clear();
     this.#setupError = `its thread exited: ${reason} (a new thread will be started)`;
     this.#problems.options = undefined;
-    this.#context.count('thread_exits');
+    this.resources.context.count('thread_exits');
     this.#retryLater();
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
@@ -397,7 +259,7 @@ export class PluginRunner {
     this.#setup = (async () => {
       await before;
       try {
-        await reconfigure(this.#context, options);
+        await reconfigure(this.resources.context, options);
         this.#report('options', undefined);
       } catch (error) {
         const reason = reasonOf(withPlace(error, plugin.file));
@@ -415,7 +277,7 @@ export class PluginRunner {
     this.#isRetired = true;
     this.#ending.abort();
     // Services that are stopped on purpose must not be reported as down.
-    await this.services.stop();
+    await this.resources.services.stop();
     const notes = await onRetire();
     return Array.isArray(notes) ? notes : [];
   }
@@ -423,11 +285,11 @@ export class PluginRunner {
   /** Resolves once the plugin has stopped, or after `limitMs`. Idempotent. */
   async stop(limitMs: number): Promise<void> {
     this.#ending.abort();
-    this.#peers.close();
+    this.resources.peers.close();
     this.#teardown ??= this.#tearDown();
     const hasEnded = await within(limitMs, this.#teardown, false);
     if (hasEnded) return;
-    void this.services.stop();
+    void this.resources.services.stop();
     const text = `agent: No longer waiting for ${this.#label} to stop`;
     this.#host.log('WARN', `${text} (${formatGoDuration(limitMs)})`);
   }
@@ -455,7 +317,7 @@ export class PluginRunner {
 
   #warnIfBlocked(blockedMs: number): void {
     if (blockedMs <= blockedLimitMs) return;
-    this.#context.count('blocked');
+    this.resources.context.count('blocked');
     const time = formatGoDuration(Math.round(blockedMs));
     const remedy = "set 'thread: true' to prevent this";
     this.#host.log('WARN', `agent: The ${this.#label} blocked the agent for ${time} (${remedy})`);
@@ -472,20 +334,15 @@ export class PluginRunner {
 
   async #tearDown(): Promise<true> {
     try {
-      await this.#setup?.catch(() => undefined);
+      await this.settled();
       await within(abortLimitMs, Promise.allSettled(this.#runs), undefined);
       if (this.#isReady) await this.#functions.stop?.();
     } catch (error) {
       const reason = reasonOf(withPlace(error, this.#plugin.file));
       this.#host.log('ERR', `agent: Error stopping ${this.#label}: ${reason}`);
     }
-    await Promise.all([this.#removeTags(), this.services.stop()]);
+    await Promise.all([this.resources.removeTags(), this.resources.services.stop()]);
     return true;
-  }
-
-  async #removeTags(): Promise<void> {
-    const removing = [...this.#tags].map((tag) => this.#host.setTag(this, tag, undefined));
-    await Promise.allSettled(removing);
   }
 
   ready(previous?: Promise<unknown>): Promise<void> {
@@ -494,7 +351,7 @@ export class PluginRunner {
         await previous;
         if (this.#ending.signal.aborted) return;
         const { definition } = this.#plugin;
-        const returned = (await definition.setup?.(this.#context as never)) ?? {};
+        const returned = (await definition.setup?.(this.resources.context as never)) ?? {};
         this.#functions = allFunctions(definition, returned);
         this.shape = { ...this.shape, functions: namesOf(this.#functions) };
         const { [forwardCalls]: forward } = returned as { [forwardCalls]?: Dispatch };
@@ -510,9 +367,9 @@ export class PluginRunner {
         this.#setupError = undefined;
       } catch (error) {
         const placed = withPlace(error, this.#plugin.file);
-        this.#supervisor.endLoops();
-        this.#peers.reset();
-        void this.services.clear();
+        this.resources.supervisor.endLoops();
+        this.resources.peers.reset();
+        void this.resources.services.clear();
         this.#setup = undefined;
         this.#hasThreadExited = false;
         this.#setupError = reasonOf(placed);

@@ -200,17 +200,17 @@ export class TestHandler {
   }
 
   get counters(): Readonly<Record<string, number>> {
-    return this.#runner.counters;
+    return this.#runner.resources.counters;
   }
 
   /** The plugin's own gauges. */
   get gauges(): readonly GaugeRecord[] {
-    return this.#runner.gauges.all();
+    return this.#runner.resources.gauges.all();
   }
 
   /** The services that the plugin reports. */
   get services(): readonly ServiceStatus[] {
-    return this.#runner.services.list();
+    return this.#runner.resources.services.list();
   }
 
   /** Reads the pools that the plugin reports, by name. */
@@ -220,7 +220,7 @@ export class TestHandler {
 
   /** The warnings that the plugin and its checks have raised. */
   get warnings(): readonly Warning[] {
-    return this.#runner.services.warnings();
+    return this.#runner.resources.services.warnings();
   }
 
   /** The timeline entries that the plugin has added, oldest first. */

@@ -258,14 +258,14 @@ describe('a plugin', () => {
          return { stop() {} };
        }`,
     );
-    expect(await handlers.failures(600_000)).toEqual([
+    expect((await handlers.failures(600_000)).errors).toEqual([
       expect.stringContaining("The plugin 'probe' is not working: the disk is missing"),
     ]);
 
     await logged("INFO agent: Started plugin 'probe'");
 
     expect(log.filter((line) => line.includes('the disk is missing'))).toHaveLength(1);
-    expect(await handlers.failures(600_000)).toEqual([]);
+    expect((await handlers.failures(600_000)).errors).toEqual([]);
   });
 
   test('stops before an instance with new options starts, and keeps running if nothing changed', async () => {
@@ -362,12 +362,12 @@ describe('a plugin', () => {
       () => handlers.states()[0]?.problem === 'cannot apply the new options: no such directory',
       () => JSON.stringify(handlers.states()),
     );
-    expect(await handlers.failures(600_000)).toEqual([
+    expect((await handlers.failures(600_000)).errors).toEqual([
       expect.stringContaining('no such directory'),
     ]);
 
     await use('probe.mjs', { thread, with: 'two' });
-    expect(await handlers.failures(600_000)).toEqual([]);
+    expect((await handlers.failures(600_000)).errors).toEqual([]);
   });
 
   test.each([

@@ -54,7 +54,9 @@ export class Reloader {
       const report = await this.#reload();
       if (report === interrupted) return report;
       this.#parts.agent.warn?.('reload', warningAbout(report));
-      return report.applied.length > 0 ? this.#withPluginFailures(report) : report;
+      // After a rejected file, the plugins are as the previous reload left them.
+      const isRejected = report.applied.length === 0 && report.errors.length > 0;
+      return isRejected ? report : this.#withPluginFailures(report);
     });
     return this.#waiting;
   }
@@ -89,8 +91,12 @@ export class Reloader {
 
   /** A plugin that fails is already logged and has a warning of its own. */
   async #withPluginFailures(report: ReloadReport): Promise<ReloadReport> {
-    const failures = await this.#parts.agent.reloadFailures(pluginStartLimitMs);
-    return { ...report, errors: [...report.errors, ...failures] };
+    const { errors, warnings } = await this.#parts.agent.reloadFailures(pluginStartLimitMs);
+    return {
+      ...report,
+      errors: [...report.errors, ...errors],
+      warnings: [...report.warnings, ...warnings],
+    };
   }
 
   /** Prints a line, and keeps it for the report. */

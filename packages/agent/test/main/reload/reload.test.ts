@@ -237,6 +237,28 @@ test('a client that reloads an invalid file gets the error, and nothing changes'
   expect(await tags()).toEqual({ role: 'web' });
 });
 
+test('a plugin that does not start fails the reload that added it, and later reloads mention it', async () => {
+  const setup = `() => { readFileSync(new URL('disk', import.meta.url)); return { stop() {} }; }`;
+  await writeFile(
+    join(dir, 'plugin.mjs'),
+    `import { readFileSync } from 'node:fs'; export default { name: 'a', setup: ${setup} };`,
+  );
+  const withPlugin = 'handlers: [{ use: ./plugin.mjs }]';
+  await start('{}');
+
+  expect(await reloadByClient(withPlugin)).toMatchObject({
+    errors: [expect.stringMatching(/^The plugin 'a' is not working: .*disk/)],
+    warnings: [],
+  });
+  expect(await reloadByClient(withPlugin)).toMatchObject({
+    errors: [],
+    warnings: [expect.stringMatching(/^The plugin 'a' is still not working: .*disk/)],
+  });
+
+  await writeFile(join(dir, 'disk'), '');
+  expect(await reloadByClient(withPlugin)).toMatchObject({ errors: [], warnings: [] });
+});
+
 test('a client that loses permissions through its own reload gets the response, and is then disconnected', async () => {
   await start('');
   await using client = await Client.connect({ address: rpc });
