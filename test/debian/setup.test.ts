@@ -257,3 +257,16 @@ test('a tserf that is not in a clone installs the release, unless it was tampere
   expect(on('demo-1', 'tserf members')).toMatch(/demo-1 .* alive/);
   expect(await outputOf(start(setup))).not.toContain('Downloading');
 });
+
+test('only -package downgrades a server', async () => {
+  const line = 'setup ssh://root@demo-1';
+  on(
+    'demo-1',
+    `sed -i '2i [ "$1" != version ] || exec echo 9.0.0' /usr/lib/tserf/tserf
+    rm /etc/tserf-control/setup-package`,
+  );
+
+  expect(await tserf(line)).toMatch(/keeps tserf 9.0.0, which is newer.*no changes/s);
+  await tserf(`${line} -package=mirror`);
+  expect(on('demo-1', 'tserf version')).not.toContain('9.0.0');
+});

@@ -1,12 +1,14 @@
 import { CommandError } from '@tserf/command';
 import { failureText } from '@tserf/command/experimental';
 import { parseSshAddress, type SshAddress } from '@tserf/command/ssh';
+import { tserfVersion } from '@tserf/core/internal';
 import { findOperators, operatorsFile } from '../init/first-operators.js';
 import { type Invitation, newInvitation } from '../init/invitation.js';
 import { configurationFor, readSourceFiles } from './configuration.js';
 import { connectedCluster } from './connection.js';
 import { clusterNameOf, type SetupContext } from './flags.js';
 import {
+  isNewerThan,
   operatorProblems,
   packageKind,
   planCluster,
@@ -111,13 +113,25 @@ async function refuseOtherBind(session: Session, { address, facts }: Server, bin
     ]);
 }
 
+/** Only `-package` can downgrade a server, since a colleague may have upgraded it. */
 async function findPackages(context: SetupContext, session: Session, servers: readonly Server[]) {
-  const packages = new Map<string | undefined, ServerPackage | undefined>();
-  for (const { address, facts } of servers) {
+  const given = context.flags.package;
+  const byKind = new Map<string | undefined, ServerPackage | undefined>();
+  const packages = new Map<Server, ServerPackage>();
+  for (const server of servers) {
+    const { address, facts } = server;
+    if (given === undefined && isNewerThan(tserfVersion(), facts)) {
+      session.print(
+        `Note: ${address} keeps tserf ${facts.version}, which is newer than yours (to downgrade it, pass -package).`,
+      );
+      continue;
+    }
     const kind = packageKind(facts);
-    if (kind !== undefined && !packages.has(kind))
-      packages.set(kind, await findPackage(kind, context.flags.package, context));
-    if (packages.get(kind) === undefined && facts.packageHash !== undefined)
+    if (kind !== undefined && !byKind.has(kind))
+      byKind.set(kind, await findPackage(kind, given, context));
+    const found = byKind.get(kind);
+    if (found !== undefined) packages.set(server, found);
+    else if (facts.packageHash !== undefined)
       session.print(`Note: there is no package for ${address}, so it keeps its version of tserf.`);
   }
   return packages;

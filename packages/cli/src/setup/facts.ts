@@ -1,5 +1,6 @@
 import { z } from '@tserf/agent/plugin';
 import { readJson } from '@tserf/core/internal';
+import semver from 'semver';
 import type { Messages } from './remote.js';
 
 /** What a server is and has, before anything changes. */
@@ -14,6 +15,8 @@ export interface Facts {
   readonly format: 'deb' | 'rpm' | undefined;
   /** The hash of its tserf package. Empty if that was installed in another way. */
   readonly packageHash: string | undefined;
+  /** The version of its tserf package. */
+  readonly version: string | undefined;
   /** Which of the requested system packages it lacks. */
   readonly missingPackages: readonly string[];
   /** The user who logs in, if that user may not open the agent's socket. */
@@ -65,6 +68,7 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     arch: architectures.get(one('system')) ?? '',
     format: (['deb', 'rpm'] as const).find((format) => format === one('format')),
     packageHash: all('package')[0],
+    version: semver.valid(one('version')) ?? undefined,
     missingPackages: requestedPackages.filter((name) => all('missing').includes(name)),
     outsider: all('outsider')[0],
     isRunning: messages.has('running'),

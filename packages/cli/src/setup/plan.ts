@@ -3,6 +3,7 @@ import { CommandError } from '@tserf/command';
 import type { SshAddress } from '@tserf/command/ssh';
 import { errorText } from '@tserf/core/internal';
 import { fingerprintOf, readKeyLine } from '@tserf/signing';
+import semver from 'semver';
 import { type Grant, grantsOf } from '../init/grants.js';
 import type { ConfigFile } from '../setup-server/protocol.js';
 import { type Configuration, digestOf } from './configuration.js';
@@ -78,25 +79,24 @@ export function planCluster(
  * Returns each server's changes, in the order in which to apply them. The member that the others
  * join comes first.
  *
- * @param options.packages The available packages, by `packageKind`.
+ * @param options.packages The package for each server that has one.
  * @throws {CommandError} With every server that needs a package that it cannot get.
  */
 export function planServers(
   servers: readonly Server[],
   cluster: Cluster | undefined,
   options: {
-    readonly packages: ReadonlyMap<string | undefined, ServerPackage | undefined>;
+    readonly packages: ReadonlyMap<Server, ServerPackage>;
     readonly isSelfManaged: boolean;
   },
 ): ServerPlan[] {
-  const packageFor = ({ facts }: Server) => options.packages.get(packageKind(facts));
-  refuseEach(servers, (server) => packageProblem(server.facts, packageFor(server)));
+  refuseEach(servers, (server) => packageProblem(server.facts, options.packages.get(server)));
   const first = cluster?.member ?? servers[0];
   const plans = servers.map((server): ServerPlan => {
     const { facts, configuration } = server;
     const isFirst = facts.machine === first?.facts.machine;
     const entry = isFirst ? 'create' : 'join';
-    const available = packageFor(server);
+    const available = options.packages.get(server);
     const isDropped = (name: string) => configuration?.files.every((file) => file.name !== name);
     return {
       server,
@@ -145,6 +145,11 @@ export function nodeNameOf({ facts, configuration }: Server): string {
 /** Returns the kind of package that a server can install, such as `x64.deb`. */
 export function packageKind({ arch, format }: Facts): string | undefined {
   return format && `${arch}.${format}`;
+}
+
+/** Whether installing the package of `version` would downgrade a server. */
+export function isNewerThan(version: string, facts: Facts): boolean {
+  return facts.version !== undefined && semver.gt(facts.version, version);
 }
 
 /** @throws {CommandError} If there are any problems. */

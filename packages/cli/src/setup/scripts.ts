@@ -28,7 +28,10 @@ else
 fi
 login=$(printenv SUDO_USER || echo root)
 [ "$login" = root ] || id -nG "$login" | grep -Eq '(^| )tserf( |$)' || say outsider "$login"
-[ ! -x /usr/lib/tserf/tserf ] || say package "$(cat ${records.package})"
+if [ -x /usr/lib/tserf/tserf ]; then
+  say package "$(cat ${records.package})"
+  say version "$(/usr/lib/tserf/tserf version 9<&- | head -n 1)"
+fi
 [ -e ${records.unfinished} ] || ! systemctl is-active tserf || say running yes
 [ -d /etc/tserf ] || exit 0
 

@@ -5,7 +5,9 @@ import {
   type Cluster,
   type ClusterWishes,
   clusterOf,
+  isNewerThan,
   operatorProblems,
+  packageKind,
   planCluster,
   planServers,
   type Server,
@@ -16,9 +18,7 @@ type Said = Readonly<Record<string, string | string[]>>;
 
 const file = (name: string, text = '') => ({ name, base64: btoa(text), isExecutable: false });
 const shop = file('shop.yaml');
-const packages = new Map([
-  ['x64.deb', { source: 'tserf-x64.deb', hash: 'new', read: async () => new Uint8Array() }],
-]);
+const deb = { source: 'tserf-x64.deb', hash: 'new', read: async () => new Uint8Array() };
 
 function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };
@@ -48,6 +48,9 @@ function member(host: string, said: Said = {}, files = [shop]): Server {
 function plan(servers: Server[], wishes: Partial<ClusterWishes> = {}, isSelfManaged = false) {
   const defaults = { connected: undefined, name: undefined, ownKeys: ['ssh-ed25519 ADA'] };
   const cluster = planCluster(servers, { ...defaults, ...wishes });
+  const packages = new Map(
+    servers.filter(({ facts }) => packageKind(facts) === 'x64.deb').map((each) => [each, deb]),
+  );
   return planServers(servers, cluster, { packages, isSelfManaged }).map(
     (each) => `${each.server.facts.hostname}: ${changesText(each).join('; ')}`,
   );
@@ -59,6 +62,16 @@ const joins = 'install tserf-x64.deb; join the cluster; write shop.yaml';
 test('a server cannot add to the requested packages', () => {
   const server = member('a', { missing: ['caddy', 'openssh-server-', '--purge'] });
   expect(plan([server])).toEqual(['a: install caddy']);
+});
+
+test.each([
+  ['0.10.0', true],
+  ['0.9.0', false],
+  ['0.9.0-rc.1', false],
+  ['0.8.9', false],
+  ['cannot execute', false],
+])('that a server with %s is newer than 0.9.0 is %s', (version, isNewer) => {
+  expect(isNewerThan('0.9.0', member('a', { version }).facts)).toBe(isNewer);
 });
 
 test('the first server creates the cluster, and the others join it', () => {
