@@ -18,6 +18,7 @@ const tutorial = 'docs/guides/one-server.md';
 const page = 'docs/guides/backup.md';
 const patiently = { withinMs: 300_000, everyMs: 1_000 };
 const upload = `https://${siteName}/uploads/first`;
+const data = '/var/lib/tserf-apps/notes/shared/data';
 
 const pushEntry = {
   use: '@tserf/handlers/config-push',
@@ -76,32 +77,48 @@ test('a server is backed up while it serves, and the backup reveals nothing', as
     tserf push /etc/hostname -path=/srv/pushed/plain
     tserf push /etc/hostname -path=/srv/pushed/secret -secret -new-recipients=accept`);
   oldUid = await site.run('web-1', 'id -u tserf-app-notes');
+  // An open connection keeps the newest row in the write-ahead log.
+  await site.run(
+    'web-1',
+    `apt-get install -qy sqlite3
+    install -d -o tserf-app-notes ${data}; cd ${data}
+    systemd-run --uid=tserf-app-notes --same-dir sqlite3 app.db 'pragma journal_mode=wal' \\
+      'create table rows as select 42' '.shell touch open; sleep infinity'`,
+  );
+  await eventually(() => site.run('web-1', `test -e ${data}/open`), patiently);
 
+  await follow(step(page, 'SQLite'));
   for (const each of stepsOf(page, 'Back up')) await follow(each);
 
   expect(await run('head -qn 1 *.age')).toBe('age-encryption.org/v1\nage-encryption.org/v1');
 });
 
 test('a machine with another name, address and user IDs replaces the only server', async () => {
-  const [setUp, restore, check] = stepsOf(page, 'The only server is lost') as [Step, Step, Step];
+  const lost = (index: number) => step(page, 'The only server is lost', index);
   docker('kill', site.container('web-1'));
   await site.addSshServer('web-2');
   await site.run('web-2', `useradd --system --uid ${oldUid} stranger`);
   await run(`sed 's/^${site.address('web-1')}/${site.address('web-2')}/' /etc/hosts > /tmp/hosts
     cat /tmp/hosts > /etc/hosts`);
 
-  await follow(setUp);
+  expect(await follow(lost(0))).not.toContain('cannot remember');
   await site.run('web-2', 'install -d -o tserf /srv/pushed');
-  await follow(restore);
+  await follow(lost(1));
+  await follow(step(page, 'SQLite', 1));
+  await follow(lost(2));
 
   // The laptop trusts only the old server's certificate authority.
-  const output = await eventually(() => follow(check), patiently);
+  const output = await eventually(() => follow(lost(3)), patiently);
   expect(output).toContain('Hello from notes 1.0 on web-2');
   expect(await run(`curl -fsS ${upload} https://${siteName}/notes`)).toBe('laptop\nremember');
   expect(await site.run('web-2', 'cd /srv/pushed; cat plain secret; stat -c %a secret')).toBe(
     'laptop\nlaptop\n600',
   );
   expect(await site.run('web-2', 'find /var/lib /etc -user stranger')).toBe('');
+  const rows = `import sqlite3; print(*sqlite3.connect('${data}/app.db').execute('select * from rows'))`;
+  expect(await site.run('web-2', `runuser -u tserf-app-notes -- python3 -c "${rows}"`)).toBe(
+    '(42,)',
+  );
   expect(await run('tserf history')).toMatch(/set notes DATABASE_URL/);
 });
 
@@ -153,8 +170,9 @@ test('an old backup of one node joins a live cluster, and catches up', async () 
   await site.run('web-4', 'install -d -m 777 /srv/pushed');
   await eventually(() => run('tserf members -status=failed | grep web-3'), patiently);
 
-  await follow(step(page, 'One of several servers is lost'));
+  const output = await follow(step(page, 'One of several servers is lost'));
 
+  expect(output).not.toContain('cannot remember');
   const starts = (machine: 'web-2' | 'web-4') =>
     site.run(machine, 'cat /var/lib/tserf-apps/notes/shared/uploads/starts');
   await eventually(async () => expect(await starts('web-4')).toContain('marlin'), patiently);

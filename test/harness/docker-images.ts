@@ -59,8 +59,8 @@ export function buildDebianImage(release: DebianRelease): string {
  */
 export function buildGuideImage(): string {
   const downloaded =
-    'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv';
-  return bootstrapDebian('tserf-test/debian-guides:1', 'bookworm', [
+    'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv sqlite3';
+  return bootstrapDebian('tserf-test/debian-guides:2', 'bookworm', [
     '--include=systemd-sysv,ca-certificates,curl,openssl,openssh-client,procps,python3',
     ...downloadOptions(downloaded),
   ]);

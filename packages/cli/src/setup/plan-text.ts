@@ -7,11 +7,12 @@ const listLimit = 12;
 /** Describes what will change on a server. Empty if nothing will. */
 export function changesText(plan: ServerPlan): string[] {
   const { server, tserfPackage, membership } = plan;
-  const { outsider, isRunning } = server.facts;
+  const { outsider, isRunning, version } = server.facts;
+  const replaced = version === undefined ? '' : ` over tserf ${version}`;
   const listed = (verb: string, names: readonly string[]) =>
     names.length > 0 && `${verb} ${shortList(names, listLimit)}`;
   return [
-    tserfPackage !== undefined && `install ${tserfPackage.source}`,
+    tserfPackage !== undefined && `install ${tserfPackage.source}${replaced}`,
     listed('install', plan.systemPackages),
     outsider !== undefined && `add ${outsider} to the group tserf`,
     membership !== 'keep' && `${membership} the cluster`,

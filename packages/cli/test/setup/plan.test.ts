@@ -74,6 +74,12 @@ test.each([
   expect(isNewerThan('0.9.0', member('a', { version }).facts)).toBe(isNewer);
 });
 
+test('the plan says which version a package replaces', () => {
+  expect(plan([member('a', { package: 'old', version: '0.2.0' })])).toEqual([
+    'a: install tserf-x64.deb over tserf 0.2.0',
+  ]);
+});
+
 test('the first server creates the cluster, and the others join it', () => {
   expect(plan([fresh('a'), fresh('b')])).toEqual([
     `a: ${joins.replace('join', 'create')}`,
