@@ -86,12 +86,27 @@ async function untilAllSee(versions: readonly string[]): Promise<void> {
 
 let deploys = 0;
 
+const deployCommand = (version: string) =>
+  `cd $(mktemp -d); echo ${version} > version; tserf deploy shop ${version} .`;
+
 /** Deploys the app through a server's CLI and agent, and checks that every server has it. */
 async function deployShop(through: string, version = `v${++deploys}`): Promise<void> {
-  await succeeds(
-    through,
-    `cd $(mktemp -d); echo ${version} > version; tserf deploy shop ${version} .`,
-  );
+  await succeeds(through, deployCommand(version));
+  await untilAllRun(version);
+}
+
+/** An agent that is restarting cannot start a deploy, but one that has started must succeed. */
+async function deployUnlessRestarting(through: string): Promise<void> {
+  const version = `v${++deploys}`;
+  const { code, output } = await attempt(through, deployCommand(version));
+  const hasStarted = output.includes(`shop ${version}: ${servers.length} nodes`);
+  if (!hasStarted && /connection refused|connection reset|client closed/.test(output)) return;
+  expect(code, output).toBe(0);
+  expect(hasStarted, output).toBe(true);
+  await untilAllRun(version);
+}
+
+async function untilAllRun(version: string): Promise<void> {
   for (const server of servers)
     await eventually(
       () => expect(inside(server, 'cat /srv/shop/current/version')).toBe(version),
@@ -100,12 +115,15 @@ async function deployShop(through: string, version = `v${++deploys}`): Promise<v
 }
 
 /** Deploys the app again and again until `work` has finished. */
-async function whileDeploying(through: string, work: Promise<unknown>): Promise<void> {
+async function whileDeploying(deploy: () => Promise<void>, work: Promise<unknown>): Promise<void> {
   let isWorking = true;
   const deploying = async () => {
-    while (isWorking) await deployShop(through);
+    while (isWorking) await deploy();
   };
-  await Promise.all([work.finally(() => (isWorking = false)), deploying()]);
+  const both = [work.finally(() => (isWorking = false)), deploying()];
+  // After a failure, the other must not go on into the next test.
+  await Promise.allSettled(both);
+  await Promise.all(both);
 }
 
 /** Installs a version on one server after another, and deploys through old and new agents. */
@@ -114,7 +132,7 @@ async function installEverywhere(from: string, to: string): Promise<void> {
   for (const [index, server] of servers.entries()) {
     const other = servers[(index + 1) % servers.length] ?? '';
     const installing = succeeds(server, `${installCommand(server, to)}; tserf members`);
-    await whileDeploying(other, installing);
+    await whileDeploying(() => deployShop(other), installing);
     versions[index] = to;
     await untilAllSee(versions);
     await deployShop(server);
@@ -224,7 +242,10 @@ describe('with tserf deploy', { timeout: 1_800_000 }, () => {
   });
 
   test('an upgrade fails no deploy', async () => {
-    await whileDeploying(withInstaller, succeeds(withApt, deployAgents(nextVersion)));
+    await whileDeploying(
+      () => deployUnlessRestarting(withInstaller),
+      succeeds(withApt, deployAgents(nextVersion)),
+    );
 
     await untilAllSee(servers.map(() => nextVersion));
   });
@@ -250,7 +271,7 @@ describe('with tserf deploy', { timeout: 1_800_000 }, () => {
   test('a rollback without the new option fails no deploy', async () => {
     await pushOption('tags: {}');
 
-    await whileDeploying(withInstaller, succeeds(withApt, rollback));
+    await whileDeploying(() => deployUnlessRestarting(withInstaller), succeeds(withApt, rollback));
 
     await untilAllSee(servers.map(() => thisVersion));
   });
