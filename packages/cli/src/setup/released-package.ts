@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { httpRequest, redactUrl } from '@tserf/agent/plugin';
 import { CommandError, printLine } from '@tserf/command';
 import type { CommandEnvironment } from '@tserf/command/experimental';
-import { publishedRelease, systemErrorText, tserfVersion } from '@tserf/core/internal';
+import { publishedRelease, systemErrorText, tserfVersion, withSignal } from '@tserf/core/internal';
 
 export interface ServerPackage {
   /** Its path, or its URL without credentials. */
@@ -79,15 +79,16 @@ function showUrl(url: string): string {
 
 async function download(url: string): Promise<Buffer> {
   try {
-    return url.startsWith('file:') ? await readFile(new URL(url)) : await fetchBounded(url);
+    if (url.startsWith('file:')) return await readFile(new URL(url));
+    return await withSignal([], downloadLimitMs, (signal) => fetchBounded(url, signal));
   } catch (cause) {
     const problem = `cannot download ${showUrl(url)}: ${systemErrorText(cause)}`;
     throw new CommandError(`${problem} (set TSERF_URL to a mirror, or pass -package)`, { cause });
   }
 }
 
-async function fetchBounded(url: string): Promise<Buffer> {
-  const response = await httpRequest(url, { signal: AbortSignal.timeout(downloadLimitMs) });
+async function fetchBounded(url: string, signal: AbortSignal): Promise<Buffer> {
+  const response = await httpRequest(url, { signal });
   try {
     if (response.status !== 200) throw new Error(`HTTP status ${response.status}`);
     const chunks: Uint8Array[] = [];
