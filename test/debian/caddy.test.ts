@@ -126,7 +126,8 @@ test('the agent takes over a Caddy with its own admin option only if root has li
   const request = 'net.connect("/run/tserf-control.sock").end("caddy add").pipe(process.stdout)';
   const ask = () => sh(`runuser -u tserf -- /usr/lib/tserf/node --eval '${request}'`);
   const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
-  await sh(`mv ${dropIn} drop-in; printf '{\\n\\tadmin off\\n}\\n' > /etc/caddy/closed`);
+  await sh(`systemctl start tserf-control.socket
+    mv ${dropIn} drop-in; printf '{\\n\\tadmin off\\n}\\n' > /etc/caddy/closed`);
   try {
     expect(await ask()).toContain('caddy is not listed in /etc/tserf-control/units');
 
