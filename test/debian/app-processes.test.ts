@@ -71,3 +71,15 @@ test('a job times out although the agent is down, and its result is kept', async
   const later = 'echo app wait shop job slow $(($(date +%s) + 1)) | tserf-control';
   expect(await sh(later)).toBe('exit 0');
 });
+
+test('canceling a script succeeds although its unit is unloaded meanwhile', async () => {
+  const answers = await sh(`echo sleep infinity > ${shop}/control/task.endless
+    for attempt in $(seq 100); do
+      echo app run shop task endless 0 2 | tserf-control >/dev/null 2>&1 &
+      until [ -e /run/tserf-apps/shop/task.endless ]; do sleep 0.02; done
+      echo app cancel shop task endless | tserf-control || true
+      wait
+    done | sort -u`);
+
+  expect(answers).toBe('exit 0');
+});
