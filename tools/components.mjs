@@ -173,6 +173,11 @@ export function debianIsMissing() {
   );
 }
 
+/** The `deploy` benchmark compares tserf with rsync over SSH. */
+export function rsyncIsMissing() {
+  return missingExecutables({ rsync: 'rsync', ssh: 'openssh-client', sshd: 'openssh-server' });
+}
+
 export function awsIsMissing() {
   if (!existsSync('/usr/sbin/sshd')) return 'apt-get install openssh-server openssh-client';
   return succeeds(motoPath, '--help')

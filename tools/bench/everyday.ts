@@ -4,7 +4,6 @@ import { buildRelease, install } from '../../test/harness/debian-servers.ts';
 import { buildGuideImage } from '../../test/harness/docker-images.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { Running } from '../../test/harness/processes.ts';
-import { debianIsMissing } from '../components.mjs';
 import type { Benchmark, Figure } from './figures.ts';
 
 const runs = 3;
@@ -26,11 +25,6 @@ type Durations = Readonly<Record<string, number>>;
  * behind HAProxy. The baseline has `overlap: false`. Each node is a container with systemd.
  */
 export const everyday: Benchmark = async () => {
-  const missing = debianIsMissing();
-  if (missing) {
-    console.error(`Skipping the benchmark 'everyday': ${missing}`);
-    return [];
-  }
   // Otherwise, the package of an earlier benchmark would be reused.
   process.env['TSERF_TEST_RUN'] ??= `bench-${process.pid}`;
   await buildRelease(`${process.arch}.deb`);

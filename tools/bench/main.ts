@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type CommandLine, call, tserf } from '../../test/harness/agents.ts';
 import { killAll } from '../../test/harness/processes.ts';
-import { serfBinaries } from '../components.mjs';
+import { debianIsMissing, rsyncIsMissing, serfBinaries } from '../components.mjs';
 import { root } from '../setup.mjs';
 import { archive } from './archive.ts';
 import { chartOf } from './chart.ts';
@@ -51,6 +51,13 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   simulated,
 };
 
+/** Checks for the software that a benchmark needs besides Serf. */
+const prerequisites: Readonly<Record<string, () => string | undefined>> = {
+  deploy: rsyncIsMissing,
+  everyday: debianIsMissing,
+  run: debianIsMissing,
+};
+
 const { values, positionals: wanted } = parseArgs({
   allowPositionals: true,
   options: {
@@ -72,6 +79,17 @@ if (unknown !== undefined) {
   console.error(`Unknown benchmark '${unknown}'. Available benchmarks: ${names}`);
   process.exit(1);
 }
+const selected = Object.entries(benchmarks).filter(
+  ([name]) => wanted.length === 0 || wanted.includes(name),
+);
+const unmet = selected.flatMap(([name]) => {
+  const remedy = prerequisites[name]?.();
+  return remedy === undefined ? [] : [`Cannot run the benchmark '${name}': ${remedy}`];
+});
+if (unmet.length > 0) {
+  console.error(unmet.join('\n'));
+  process.exit(1);
+}
 
 const [serfVersion] = (await call(serf, 'version')).stdout.split('\n');
 const conditions = `tserf on Node ${process.version}, Serf ${serfVersion}, ${availableParallelism()} cores`;
@@ -79,8 +97,7 @@ const sizes = { members: Number(values.members), deploys: Number(values.deploys)
 const figures: Figure[] = [];
 if (!values.json) console.log(`${conditions}; ratio is tserf / Serf\n`);
 try {
-  for (const [name, benchmark] of Object.entries(benchmarks)) {
-    if (wanted.length > 0 && !wanted.includes(name)) continue;
+  for (const [, benchmark] of selected) {
     const measured = await benchmark({ serf, tserf }, sizes);
     figures.push(...measured);
     if (!values.json) console.log(measured.map(textOf).join('\n'));

@@ -10,7 +10,6 @@ import {
 } from '../../test/harness/debian-servers.ts';
 import { docker, inside } from '../../test/harness/docker.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { debianIsMissing } from '../components.mjs';
 import { writeApp } from './deploy.ts';
 import type { Benchmark } from './figures.ts';
 
@@ -27,11 +26,6 @@ const apps = {
  * `dir`. The node is a container with systemd and the Debian package.
  */
 export const run: Benchmark = async () => {
-  const missing = debianIsMissing();
-  if (missing) {
-    console.error(`Skipping the benchmark 'run': ${missing}`);
-    return [];
-  }
   const dir = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
   try {
     await setUpServer();
