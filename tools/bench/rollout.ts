@@ -8,7 +8,7 @@ import {
 import type { Benchmark, Figure } from './figures.ts';
 import { cpuSeconds, peakMiB } from './usage.ts';
 
-const idleMinutes = 2;
+const idleSeconds = 120;
 
 type Result = Awaited<ReturnType<typeof measure>>;
 
@@ -38,9 +38,7 @@ export const rollout: Benchmark = async (_, { members }) => {
     figure('transfers per history entry', '', ({ history }) => history.entries / history.lines),
     figure('traffic per history entry', 'B', ({ history }) => history.bytes / history.lines),
     figure('peak coordinator memory', 'MiB', (each) => each.peakResidentMiB),
-    figure('idle, anti-entropy queries', '/min', ({ idle }) => idle.queries / idleMinutes),
-    figure('idle, anti-entropy traffic', 'B/s', ({ idle }) => idle.bytes / idle.seconds),
-    figure('idle, CPU with gossip', '%', ({ idle }) => (100 * idle.cpuSeconds) / idle.seconds),
+    figure('idle, CPU with gossip', '%', (each) => each.idleCpuPercent),
   ];
 };
 
@@ -60,11 +58,10 @@ async function measure(size: number) {
       lines: stdout.trimEnd().split('\n').length,
     };
   }
-  async function idle(): Promise<Measurement> {
-    cluster.members.exchanges = [];
-    const seconds = 60 * idleMinutes;
-    await sleep(seconds * 1_000);
-    return { stdout: '', seconds, exchanges: cluster.members.exchanges };
+  async function idleCpuPercent(): Promise<number> {
+    const before = cpuSeconds(cluster.coordinator);
+    await sleep(idleSeconds * 1_000);
+    return (100 * (cpuSeconds(cluster.coordinator) - before)) / idleSeconds;
   }
   try {
     return {
@@ -73,7 +70,7 @@ async function measure(size: number) {
       status: await summary(() => cluster.run('deploy', 'status')),
       history: await summary(() => cluster.run('history')),
       peakResidentMiB: peakMiB(cluster.coordinator),
-      idle: await summary(idle),
+      idleCpuPercent: await idleCpuPercent(),
     };
   } finally {
     await cluster.close();
