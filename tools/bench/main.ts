@@ -2,7 +2,7 @@
  * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
  * (tserf / Serf). Requires a build.
  *
- * `npm run bench` runs all benchmarks, which takes about 50 minutes. `npm run bench -- start
+ * `npm run bench` runs all benchmarks, which takes about 80 minutes. `npm run bench -- start
  * propagation` runs the named ones.
  *
  * - `--json` prints JSON.
