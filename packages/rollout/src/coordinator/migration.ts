@@ -156,7 +156,7 @@ export class Migration {
   async advance(sources: readonly string[]): Promise<void> {
     const { roster } = this.#context;
     if (roster.inState('queued', 'preparing').length > 0) return;
-    const unsurveyed = roster.all.filter((node) => !node.isGone && !this.#inspected.has(node));
+    const unsurveyed = roster.all.filter((node) => node.isReachable && !this.#inspected.has(node));
     await (unsurveyed.length > 0 ? this.#survey(unsurveyed) : this.#start(sources));
   }
 

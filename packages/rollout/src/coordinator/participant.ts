@@ -220,7 +220,18 @@ export class Participant implements PlanNode {
    * still come back later.
    */
   get isGone(): boolean {
-    if (this.wasGone) return true;
+    return this.wasGone || this.#hasDisappeared;
+  }
+
+  /**
+   * Whether the node can be expected to respond. One that is skipped for maintenance usually can,
+   * although it counts as gone.
+   */
+  get isReachable(): boolean {
+    return this.needsLease && !this.#hasDisappeared;
+  }
+
+  get #hasDisappeared(): boolean {
     if (this.lease.isFresh) return false;
     const { host } = this.#context;
     const silentMs = host.nowMs() - this.#lastHeardMs;

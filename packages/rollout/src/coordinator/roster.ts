@@ -205,7 +205,7 @@ export class Roster {
   }
 
   async release(): Promise<void> {
-    const reachable = this.all.filter((node) => !node.isGone || node.lease.isFresh);
+    const reachable = this.all.filter((node) => node.isReachable);
     for (const node of this.all) node.stop();
     await Promise.all(reachable.map(({ lease }) => lease.release()));
   }

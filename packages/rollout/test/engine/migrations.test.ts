@@ -4,7 +4,9 @@ import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { InterruptedStepError, StepError } from '../../src/resource/resource.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster, statesOf } from './world/cluster.js';
+import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
+import type { Machine } from './world/machine.js';
+import { submitMaintenance } from './world/maintenance-client.js';
 import { Rogue, seal } from './world/rogue.js';
 
 /**
@@ -22,6 +24,13 @@ async function migratingCluster(size: number, migrateMs = 20 * second) {
     return rollout;
   }
   return { ...cluster, later, untilMigrating };
+}
+
+async function startMaintenance({ name: node, world }: Machine): Promise<void> {
+  const reply = await world.finish(
+    submitMaintenance(world.machine('ops'), { verb: 'start', node }),
+  );
+  expect(reply).toMatchObject({ status: 'done' });
 }
 
 describe('a migration', () => {
@@ -246,6 +255,46 @@ describe('a running migration', () => {
 
     expect(end?.result).toBe('succeeded');
     expect(later()).toEqual(runs);
+  });
+
+  test.for<[string, (machine: Machine) => unknown]>([
+    ['is in maintenance', startMaintenance],
+    ['rejects the deploy', (machine) => (machine.refusal = 'its disk is being replaced')],
+  ])('blocks the next migration, even if its node %s', async ([, exclude]) => {
+    const cluster = await migratingCluster(3, 2 * minute);
+    const { world, web, client, deploy, later, untilMigrating } = cluster;
+    await world.finish(client.operator.control('unlock', 'shop', await untilMigrating()));
+    await exclude(web[0]);
+
+    await deploy('3', { plan: { maxFailures: 1 } });
+
+    expect(later()).toEqual(['2 on web-1', '3 on web-2']);
+  });
+
+  test('blocks the next migration, even if its node is in maintenance and briefly silent', async () => {
+    const cluster = await migratingCluster(3, 2 * minute);
+    const { world, clock, web, ops, client, begin, later, untilMigrating } = cluster;
+    await world.finish(client.operator.control('unlock', 'shop', await untilMigrating()));
+    await startMaintenance(web[0]);
+    const deploy = begin('shop', '3');
+    await clock.run(20 * second);
+
+    web[0].isDeafTo.add(ops);
+    await clock.run(15 * second);
+    web[0].isDeafTo.clear();
+
+    expect(later()).toEqual(['2 on web-1']);
+    expect((await world.finish(deploy)).end?.result).toBe('succeeded');
+  });
+
+  test('of a first release blocks a deploy to other nodes', async () => {
+    const { world, client, deploy } = await emptyCluster(3, { migrateMs: 2 * minute });
+    const rollout = await world.finish(client.update('shop', '1', { to: { zone: 'a' } }));
+    await world.until(() => world.database.runs.length > 0);
+    await world.finish(client.operator.control('unlock', 'shop', rollout));
+
+    expect((await deploy('2', { to: { zone: 'b' } })).end?.result).toBe('succeeded');
+    expect(world.database.log).toEqual(['1 on web-1', '2 on web-2']);
   });
 });
 
