@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { userInfo } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
@@ -62,7 +63,7 @@ test('two entries cannot have the same port', () => {
   ]);
 });
 
-test.runIf(process.platform === 'linux').each(['127.0.0.1', undefined])(
+test.runIf(existsSync('/proc/self/net/tcp')).each(['127.0.0.1', undefined])(
   "another user's listener on the host %s is found",
   async (host) => {
     const server = createServer().listen(0, host);

@@ -198,7 +198,13 @@ describe('after a drain', () => {
   });
 });
 
-test.runIf(process.platform === 'linux')('detects a listener on 127.0.0.1 only', async () => {
+/** All of 127.0.0.0/8 is local on Linux, but only 127.0.0.1 is on macOS. */
+const hasSecondAddress = await new Promise<boolean>((resolve) => {
+  const server = createServer().once('error', () => resolve(false));
+  server.listen(0, '127.0.0.2', () => server.close(() => resolve(true)));
+});
+
+test.runIf(hasSecondAddress)('detects a listener on 127.0.0.1 only', async () => {
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
@@ -251,7 +257,7 @@ describe('a published port', () => {
     });
   });
 
-  test.runIf(process.platform === 'linux')('is known beforehand to be unreachable', async () => {
+  test.runIf(hasSecondAddress)('is known beforehand to be unreachable', async () => {
     const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
     await once(server, 'listening');
     said = [on(2)];
