@@ -13,7 +13,7 @@ import {
   renewMs,
   type ServiceAvailability,
 } from '@tserf/agent/experimental';
-import { printable } from '@tserf/agent/plugin';
+import { nodesWithService, printable } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import { foreseeImpact } from '../executor/overlap.js';
 import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';
@@ -194,8 +194,7 @@ export class ReconciliationLeases {
     const isTarget = (member: Member) =>
       this.#store.desiredFor(member, this.#spec.resource)?.content !== undefined;
     const targets = alive.filter(isTarget);
-    const released = service === undefined ? [] : nodesWithRelease(await host.inventory(), service);
-    const servers = new Set(released.map(({ name }) => name));
+    const servers = await this.#listedServers(targets);
     const rest = alive.filter((member) => !isTarget(member) && servers.has(member.name));
     const candidates = [...shuffled(host, targets), ...shuffled(host, rest)];
     const count = targets.length + 1;
@@ -241,6 +240,22 @@ export class ReconciliationLeases {
       ...unheard.map((name) => ({ name })),
     ];
     return { escorts: [...escorts], unleased };
+  }
+
+  /**
+   * Returns the nodes that count for the service even if they don't respond. These include the live
+   * `targets` that are still empty, or else a single lost survey would make this the only node.
+   */
+  async #listedServers(targets: readonly Member[]): Promise<ReadonlySet<string>> {
+    const service = this.#service;
+    if (service === undefined) return new Set();
+    const nodes = await this.#host.inventory();
+    const targetNames = new Set(targets.map(({ name }) => name));
+    const listed = [
+      ...nodesWithRelease(nodes, service),
+      ...nodesWithService(nodes, service).filter(({ name }) => targetNames.has(name)),
+    ];
+    return new Set(listed.map(({ name }) => name));
   }
 
   #keepRenewing(): void {

@@ -120,6 +120,40 @@ describe('with one of two servers unavailable', () => {
     expect(versions()).toEqual(['1', '2']);
   });
 
+  test.for(['responds', 'is silent'])(
+    'a reconciliation waits for the first release of the other server, which %s',
+    async (behavior) => {
+      const { world, clock, web, deploy, versions } = await runningCluster(2);
+      await deploy('2', { to: { zone: 'b' } });
+      web[1].recreate(second);
+      web[1].refusal = 'not yet';
+      await clock.run(minute);
+      world.network.drops = ({ name, to }) =>
+        behavior === 'is silent' && name === 'survey' && to === web[1];
+      web[0].tags = { role: 'web', zone: 'b' };
+
+      await clock.run(2 * minute);
+      expect(versions()).toEqual(['1', undefined]);
+
+      web[1].refusal = undefined;
+      world.network.drops = () => false;
+      await world.until(() => versions().every((version) => version === '2'), 2 * minute);
+    },
+  );
+
+  test('a reconciliation does not wait for a dead server that has no release', async () => {
+    const { world, clock, web, deploy, versions } = await runningCluster(2);
+    await deploy('2', { to: { zone: 'b' } });
+    web[1].recreate(second);
+    web[1].refusal = 'not yet';
+    await clock.run(minute);
+    web[1].crash();
+    await clock.run(minute);
+    web[0].tags = { role: 'web', zone: 'b' };
+
+    await world.until(() => versions()[0] === '2', minute);
+  });
+
   test('a reconciliation waits, reports why, and continues once the other server is back', async () => {
     const { world, clock, web, client, deploy, versions } = await runningCluster(2);
     await deploy('2', { to: { zone: 'b' } });
