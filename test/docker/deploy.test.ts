@@ -87,12 +87,16 @@ function publish(version: string, script: string, change = 'EXPOSE 80', reposito
   docker('image', 'rm', name);
 }
 
-function open(given: object = {}, secrets: Record<string, string> = {}): App {
+function optionsOf(given: object = {}) {
   const published = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
   const entry = { image, docker_options: published, keep: 2, ...given };
   const options = optionsSchema.parse({ apps: { [app]: entry } }).apps[app];
   if (options === undefined) throw new Error('no options');
-  return createApp({ ...appContext({ secrets }), name: app }, options, state);
+  return options;
+}
+
+function open(given: object = {}, secrets: Record<string, string> = {}): App {
+  return createApp({ ...appContext({ secrets }), name: app }, optionsOf(given), state);
 }
 
 function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpec {
@@ -305,6 +309,18 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   await change(resource, spec, { ...context, isRollingBack: true });
   expect(seen()).toBe(original);
   expect(await resource.find('2.0')).toEqual(spec.content);
+});
+
+test('a data_dir from before the first secret does not replace a container that has it', async () => {
+  const spec = await resolved('2.0');
+  const restored = () =>
+    createApp({ ...appContext({ unrecorded: 'values' }), name: app }, optionsOf(), state);
+  await change(open(), spec);
+  expect(await restored().refuses(spec)).toBeUndefined();
+
+  await change(open({}, { TOKEN: 'swordfish' }), spec);
+
+  expect(await restored().refuses(spec)).toMatch('data_dir is from before they were set');
 });
 
 test('migrate runs alongside the app with its secrets and volumes, and is killed when interrupted', async () => {

@@ -3,10 +3,13 @@ import { StateFiles } from '@tserf/agent/experimental';
 import type { AppContext } from '../../src/deploy/app/app.js';
 import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 
+interface ContextOptions extends Partial<Pick<AppContext, 'log'>> {
+  readonly secrets?: Record<string, string>;
+  readonly unrecorded?: Awaited<ReturnType<AppContext['secrets']['unrecorded']>>;
+}
+
 /** Creates a context for the app `shop`. Changes to `secrets` take effect immediately. */
-export function appContext(
-  given: Partial<Pick<AppContext, 'log'>> & { readonly secrets?: Record<string, string> } = {},
-): AppContext {
+export function appContext(given: ContextOptions = {}): AppContext {
   const { log = { debug() {}, info() {}, warn() {}, error() {} }, secrets = {} } = given;
   return {
     name: 'shop',
@@ -16,7 +19,7 @@ export function appContext(
     log,
     secrets: {
       missing: async () => undefined,
-      unrecorded: async () => undefined,
+      unrecorded: async () => given.unrecorded,
       recordNone: async () => {},
       values: async () => secrets,
       awaitCommit: async () => {},

@@ -46,9 +46,9 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-function open() {
+function open(context = appContext()) {
   const { shop } = optionsSchema.parse({ apps: { shop: { image: 'shop' } } }).apps;
-  return createApp(appContext(), shop as AppOptions, state);
+  return createApp(context, shop as AppOptions, state);
 }
 
 test('has nothing to serve before its container exists, or after it is removed', async () => {
@@ -75,6 +75,16 @@ test('asks Docker about its container at most twice a minute', async () => {
   }
 
   expect(runCommand).toHaveBeenCalledTimes(2);
+});
+
+test('asks Docker only once whether an app without secrets has had any', async () => {
+  const resource = open(appContext({ unrecorded: 'values' }));
+  vi.mocked(runCommand).mockClear();
+
+  expect(await resource.lostSecrets()).toBeUndefined();
+  expect(await resource.lostSecrets()).toBeUndefined();
+
+  expect(runCommand).toHaveBeenCalledOnce();
 });
 
 test('while Docker is down, only an app that has never run has nothing to serve', async () => {

@@ -378,7 +378,7 @@ export class App implements Resource {
     const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
     const forget = `"tserf deploy forget ${name}/secrets"`;
     if (unrecorded === 'values') {
-      if (!(await this.#state.runtime.hadSecrets?.())) return undefined;
+      if (!(await this.#state.runtime.hadSecrets())) return undefined;
       return `${name} has run with secrets, but data_dir is from before they were set: ${remedy} for all of them (to do without them, run ${forget})`;
     }
     const { active } = this.#settings;

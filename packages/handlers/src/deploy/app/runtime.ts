@@ -25,7 +25,7 @@ export interface Runtime {
    */
   mayHaveHadSecrets(): Promise<boolean>;
   /** Whether a note outside `data_dir` proves that the app has run with secrets. */
-  hadSecrets?(): Promise<boolean>;
+  hadSecrets(): Promise<boolean>;
   /** Whether the release's directory or image exists. */
   has(release: Release): Promise<boolean>;
   /** Lists the releases that deploys have left on disk. Their content is empty if it is unknown. */

@@ -38,6 +38,8 @@ export class ContainerRuntime implements Runtime {
   /** The temporary name of the new container, used until it replaces the current one. */
   readonly #next: string;
   #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
+  /** Once known, this is final, because the secrets of any later container are on record. */
+  #hadNoSecrets = false;
 
   constructor(context: RuntimeContext, records: ImageRecords) {
     this.#context = context;
@@ -73,6 +75,15 @@ export class ContainerRuntime implements Runtime {
       const volumes = await this.#docker.format(['volume', 'ls'], '{{.Name}}', signal);
       return volumes.some((volume) => isVolumeOf(this.#name, volume));
     });
+  }
+
+  async hadSecrets(): Promise<boolean> {
+    if (this.#hadNoSecrets) return false;
+    const hasSecrets = await withSignal([], lookupLimitMs, (signal) =>
+      this.#docker.hasSecrets(this.#name, signal),
+    );
+    this.#hadNoSecrets = !hasSecrets;
+    return hasSecrets;
   }
 
   has(release: Release): Promise<boolean> {

@@ -1,7 +1,7 @@
 import { runCommand, shellWord, z } from '@tserf/agent/plugin';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { portVariable, splitEnvironment, volumeOption } from './arguments.js';
-import { type Docker, imageLabel } from './docker.js';
+import { type Docker, imageLabel, secretsLabel } from './docker.js';
 
 /** Describes a container to create for an app. */
 export interface ContainerPlan {
@@ -76,6 +76,7 @@ async function create(
     ...options,
     `--name=${name}`,
     `--label=${imageLabel}=${image}`,
+    `--label=${secretsLabel}=${Object.keys(settings.secrets).length > 0}`,
     '--pull=never',
     '--env-file=/dev/stdin',
     ...Object.keys(inherited).map((variable) => `--env=${variable}`),

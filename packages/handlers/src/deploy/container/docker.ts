@@ -8,6 +8,9 @@ export const noSignal: AbortSignal = new AbortController().signal;
 /** The label that holds the image reference on containers created by a deploy. */
 export const imageLabel = 'tserf.image';
 
+/** The label that says whether a container was created with secrets: `true` or `false`. */
+export const secretsLabel = 'tserf.secrets';
+
 /** Prefixes each formatted line, to distinguish it from the CLI's warnings. */
 const mark = 'tserf:';
 
@@ -47,6 +50,10 @@ export class Docker {
   async imageIn(name: string, signal: AbortSignal): Promise<string | undefined> {
     const [image] = await this.#list(name, `{{.Label "${imageLabel}"}}`, signal);
     return image;
+  }
+
+  async hasSecrets(name: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#list(name, `{{.Label "${secretsLabel}"}}`, signal)).includes('true');
   }
 
   async isRunning(name: string, signal: AbortSignal): Promise<boolean> {
