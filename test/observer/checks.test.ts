@@ -7,6 +7,7 @@ const v1 = { type: 'deploy', version: 'v1' } as const;
 const late = { ...v1, flaw: 'fails-late' } as const;
 const bothOn = (version: string) => ({ a: { 5: version }, b: { 10: version } });
 const error = null;
+const maintain = (node: string): Sketch => ({ command: { type: 'maintenance', node } });
 
 describe('untrueResults', () => {
   const judge = (...sketches: Sketch[]) => untrueResults(timelineOf(sketches));
@@ -106,14 +107,18 @@ describe('untrueResults', () => {
   });
 
   test('reports a node that gets visitors in maintenance', () => {
-    expect(judge({ command: { type: 'maintenance', node: 'a' } })).toEqual([
-      'a gets visitors during its maintenance',
-    ]);
+    expect(judge(maintain('a'))).toEqual(['a gets visitors during its maintenance']);
+  });
+
+  test('lets a repaired site get visitors while all of its servers are in maintenance', () => {
+    const broken = { command: late, a: { 5: 'v1', 40: error }, b: { 10: 'v1', 40: error } };
+    const repair: Sketch = { command: { type: 'deploy', version: 'v2' }, ...bothOn('v2') };
+    expect(judge(broken, maintain('a'), maintain('b'), repair)).toEqual([]);
   });
 });
 
 describe('unreportedOutages', () => {
-  const judge = (sketch: Sketch) => unreportedOutages(timelineOf([sketch]));
+  const judge = (...sketches: Sketch[]) => unreportedOutages(timelineOf(sketches));
   const outage = { a: { 0: error }, b: { 0: error } };
 
   test('gives status the stated delay, and no more', () => {
@@ -128,6 +133,19 @@ describe('unreportedOutages', () => {
     expect(judge(warned)).toHaveLength(1);
     expect(judge({ ...warned, fault: ['kill-balancer', 'balancer'] })).toEqual([]);
     expect(judge({ ...outage, fault: ['kill-balancer', 'balancer'] })).toHaveLength(1);
+  });
+
+  test('accepts exit code 0 only while all servers are in maintenance, and none counts as serving', () => {
+    const excused = { ...outage, status: { 5: { exitCode: 0, serving: 0 } } };
+    const end: Sketch = { command: { type: 'end-maintenance', node: 'b' } };
+    const all = [maintain('a'), { ...maintain('b'), ...excused }];
+    expect(judge(...all, {})).toEqual([]);
+    expect(judge(...all, { ...end, status: { 30: { exitCode: 2, serving: 0 } } })).toEqual([]);
+
+    expect(judge(...all, end, {})).toHaveLength(1);
+    expect(judge(...all, { status: { 0: up } })).toHaveLength(1);
+    expect(judge(maintain('a'), excused)).toHaveLength(1);
+    expect(judge(maintain('a'), excused, maintain('b'))).toHaveLength(1);
   });
 
   test('ignores a site that answers some requests', () => {

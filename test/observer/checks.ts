@@ -17,6 +17,7 @@ import {
   type Output,
   outagesIn,
   type PlayedEpisode,
+  type Span,
   type StatusSample,
   seconds,
   type Timeline,
@@ -107,7 +108,8 @@ export function unsettled(timeline: Timeline, model: Model, endMs: number): stri
     const isUsed = balanced.some(({ answer }) => answer?.node === node);
     if (inService.includes(node)) return isUsed ? [] : `in the end, ${node} gets no visitors`;
     // A pool keeps its last servers, even if they are drained.
-    return isUsed && isSound(model) ? `${node} gets visitors during its maintenance` : [];
+    const isSpare = isSound(model) && inService.length > 0;
+    return isUsed && isSpare ? `${node} gets visitors during its maintenance` : [];
   });
   const failed = isSound(model) && balanced.find(({ answer }) => !answer);
   return failed ? [...problems, `in the end, the balancer ${seen(failed)}`] : problems;
@@ -205,20 +207,30 @@ function notRestored(exit: Exit, node: string): string | undefined {
 
 /**
  * `status` must fail, and count no node as serving. Without the balancer or one of the agents, it
- * can't know which nodes serve, so failing is enough.
+ * can't know which nodes serve, so failing is enough. Maintenance doesn't affect the exit code, so
+ * the count is enough while it covers all servers.
  */
-function admitsOutage(
-  { exitCode, serving, startMs, endMs }: StatusSample,
-  { episodes }: Timeline,
-): boolean {
-  const isPartlyBlind = episodes.some(
+function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
+  const { exitCode, serving, startMs, endMs } = sample;
+  if (exitCode === 0) return serving === 0 && areAllInMaintenance(timeline, sample);
+  const isPartlyBlind = timeline.episodes.some(
     ({ fault }) =>
       fault !== undefined &&
       fault.type !== 'kill-app' &&
       endMs >= fault.startMs &&
       startMs <= fault.endMs + statusDelayMs,
   );
-  return exitCode !== 0 && (serving === 0 || isPartlyBlind);
+  return serving === 0 || isPartlyBlind;
+}
+
+/** A maintenance includes the episodes that start and end it. */
+function areAllInMaintenance(timeline: Timeline, span: Span): boolean {
+  const { servers, episodes } = timeline;
+  const finished = episodes.filter(({ endMs }) => endMs < span.startMs);
+  const started = episodes.filter(({ startMs }) => startMs <= span.endMs);
+  return [finished, started].some(
+    (played) => modelOf(timeline, played.length).inMaintenance.length === servers.length,
+  );
 }
 
 function lostAgent({ fault }: PlayedEpisode, node: string): boolean {

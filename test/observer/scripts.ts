@@ -68,6 +68,13 @@ export const oneServerScripts: Scripts = {
       when: { inHookOf: 'web-1' },
     },
   ],
+  'a broken app is repaired during maintenance': [
+    { command: { type: 'deploy', version: 'v1', flaw: 'fails-late', worksForMs: 25_000 } },
+    { command: { type: 'maintenance', node: 'web-1' } },
+    { command: { type: 'deploy', version: 'v3' } },
+    { command: { type: 'deploy', version: 'v4' } },
+    { command: { type: 'end-maintenance', node: 'web-1' } },
+  ],
   'the only app dies': [
     { disturbance: { type: 'kill-app', nodes: ['web-1'], forMs: provingOutageMs } },
   ],
