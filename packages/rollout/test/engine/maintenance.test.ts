@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
-import { minute } from './world/clock.js';
+import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 import { submitMaintenance } from './world/maintenance-client.js';
@@ -60,6 +60,38 @@ test.for(['running', 'failed', 'shut down'])(
     });
   },
 );
+
+test('a reconciliation waits for a dead server in maintenance that has a release', async () => {
+  const { clock, web, deploy, versions } = await runningCluster(2);
+  await deploy('2', { to: { zone: 'b' } });
+  await command('start', web[1]);
+  web[1].crash();
+  await clock.run(minute);
+  web[0].tags = { role: 'web', zone: 'b' };
+
+  await clock.run(2 * minute);
+
+  expect(versions()[0]).toBe('1');
+});
+
+test('a reconciliation does not wait for a dead server in maintenance that was last seen empty', async () => {
+  const { world, clock, web, deploy, versions } = await runningCluster(2);
+  await deploy('2', { to: { zone: 'b' } });
+  await command('start', web[1]);
+  web[1].recreate(second);
+  web[1].refusal = 'not yet';
+  await clock.run(minute);
+  world.network.drops = ({ plugin }) => plugin === 'inventory';
+  web[1].refusal = undefined;
+  await clock.run(5 * minute);
+  expect(versions()).toEqual(['1', '2']);
+  web[1].crash();
+  world.network.drops = () => false;
+  await clock.run(minute);
+  web[0].tags = { role: 'web', zone: 'b' };
+
+  await world.until(() => versions()[0] === '2', minute);
+});
 
 test('a deploy changes nodes in maintenance if it has no other targets', async () => {
   const { web, deploy, versions } = await runningCluster(2);

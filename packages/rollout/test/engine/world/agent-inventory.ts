@@ -63,6 +63,17 @@ export class AgentInventory {
     return this.#inventory?.nodes().some((each) => each.node === node) ?? false;
   }
 
+  /**
+   * Whether `tserf status` lists `service` on `node`, and it has a release there. The state in the
+   * status doesn't tell, because `maintenance` takes precedence over `empty`.
+   */
+  listsRelease(service: string, node: string): boolean {
+    const summary = this.status().services.find(({ name }) => name === service);
+    if (!summary?.nodes.some((each) => each.node === node)) return false;
+    const entry = inventoryNodes(this.#facts()).find(({ name }) => name === node);
+    return entry?.services.find(({ name }) => name === service)?.condition !== 'empty';
+  }
+
   async read({ syncWith = [] }: InventoryOptions = {}): Promise<InventoryNode[]> {
     await (await this.opened).replicator.syncNow(syncWith);
     return inventoryNodes(this.#facts());

@@ -320,15 +320,12 @@ export class Monitor {
 
   /**
    * Whether a server counts toward availability. An unreachable server counts if `tserf status` on
-   * `node` lists it.
+   * `node` lists it, and `node` knows that it has a release.
    */
   #isKnownServer({ name, machine, installed }: Service, node: Machine): boolean {
     if (installed.deploy === undefined) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
-    const listed = node.agent?.inventory.status().services.find((each) => each.name === name);
-    return (
-      listed?.nodes.some((each) => each.node === machine.name && each.state !== 'empty') ?? false
-    );
+    return node.agent?.inventory.listsRelease(name, machine.name) ?? false;
   }
 
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
