@@ -92,8 +92,16 @@ test("has the app's volumes", async () => {
 }, 120_000);
 
 test('loses no output if the command exits while the reader is stalled', async () => {
-  const location = { runtime: 'container', image };
-  const settings = { version: '1', location, shared: [] } as unknown as Settings;
+  const settings: Settings = {
+    version: '1',
+    content: {},
+    location: { runtime: 'container', image },
+    stop_timeout: 10_000,
+    shared: [],
+    writable: [],
+    env: {},
+    secrets: {},
+  };
   const receive = async (size: number) => {
     let received = 0;
     let caughtUp: Promise<void> | undefined;
