@@ -1,6 +1,6 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { type Suite, suites } from './tools/suites.mjs';
+import { type Suite, suites } from './tools/test/suites.mjs';
 import { fromSource, tags } from './vitest.shared.ts';
 
 /**
@@ -51,7 +51,7 @@ function projectOf({ name, lane, include, env = {} }: Suite): TestProjectInlineC
       include: [...(include ?? [`${name}/**/*.test.ts`])],
       env,
       tags,
-      globalSetup: './test/harness/global-setup.ts',
+      globalSetup: './tools/test/global-setup.ts',
       // Generous because the machine is under load. These timeouts only catch hung tests.
       testTimeout: 600_000,
       hookTimeout: 600_000,

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
-import { engineProgramModule } from './tools/engine-program.mjs';
-import { testTempDir } from './tools/setup.mjs';
-import { isNightly, skipsSlowTests } from './tools/suites.mjs';
+import { engineProgramModule } from './tools/build/engine-program.mjs';
+import { testTempDir } from './tools/build/setup.mjs';
+import { isNightly, skipsSlowTests } from './tools/test/suites.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
@@ -46,7 +46,7 @@ export const fromSource = {
     // Reuse workers across files. Starting one per file takes four times as long as the tests
     // themselves.
     isolate: false,
-    setupFiles: [new URL('./tools/fresh-modules.ts', import.meta.url).pathname],
+    setupFiles: [new URL('./tools/test/fresh-modules.ts', import.meta.url).pathname],
     // Many tests wait for timers or processes, so keeping all cores busy takes extra workers.
     maxWorkers: availableParallelism() + 2,
     // Generous because test machines are often under load. These timeouts only catch hung tests.
@@ -54,6 +54,6 @@ export const fromSource = {
     hookTimeout: 180_000,
     expect: { poll: { timeout: 30_000 } },
     // Workers started by the code under test run outside Vite, and inherit this flag.
-    execArgv: ['--import', new URL('./tools/ts-in-workers.mjs', import.meta.url).href],
+    execArgv: ['--import', new URL('./tools/run/ts-in-workers.mjs', import.meta.url).href],
   },
 };

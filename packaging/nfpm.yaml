@@ -1,4 +1,4 @@
-# Defines the .deb and .rpm. tools/package.mjs runs nfpm in a copy of this directory, with the application in tserf/.
+# Defines the .deb and .rpm. tools/release/package.mjs runs nfpm in a copy of this directory, with the application in tserf/.
 name: tserf
 version: ${VERSION}
 arch: ${ARCH}

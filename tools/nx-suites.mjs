@@ -1,6 +1,6 @@
 // An Nx plugin that creates a project with an `e2e` target for each end-to-end suite, as in `npx nx
 // e2e docker`.
-import { suites } from './suites.mjs';
+import { suites } from './test/suites.mjs';
 
 /**
  * Builds a suite's project. A suite that reruns other suites' files has no directory, so it needs a
@@ -12,7 +12,7 @@ function projectOf({ name, include }) {
     implicitDependencies: ['directory:packages/*'],
     targets: {
       e2e: {
-        command: `node tools/test.mjs ${name}`,
+        command: `node tools/test/main.mjs ${name}`,
         // Nx has already built the packages.
         options: { env: { TSERF_IS_BUILT: 'yes' } },
         dependsOn: ['^build'],
@@ -32,6 +32,6 @@ function projectOf({ name, include }) {
 }
 
 export const createNodes = [
-  'tools/suites.mjs',
+  'tools/test/suites.mjs',
   ([file]) => [[file, { projects: Object.fromEntries(suites.map(projectOf)) }]],
 ];

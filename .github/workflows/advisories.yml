@@ -23,7 +23,7 @@ jobs:
       - name: The bundled Node.js
         if: ${{ !cancelled() }}
         run: |
-          pinned=v$(node --input-type=module --eval 'console.log((await import("./tools/bundled-node.mjs")).nodeVersion)')
+          pinned=v$(node --input-type=module --eval 'console.log((await import("./tools/release/bundled-node.mjs")).nodeVersion)')
           curl --fail --silent --show-error --retry 3 --output releases.json https://nodejs.org/dist/index.json
           fixes=$(jq --raw-output --arg pinned "$pinned" '
             def parts: ltrimstr("v") | split(".") | map(tonumber);

@@ -1,4 +1,4 @@
-# Runs the tests that are too slow for every change, with one job for each step of tools/nightly.mjs.
+# Runs the tests that are too slow for every change, with one job for each step of tools/test/scheduled.mjs.
 # Also called by the release workflow.
 name: Nightly
 on:

@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Converter, TSConfigReader } from 'typedoc';
-import { entryPoints } from '../../tools/entry-points.mjs';
+import { entryPoints } from '../../tools/build/entry-points.mjs';
 
 /** The import specifier of each declaration file. */
 const specifiers = new Map(

@@ -2,7 +2,7 @@
 // text.
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { engineProgramModule } from '../../tools/engine-program.mjs';
+import { engineProgramModule } from '../../tools/build/engine-program.mjs';
 
 const pathOf = (file) => fileURLToPath(new URL(`./dist/engine/thread/${file}`, import.meta.url));
 

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { Fault, FaultyAws } from '../harness/aws-faults.ts';
-import { EmulatedAws } from '../harness/emulated-aws.ts';
+import type { Fault, FaultyAws } from './aws-faults.ts';
+import { EmulatedAws } from './emulated-aws.ts';
 import type { Finished } from '../harness/processes.ts';
 
 let emulator: EmulatedAws;

@@ -3,8 +3,8 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
-import type { FaultyAws } from '../harness/aws-faults.ts';
-import { EmulatedAws } from '../harness/emulated-aws.ts';
+import type { FaultyAws } from './aws-faults.ts';
+import { EmulatedAws } from './emulated-aws.ts';
 import { type Finished, killAll, Running } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { Agent, recentOutput, tserf } from '../harness/agents.ts';
-import { EmulatedAws } from '../harness/emulated-aws.ts';
+import { EmulatedAws } from './emulated-aws.ts';
 import { eventually } from '../harness/eventually.ts';
-import { LoopbackInstances } from '../harness/loopback-instances.ts';
+import { LoopbackInstances } from './loopback-instances.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, run } from '../harness/processes.ts';
 

@@ -2,9 +2,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { FaultyAws } from '../harness/aws-faults.ts';
-import { EmulatedAws } from '../harness/emulated-aws.ts';
-import type { Moto } from '../harness/moto.ts';
+import type { FaultyAws } from './aws-faults.ts';
+import { EmulatedAws } from './emulated-aws.ts';
+import type { Moto } from './moto.ts';
 import { type Finished, run } from '../harness/processes.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-aws-network-'));

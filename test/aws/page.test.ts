@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'vitest';
-import { motoPath } from '../../tools/components.mjs';
-import { awsEnvironment, motoSettings } from '../harness/moto.ts';
+import { motoPath } from '../../tools/test/components.mjs';
+import { awsEnvironment, motoSettings } from './moto.ts';
 import { play } from '../harness/page-player.ts';
 
 const url = 'http://127.0.0.1:5555';
@@ -38,7 +38,7 @@ test('docs/guides/aws.md works as printed', async () => {
         'ssh lab-002': 'nobody is behind the addresses; tested in test/aws/instances.test.ts',
         '7946  alive': 'its output',
         'pip install': 'done by the test',
-        'npm pack': 'needs a clone; tested in test/user-data/user-data.test.ts',
+        'npm pack': 'needs a clone; tested in test/aws/user-data.test.ts',
       },
     },
     mkdtempSync(join(dir, 'reader-')),

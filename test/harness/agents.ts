@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { serfBinaries } from '../../tools/components.mjs';
+import { serfBinaries } from '../../tools/test/components.mjs';
 import { runInProcess } from './in-process.ts';
 import { freePort } from './ports.ts';
 import { type Finished, Running, run } from './processes.ts';

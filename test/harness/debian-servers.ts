@@ -22,7 +22,7 @@ export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
 export async function buildRelease(packages: string): Promise<void> {
   const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN'] ?? process.pid}.stamp`);
   if (existsSync(stamp)) return;
-  const made = await run(process.execPath, ['tools/package.mjs', packages]);
+  const made = await run(process.execPath, ['tools/release/package.mjs', packages]);
   expect(made.code, made.stdout + made.stderr).toBe(0);
   writeFileSync(join(dist, 'test-key.pem'), signRelease(dist));
   writeFileSync(stamp, '');

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { CommandLine } from './agents.ts';
 import type { Running } from './processes.ts';
 
-const lister = new URL('../system/fixtures/list-modules.mjs', import.meta.url);
+const lister = new URL('./fixtures/list-modules.mjs', import.meta.url);
 
 /** Wraps a command line so that `loadedModules` can inspect its processes. */
 export function listingModules(line: CommandLine): CommandLine {

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { composePath, kubernetesDir } from '../../tools/components.mjs';
+import { composePath, kubernetesDir } from '../../tools/test/components.mjs';
 import { buildNodeImage } from './docker-images.ts';
 import { root } from './pages.ts';
 import { pipedShell, Running, run } from './processes.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { root } from '../../tools/setup.mjs';
+import { root } from '../../tools/build/setup.mjs';
 import { run } from './processes.ts';
 
 export interface Published {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Machine, Site } from '../../test/debian/site.ts';
+import { type Machine, Site } from '../../test/harness/debian-site.ts';
 import { buildRelease, install } from '../../test/harness/debian-servers.ts';
 import { buildGuideImage } from '../../test/harness/docker-images.ts';
 import { eventually } from '../../test/harness/eventually.ts';

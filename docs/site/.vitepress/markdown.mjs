@@ -1,7 +1,7 @@
 // markdown-it plugins that let pages written for GitHub work on the site.
 import { existsSync } from 'node:fs';
 import { join, posix, relative, sep } from 'node:path';
-import { root } from '../../../tools/setup.mjs';
+import { root } from '../../../tools/build/setup.mjs';
 import { routes } from './pages.mjs';
 
 /**

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../../../tools/setup.mjs';
+import { root } from '../../../tools/build/setup.mjs';
 
 /** Where a file of the repository appears on the site. The first match wins. */
 const rules = [

@@ -1,7 +1,7 @@
 // The README.md of each part is both its table of contents on GitHub and the source of its sidebar.
 import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { root } from '../../../tools/setup.mjs';
+import { root } from '../../../tools/build/setup.mjs';
 import { apiPages, routes } from './pages.mjs';
 
 const read = (file) => readFileSync(join(root, file), 'utf8');

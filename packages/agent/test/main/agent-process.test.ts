@@ -9,7 +9,7 @@ import { eventually, local } from '../running.js';
 
 // There are only a few tests here, because each starts a process that compiles from source.
 
-const loader = fileURLToPath(new URL('../../../../tools/ts-in-workers.mjs', import.meta.url));
+const loader = fileURLToPath(new URL('../../../../tools/run/ts-in-workers.mjs', import.meta.url));
 const program = fileURLToPath(new URL('../fixtures/agent-process.ts', import.meta.url));
 
 class AgentProcess {

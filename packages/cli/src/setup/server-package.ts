@@ -36,7 +36,7 @@ function givenPackage(kind: string, given: string): string {
 async function packageOfClone(kind: string, { io, cliDir }: CommandEnvironment) {
   if (cliDir === undefined) return undefined;
   const clone = join(cliDir, '../..');
-  const builder = join(clone, 'tools/package.mjs');
+  const builder = join(clone, 'tools/release/package.mjs');
   if (join(clone, 'packages/cli') !== cliDir || !existsSync(builder)) return undefined;
 
   const name = `tserf-${kind}`;

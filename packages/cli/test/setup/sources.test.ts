@@ -46,7 +46,7 @@ test.each([
 test("a clone's package is used until the code is newer", async () => {
   const clone = directory({
     'packages/cli/dist/main.js': '',
-    'tools/package.mjs': 'console.error("no nfpm"); process.exit(1)',
+    'tools/release/package.mjs': 'console.error("no nfpm"); process.exit(1)',
     'dist/tserf-x64.deb': '',
     'dist/SHA256SUMS': '',
   });

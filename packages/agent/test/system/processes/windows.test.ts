@@ -1,4 +1,4 @@
-// Tests the rules for cmd.exe on any platform. The tests in test/windows actually run the commands.
+// Tests the rules for cmd.exe on any platform. The tests in test/platforms actually run the commands.
 import { join } from 'node:path';
 import { QueryEvent, UserEvent } from '@tserf/core';
 import { describe, expect, test } from 'vitest';

@@ -1,0 +1,4 @@
+// @module-tag nightly
+import { testScripts } from './test-scripts.ts';
+
+testScripts('one-server');

@@ -1,0 +1,112 @@
+// @module-tag nightly
+import { describe, expect, test } from 'vitest';
+import { docker } from '../../harness/docker.ts';
+import { eventually } from '../../harness/eventually.ts';
+import { shop, soon, useAppServer } from './app-server.ts';
+
+const { sh, deploy, pidOf, container } = useAppServer();
+
+const current = `${shop}/control/current`;
+const idle = 'exec sleep infinity';
+
+describe('writable, assets and shared', () => {
+  const definition = {
+    build: `mkdir -p .next/static public/assets
+      for dir in .next/static public/assets; do
+        echo $DEPLOY_VERSION | tee $dir/app-$DEPLOY_VERSION.js $dir/manifest.json
+      done
+      touch public/assets/.sprockets-manifest-$DEPLOY_VERSION.json ~/download
+      echo 'require("dependency")' > .next/page.js`,
+    run: `/usr/lib/tserf/node .next/page.js
+      echo $DEPLOY_VERSION | tee -a .next/page.html bootstrap/cache/starts storage/app/starts
+      cat bootstrap/cache/../app.php bootstrap/cache/../../storage/app/seed
+      if touch bootstrap/new; then exit 1; fi
+      ${idle}`,
+    writable: ['.next', 'bootstrap/cache', 'storage'],
+    assets: ['.next/static', 'public/assets'],
+    shared: ['storage/app'],
+  };
+  const files = {
+    'node_modules/dependency/index.js': '',
+    'bootstrap/app.php': '',
+    'storage/app/seed': '',
+  };
+
+  test("assets stay for one more release, and the new release's files win", async () => {
+    for (let count = 0; count < 3; count += 1) await deploy(definition, files);
+
+    for (const dir of definition.assets) {
+      expect(await sh(`ls ${current}/${dir}/`)).toBe('app-2.js\napp-3.js\nmanifest.json');
+      expect(await sh(`cat ${current}/${dir}/manifest.json`)).toBe('3');
+    }
+    expect(await sh(`cd ${current}/public/assets; ls .sprockets*`)).toBe(
+      '.sprockets-manifest-3.json',
+    );
+  });
+
+  test('a rollback returns to the writable directories of its release, and keeps the data', async () => {
+    await sh('tserf deploy rollback shop 2; tserf deploy status -verify shop');
+
+    expect(await sh(`cat ${current}/bootstrap/cache/starts`)).toBe('2\n2');
+    expect(await sh(`cat ${current}/storage/app/starts`)).toBe('1\n2\n3\n2');
+  });
+
+  test("the build's cache is apart from the data", async () => {
+    expect(await sh(`ls -A ${shop}/cache`)).toBe('download');
+    expect(await sh(`ls -A ${shop}/shared`)).toBe('storage');
+  });
+
+  test('a lost writable directory is reported and rebuilt', async () => {
+    await sh(`rm -r ${shop}/writable/2`);
+
+    await expect(sh('tserf deploy status -verify shop')).rejects.toThrow('.next/ is missing');
+    await sh('tserf deploy shop 2; tserf deploy status -verify shop');
+
+    expect(await sh(`ls ${shop}/writable`)).toBe('1\n2\n3');
+  });
+
+  test('a link cannot make another release writable', async () => {
+    const hostile = { run: idle, build: 'ln -s ../2 tmp', writable: ['tmp'] };
+
+    await expect(deploy(hostile)).rejects.toThrow('cannot make tmp writable');
+  });
+});
+
+test('a repair that fails leaves the damaged release in place', async () => {
+  const version = await deploy({ run: idle, build: 'mkdir ~/once' }, { file: 'intact' });
+  await sh(`echo damaged > ${current}/file`);
+
+  await expect(sh(`tserf deploy shop ${version}`)).rejects.toThrow('File exists');
+
+  expect(await sh(`cat ${current}/file`)).toBe('damaged');
+});
+
+test('the running app can reach a build neither through /proc nor through its cache', async () => {
+  await deploy({
+    run: `until [ -s ~/pid ]; do sleep 0.1; done
+      touch /proc/$(cat ~/pid)/cwd/planted ${shop}/cache/planted || true
+      touch ~/tried; ${idle}`,
+  });
+
+  await deploy({
+    run: idle,
+    build: 'echo $$ > ../../shared/pid; until [ -e ../../shared/tried ]; do sleep 0.1; done',
+  });
+
+  expect(await sh(`find ${shop} -name planted`)).toBe('');
+});
+
+test('a build that runs out of memory is killed instead of the larger app', async () => {
+  const hold = (mib: number) =>
+    `python3 -c 'import time; data = b"x" * (${mib} << 20); print("holding", flush=True); time.sleep(600)'`;
+  await deploy({ run: `exec ${hold(600)}` });
+  await eventually(() => sh('journalctl -u tserf-app-run-web@shop | grep holding'), soon);
+  const pid = await pidOf('web');
+  docker('update', '--memory=1100m', '--memory-swap=1100m', container());
+
+  await expect(deploy({ run: idle, build: `echo nice $(nice); ${hold(550)}` })).rejects.toThrow(
+    /\(out of memory\).*nice 10/s,
+  );
+
+  expect(await pidOf('web')).toBe(pid);
+});

@@ -1,0 +1,190 @@
+// See docs/plugins/caddy.md. The tests of each Caddy build on each other.
+
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Cluster } from '@tserf/core';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { caddyPaths } from '../../tools/test/components.mjs';
+import { Agent, call, recentOutput, tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
+import { freePort } from '../harness/ports.ts';
+import { killAll } from '../harness/processes.ts';
+import { Caddy } from '../harness/caddy.ts';
+
+const nightly = { tags: ['nightly'] };
+
+describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
+  const nightlyIfNewest = id === 'newest' ? nightly : {};
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-caddy-'));
+  const config = join(dir, 'agent.json');
+  const caddy = new Caddy(dir, executable);
+  const servers = new Map<string, Server>();
+  const members: Cluster[] = [];
+  const sites = {
+    'shop.localhost': { service: 'shop', directives: 'respond /robots.txt "no robots"' },
+    'chat.localhost': { service: 'chat', proxy_directives: 'lb_policy ip_hash' },
+  };
+  let agent: Agent;
+  let chatPort: number;
+
+  const run = async (...args: string[]) =>
+    (await call(tserf, ...args, `-rpc-addr=${agent.rpc}`)).stdout;
+  const publish = (port: number) => run('tags', `-set=ports=shop:${port},chat:${chatPort}`);
+  const shop = () => caddy.post('shop.localhost');
+  const until = <T>(check: () => T | Promise<T>) =>
+    eventually(check, { withinMs: 40_000, everyMs: 100 }).catch((error) => {
+      throw new Error(`${error}\n${recentOutput([agent])}`);
+    });
+  const untilStatus = (pattern: RegExp) =>
+    until(async () => expect(await run('status')).toMatch(pattern));
+
+  /** Starts an app that answers with its name, and echoes on upgraded connections. */
+  async function serve(name: string, host = '127.0.0.1'): Promise<number> {
+    const server = createServer((request, response) => {
+      response.statusCode = { broken: 500, refusing: 400 }[name] ?? 200;
+      request.resume().on('end', () => response.end(name));
+    }).on('upgrade', (_request, socket) => {
+      socket.write('HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+      socket.on('error', () => socket.destroy()).pipe(socket);
+    });
+    servers.set(name, server);
+    await once(server.listen(0, host), 'listening');
+    return (server.address() as AddressInfo).port;
+  }
+
+  async function addServer(node: string, host: string): Promise<Cluster> {
+    const tags = { ports: `shop:${await serve(node, host)}` };
+    const member = await Cluster.start({ node, bind: `${host}:0`, join: [agent.gossip], tags });
+    members.push(member);
+    return member;
+  }
+
+  function configure(all: object): void {
+    const uptime = { use: '@tserf/handlers/uptime', with: { checks: { shop: 'true' } } };
+    const handlers = [caddy.plugin(all), uptime];
+    const state = { data_dir: join(dir, 'data'), tags_file: join(dir, 'tags') };
+    writeFileSync(config, JSON.stringify({ ...state, handlers }));
+  }
+
+  async function startAgent(): Promise<void> {
+    // This node's apps don't listen on its address.
+    const settings = { node: 'web-1', host: '127.0.0.2', flags: [`-config-file=${config}`] };
+    agent = await Agent.start(tserf, settings);
+  }
+
+  /** Expects no failed request, and that a WebSocket to the other app stays open. */
+  async function undisturbed(scenario: () => Promise<void>): Promise<void> {
+    const headers = { connection: 'Upgrade', upgrade: 'websocket' };
+    const upgrade = await once(caddy.request('chat.localhost', { headers }).end(), 'upgrade');
+    const socket: Socket = upgrade[1];
+    const done = new AbortController();
+    const visitors = [1, 2, 3].map(async () => {
+      while (!done.signal.aborted) await Promise.all([shop(), sleep(30)]);
+    });
+    await Promise.all([scenario().finally(() => done.abort()), ...visitors]);
+    socket.write('hello');
+    await until(() => expect(String(socket.read())).toBe('hello'));
+    socket.destroy();
+  }
+
+  function untilServedBy(...names: string[]): Promise<void> {
+    return until(async () => {
+      const seen = new Set<string>();
+      for (let count = 0; count < 6 * names.length; count += 1) seen.add(await shop());
+      expect(seen).toEqual(new Set(names));
+    });
+  }
+
+  beforeAll(async () => {
+    await caddy.start();
+    configure(sites);
+    await startAgent();
+    chatPort = await serve('chat');
+    await publish(await serve('v1'));
+    await untilServedBy('v1');
+    await until(() => caddy.post('chat.localhost'));
+  });
+
+  afterAll(async () => {
+    await Promise.all(members.map((member) => member.shutdown()));
+    await killAll();
+    for (const server of servers.values()) server.close();
+    rmSync(dir, { recursive: true, force: true });
+  });
+
+  test("serves a site with its directives, beside the user's own, and shows it in the status", async () => {
+    expect(await caddy.post('shop.localhost', '/robots.txt')).toBe('no robots');
+    expect(await caddy.post('own.localhost')).toBe('my own site');
+    await untilStatus(/https:\/\/shop.localhost:\d+ +shop +up on web-1 +browsers may not trust/);
+  });
+
+  test('follows an app to other ports', () =>
+    undisturbed(async () => {
+      for (const version of [2, 3, 4]) {
+        await publish(await serve(`v${version}`));
+        await untilServedBy(`v${version}`);
+      }
+    }));
+
+  test(
+    'serves while the agent is stopped, and is not reloaded when it starts',
+    nightlyIfNewest,
+    () =>
+      undisturbed(async () => {
+        await agent.kill();
+        await untilServedBy('v4');
+        await startAgent();
+        await publish(await serve('v5'));
+        await untilServedBy('v5');
+        expect(agent.process.stdout).not.toContain('reloaded Caddy');
+      }),
+  );
+
+  test('grows to three servers, and drains them', nightlyIfNewest, () =>
+    undisturbed(async () => {
+      const second = await addServer('web-2', '127.0.0.3');
+      const third = await addServer('web-3', '127.0.0.4');
+      await untilServedBy('v5', 'web-2', 'web-3');
+      await second.updateTags({ set: { drain: 'shop' } });
+      await untilServedBy('v5', 'web-3');
+      await third.updateTags({ set: { drain: 'shop' } });
+      await untilServedBy('v5');
+    }),
+  );
+
+  test('says when a site answers with errors', nightly, async () => {
+    await publish(await serve('broken'));
+    await untilStatus(/shop needs attention[\s\S]*shop.localhost:\d+ is down on web-1: status 500/);
+    await publish(await serve('refusing'));
+    await untilStatus(/up on web-1 +\/ has status 400/);
+    await publish(await serve('v6'));
+    await untilServedBy('v6');
+    await untilStatus(/shop +up on web-1/);
+  });
+
+  test('says when a site has no certificate', nightly, async () => {
+    const directives = `tls {\nissuer acme https://127.0.0.1:${await freePort()}/\n}`;
+    configure({ ...sites, 'new.localhost': { service: 'shop', directives } });
+    await run('reload');
+    await untilStatus(/new.localhost:\d+ is down on web-1: Caddy has no certificate/);
+  });
+
+  test('keeps its sites after an invalid directive, also through a restart', nightly, async () => {
+    configure({ ...sites, 'new.localhost': { service: 'shop', directives: 'nonsense' } });
+    await run('reload');
+    await agent.process.printed(/unrecognized directive: nonsense/);
+    await publish(await serve('v7'));
+    await untilServedBy('v7');
+
+    await caddy.kill();
+    await untilStatus(/shop is down[\s\S]*Caddy does not answer/);
+    await agent.leave();
+    await caddy.start();
+    await untilServedBy('v7');
+  });
+});

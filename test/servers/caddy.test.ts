@@ -1,0 +1,145 @@
+// @module-tag nightly
+// Debian's Caddy under systemd. See docs/plugins/caddy.md. The tests build on each other.
+
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildRelease, install, powerOn } from '../harness/debian-servers.ts';
+import { docker } from '../harness/docker.ts';
+import { eventually } from '../harness/eventually.ts';
+import { blocksOf } from '../harness/pages.ts';
+import { soon } from '../apps/systemd/app-server.ts';
+import { Site } from '../harness/debian-site.ts';
+
+/** Caddy uses its own CA for this name. */
+const domain = 'shop.localhost';
+const ca = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
+const visit = `curl -fsS --cacert ${ca} -d order https://${domain}/`;
+
+let site: Site;
+const sh = (commands: string) => site.run('web-1', commands);
+const until = (commands: string, expected: string | RegExp) =>
+  eventually(async () => expect(await sh(commands)).toMatch(expected), { ...soon, everyMs: 1_000 });
+
+/** The app listens only on loopback, and refuses requests that are not for its site. */
+function deploy(version: string, status = 200): Promise<string> {
+  return sh(`mkdir -p release
+    echo '{ run: /usr/lib/tserf/node app.js, health: /up, healthy_for: 1s, health_timeout: 15s }' > release/tserf.yaml
+    echo "require('http').createServer(({ headers }, page) => {
+      const isForSite = headers.host === '${domain}' && headers['x-forwarded-proto'] === 'https';
+      page.writeHead(isForSite ? ${status} : 400).end('release ${version}');
+    }).listen(process.env.PORT, '127.0.0.1')" > release/app.js
+    tserf deploy shop ${version} ./release`);
+}
+
+beforeAll(async () => {
+  await buildRelease(`${process.arch}.deb`);
+  site = new Site();
+  site.replacements.set('shop.example.com', domain);
+  await site.add('web-1');
+  const printed = blocksOf('docs/plugins/caddy.md').find(({ language }) => language === 'yaml');
+  await sh(`${install}
+    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+    tserf init -trust-domain test -bind ${site.address('web-1')}
+    cat > /etc/tserf/apps.yaml <<'END'\n${printed?.text}\nEND
+    systemctl restart tserf`);
+}, 900_000);
+afterAll(() => site.remove());
+
+test('the first deploy is served over HTTPS once Caddy is installed', async () => {
+  await until('tserf status || true', 'apt install caddy');
+  await sh('apt-get install -y caddy');
+  await until(`${visit} || true`, '503');
+
+  await deploy('1');
+
+  expect(await sh(visit)).toBe('release 1');
+  await until('tserf status', /https:\/\/shop.localhost +shop +up on web-1/);
+  expect(await sh('tserf deploy status shop')).not.toContain('pending');
+  expect(await sh(`curl -sI http://${domain}/`)).toContain(`Location: https://${domain}/`);
+});
+
+test('no request fails during a deploy, a broken release and a restart of the agent', async () => {
+  const visits = sh(`until [ -e stop ]; do ${visit} || true; echo; sleep 0.05; done | sort -u`);
+  try {
+    await deploy('2');
+    await expect(deploy('3', 500)).rejects.toThrow('status 500');
+    await sh('systemctl restart tserf');
+    await until('tserf status', 'up on web-1');
+  } finally {
+    await sh('touch stop');
+  }
+
+  expect(await visits).toBe('release 1\nrelease 2');
+});
+
+test("an app can reach neither the admin endpoint nor the plugin's files", async () => {
+  const admin = "curl -fsS -H 'Host;' --unix-socket /run/tserf-caddy/admin.sock http://x/config/";
+  const asApp = (command: string) => sh(`runuser -u tserf-app-shop -- ${command}`);
+
+  expect(await sh(admin)).toContain(domain);
+  await expect(asApp(admin)).rejects.toThrow('exit code 7');
+  await expect(asApp('curl localhost:2019')).rejects.toThrow('exit code 7');
+  await expect(asApp('ls /var/lib/tserf-caddy')).rejects.toThrow('Permission denied');
+});
+
+test('another app that takes the port of a stopped one loses its visitors', async () => {
+  const port = await sh('ls /var/lib/tserf-caddy/pool-shop/1 | cut -d: -f2');
+  const unit = await sh('basename /etc/systemd/system/tserf-app-run-web*@shop.service');
+  await sh(`useradd --system tserf-app-blog
+    systemctl stop ${unit}
+    systemd-run --unit=intruder --uid=tserf-app-blog /usr/lib/tserf/node \\
+      -e "http.createServer((_, page) => page.end('stolen')).listen(${port})"`);
+  try {
+    await until(`curl -sS 127.0.0.1:${port}; ${visit} || true`, /^stolen.*503/);
+    await until('tserf status || true', 'no node serves shop');
+  } finally {
+    await sh(`systemctl stop intruder; systemctl start ${unit}`);
+  }
+
+  await until(visit, 'release 2');
+  await until('tserf status', 'up on web-1');
+});
+
+test("Caddy's reason for refusing a site is shown", async () => {
+  await sh(`sed -i.good 's/: shop }/: { service: shop, directives: nonsense } }/' /etc/tserf/apps.yaml
+    tserf reload`);
+  await until('tserf status || true', 'unrecognized directive: nonsense');
+  await sh('mv /etc/tserf/apps.yaml.good /etc/tserf/apps.yaml; tserf reload');
+  await until('tserf status', 'up on web-1');
+});
+
+test("the site and the user's Caddyfile survive a reload, a restart and a reboot, without the agent", async () => {
+  const both = `curl -fsS localhost; ${visit}`;
+  expect(await sh('dpkg --verify caddy')).not.toContain('Caddyfile');
+  await sh(`systemctl disable --now tserf
+    printf ':80 {\\nrespond "mine, "\\n}\\n' > /etc/caddy/Caddyfile`);
+
+  for (const verb of ['reload', 'restart']) {
+    await sh(`systemctl ${verb} caddy; sync`);
+    await until(both, 'mine, release 2');
+  }
+  docker('kill', site.container('web-1'));
+  await powerOn(site.container('web-1'));
+  await until(both, 'mine, release 2');
+});
+
+test('the agent takes over a Caddy with its own admin option only if root has listed it', async () => {
+  const request = 'net.connect("/run/tserf-control.sock").end("caddy add").pipe(process.stdout)';
+  const ask = () => sh(`runuser -u tserf -- /usr/lib/tserf/node --eval '${request}'`);
+  const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
+  await sh(`systemctl start tserf-control.socket
+    mv ${dropIn} drop-in; printf '{\\n\\tadmin off\\n}\\n' > /etc/caddy/closed`);
+  try {
+    expect(await ask()).toContain('caddy is not listed in /etc/tserf-control/units');
+
+    await sh('echo caddy >> /etc/tserf-control/units');
+    expect(await ask()).toBe('exit 0');
+  } finally {
+    await sh(`mv drop-in ${dropIn}; rm /etc/caddy/closed`);
+  }
+});
+
+test('Caddy works as before once tserf is removed', async () => {
+  await sh('apt-get remove -y tserf; systemctl reload caddy');
+
+  expect(await sh(`curl -fsS http://${domain}/`)).toBe('mine,');
+});

@@ -1,0 +1,88 @@
+// The Vitest reporter for `npm test`. Prints failures immediately and the duration of each file,
+// and sends the counts to tools/test/main.mjs, which sums them across Vitest processes.
+import { relative } from 'node:path';
+import { root } from '../build/setup.mjs';
+import { isNightly, skipsSlowTests } from './suites.mjs';
+
+/** Tests slower than this are listed under their file. */
+const slowTestMs = 20_000;
+
+/**
+ * @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }}
+ *   Counts
+ */
+
+/** @implements {import('vitest/node').Reporter} */
+export default class TestReporter {
+  #logger;
+
+  onInit(vitest) {
+    this.#logger = vitest.logger;
+  }
+
+  onUserConsoleLog({ content }) {
+    console.log(content.trimEnd());
+  }
+
+  onTestCaseResult(test) {
+    const { state, errors } = test.result();
+    if (state === 'failed') this.#fail(`${titleOf(test.module)} > ${test.fullName}`, errors, test);
+  }
+
+  onTestModuleEnd(module) {
+    // Report errors from imports and from hooks such as `beforeAll`.
+    for (const group of [module, ...module.children.allSuites()]) {
+      if (group.errors().length === 0) continue;
+      const title = group === module ? titleOf(module) : `${titleOf(module)} > ${group.fullName}`;
+      this.#fail(title, group.errors(), group);
+    }
+
+    const passed = [...module.children.allTests('passed')];
+    const notRun = [...module.children.allTests('skipped')];
+    const reasons = notRun.map(whyNotRun);
+    const count = (reason) => reasons.filter((each) => each === reason).length;
+    const skipped = count('skipped');
+    send({ passed: passed.length, skipped, nightly: count('nightly'), slow: count('slow') });
+    const deferred = notRun.length - skipped;
+    if (deferred > 0 && deferred === [...module.children.allTests()].length) return;
+
+    const { duration, collectDuration } = module.diagnostic();
+    const counts = `${passed.length} passed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+    const mark = module.ok() ? '✓' : '✗';
+    console.log(`${mark} ${seconds(collectDuration + duration)}  ${titleOf(module)} (${counts})`);
+    for (const test of passed) {
+      const ms = test.diagnostic()?.duration ?? 0;
+      if (ms > slowTestMs) console.log(`  ${seconds(ms)}    ${test.fullName}`);
+    }
+  }
+
+  onTestRunEnd(_modules, unhandledErrors) {
+    for (const error of unhandledErrors) {
+      const file = error.VITEST_TEST_PATH ? relative(root, error.VITEST_TEST_PATH) : 'Vitest';
+      this.#fail(`${file}: unhandled error: ${error.message?.split('\n')[0]}`, [error]);
+    }
+  }
+
+  #fail(title, errors, { project } = {}) {
+    console.log(`\nFAILED  ${title}`);
+    for (const error of errors) this.#logger.printError(error, { project });
+    send({ failures: [title] });
+  }
+}
+
+function whyNotRun({ tags }) {
+  if (!isNightly && tags.includes('nightly')) return 'nightly';
+  return skipsSlowTests && tags.includes('slow') ? 'slow' : 'skipped';
+}
+
+function send(/** @type {Partial<Counts>} */ counts) {
+  process.send?.(counts);
+}
+
+function titleOf({ project, moduleId }) {
+  return `[${project.name}] ${relative(root, moduleId)}`;
+}
+
+function seconds(ms) {
+  return `${(ms / 1_000).toFixed(1).padStart(5)} s`;
+}
