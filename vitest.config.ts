@@ -1,7 +1,9 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { type Suite, suites } from './tools/test/suites.mjs';
+import { FileOrder } from './tools/test/file-order.ts';
+import { projectOf, testFiles } from './tools/test/test-files.mjs';
 import { fromSource, tags } from './vitest.shared.ts';
+
+const files = testFiles();
 
 /**
  * All packages share one project, because each project starts its own workers and recompiles and
@@ -9,31 +11,19 @@ import { fromSource, tags } from './vitest.shared.ts';
  */
 const unit = {
   ...fromSource,
-  test: { ...fromSource.test, name: 'unit', include: ['packages/*/test/**/*.test.ts'] },
+  test: { ...fromSource.test, name: 'unit', include: ['{packages/*/test,tools}/**/*.test.ts'] },
 };
-
-/** Vitest runs project groups sequentially. The unit tests are group 0. */
-const lanes = {
-  parallel: { sequence: { groupOrder: 1 }, maxWorkers: 4 },
-  serial: { sequence: { groupOrder: 2 }, maxWorkers: 1 },
-};
-
-/**
- * Starts the suites in their listed order instead of alphabetically, so that no long file starts
- * last.
- */
-class SuiteOrder extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const position = ({ project }: TestSpecification) =>
-      suites.findIndex(({ name }) => name === project.name);
-    return (await super.sort(files)).sort((a, b) => position(a) - position(b));
-  }
-}
 
 export default defineConfig({
   test: {
-    projects: [unit, ...suites.map(projectOf)],
-    sequence: { sequencer: SuiteOrder },
+    projects: [
+      unit,
+      // These files need so little CPU that `npm test` runs them beside the unit tests.
+      endToEnd('light', { groupOrder: 1, maxWorkers: 4 }),
+      endToEnd('parallel', { groupOrder: 2, maxWorkers: 4 }),
+      endToEnd('serial', { groupOrder: 3, maxWorkers: 1 }),
+    ],
+    sequence: { sequencer: FileOrder },
     coverage: {
       include: ['packages/*/src/**/*.{ts,tsx}'],
       reporter: ['text', 'html'],
@@ -42,19 +32,24 @@ export default defineConfig({
   },
 });
 
-function projectOf({ name, lane, include, env = {} }: Suite): TestProjectInlineConfiguration {
+function endToEnd(
+  name: ReturnType<typeof projectOf>,
+  { groupOrder, maxWorkers }: { groupOrder: number; maxWorkers: number },
+): TestProjectInlineConfiguration {
   return {
     test: {
-      ...lanes[lane],
       name,
-      dir: 'test',
-      include: [...(include ?? [`${name}/**/*.test.ts`])],
-      env,
+      include: files.filter((file) => projectOf(file) === name).map(({ path }) => path),
+      sequence: { groupOrder },
+      maxWorkers,
       tags,
       globalSetup: './tools/test/global-setup.ts',
+      setupFiles: './tools/test/check-needs.ts',
+      // Node.js loads the built packages much faster than Vite, which would transform them first.
+      server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
       // Generous because the machine is under load. These timeouts only catch hung tests.
-      testTimeout: 600_000,
-      hookTimeout: 600_000,
+      testTimeout: 900_000,
+      hookTimeout: 900_000,
     },
   };
 }

@@ -1,7 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { engineProgramModule } from './tools/build/engine-program.mjs';
 import { testTempDir } from './tools/build/setup.mjs';
-import { isNightly, skipsSlowTests } from './tools/test/suites.mjs';
+import { needs } from './tools/test/needs.mjs';
+import { isAfter, runs } from './tools/test/runs.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
@@ -9,18 +10,18 @@ process.env['TMPDIR'] = testTempDir();
 // A command that finds no agent must not fall back to the developer's real cluster.
 process.env['TSERF_CLUSTER_FILE'] = 'none';
 
-/**
- * `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. Tests tagged `slow`
- * are skipped only by `npm test` without arguments. `describe` takes the same option.
- */
+/** Set by `npm test`. The tests of later runs are skipped. */
+const lastRun = runs.find((run) => run === process.env['TSERF_TEST_RUN']) ?? 'ci';
+
+/** Everything that a test can declare. See docs/internals/testing.md. */
 export const tags = [
-  {
-    name: 'nightly',
-    description: 'Too slow for every change.',
-    skip: !isNightly,
-    timeout: 900_000,
-  },
-  { name: 'slow', description: 'Too slow for a plain `npm test`.', skip: skipsSlowTests },
+  ...runs.map((name) => ({
+    name,
+    ...(isAfter(name, lastRun) && { skip: true }),
+    ...(isAfter(name, 'ci') && { timeout: 900_000 }),
+  })),
+  { name: 'serial' },
+  ...Object.keys(needs).map((name) => ({ name: `needs/${name}` })),
 ];
 
 /**

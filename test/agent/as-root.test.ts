@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag needs/newest-node
+// @module-tag needs/root
 import { spawnSync } from 'node:child_process';
 import {
   chownSync,
@@ -14,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
-import { newestNodeIsMissing, newestNodePath } from '../../tools/test/components.mjs';
+import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { killAll } from '../harness/processes.ts';
@@ -24,7 +27,6 @@ const service = 54_321;
 const app = 54_322;
 
 /** Node.js 20 has neither a hook that sees every import nor a compile cache. */
-const hasNewestNode = newestNodeIsMissing() === undefined;
 
 let dir: string;
 /** Exists once any of the code in these tests has run. */
@@ -76,7 +78,7 @@ const commands = [
   ['agent', (file: string) => ['agent', `-config-file=${file}`, '-rpc-addr=127.0.0.1:0']],
 ] as const;
 
-describe.runIf(process.getuid?.() === 0)('as root', () => {
+describe('as root', () => {
   test.for(commands)("%s loads no code of any other user's", ([, args]) => {
     const planted = write('planted.mjs', code, app);
 
@@ -117,7 +119,7 @@ describe.runIf(process.getuid?.() === 0)('as root', () => {
     expect(run(['config', 'check', file])).toEqual(refusal(service, link));
   });
 
-  test.runIf(hasNewestNode)("root's plugin cannot import another user's code", () => {
+  test("root's plugin cannot import another user's code", () => {
     const planted = write('planted.mjs', code, app);
     const own = write('own.mjs', "export { default } from './planted.mjs';");
 
@@ -161,7 +163,7 @@ describe.runIf(process.getuid?.() === 0)('as root', () => {
     expect(existsSync(trace)).toBe(false);
   });
 
-  test.runIf(hasNewestNode)('no command uses a cache that others can reach', () => {
+  test('no command uses a cache that others can reach', () => {
     const home = join(dir, 'home');
     mkdirSync(join(home, 'cache'), { recursive: true });
     chownSync(home, app, app);

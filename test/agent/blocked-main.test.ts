@@ -1,3 +1,4 @@
+// @module-tag ci
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, describe } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { everyCommand } from '../harness/every-command.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { createSocket } from 'node:dgram';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/prometheus
 import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

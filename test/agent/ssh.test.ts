@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/sshd
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import {

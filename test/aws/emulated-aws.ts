@@ -1,9 +1,9 @@
 import { policyCommands, policyFor } from '@tserf/aws-tools';
 import { expect } from 'vitest';
-import { FaultyAws } from './aws-faults.ts';
 import { runInProcess } from '../harness/in-process.ts';
-import { type Moto, startMoto } from './moto.ts';
 import type { Finished } from '../harness/processes.ts';
+import { FaultyAws } from './aws-faults.ts';
+import { type Moto, startMoto } from './moto.ts';
 
 /** The AWS emulator, behind a fault-injecting proxy. */
 export class EmulatedAws {

@@ -1,7 +1,9 @@
+// @module-tag ci
+// @module-tag needs/moto
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { Finished } from '../harness/processes.ts';
 import type { Fault, FaultyAws } from './aws-faults.ts';
 import { EmulatedAws } from './emulated-aws.ts';
-import type { Finished } from '../harness/processes.ts';
 
 let emulator: EmulatedAws;
 let aws: FaultyAws;

@@ -1,12 +1,15 @@
+// @module-tag ci
+// @module-tag needs/moto
+// @module-tag needs/sshd
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
-import type { FaultyAws } from './aws-faults.ts';
-import { EmulatedAws } from './emulated-aws.ts';
 import { type Finished, killAll, Running } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
+import type { FaultyAws } from './aws-faults.ts';
+import { EmulatedAws } from './emulated-aws.ts';
 
 let emulator: EmulatedAws;
 let aws: FaultyAws;

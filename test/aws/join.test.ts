@@ -1,13 +1,15 @@
+// @module-tag ci
+// @module-tag needs/moto
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { Agent, recentOutput, tserf } from '../harness/agents.ts';
-import { EmulatedAws } from './emulated-aws.ts';
 import { eventually } from '../harness/eventually.ts';
-import { LoopbackInstances } from './loopback-instances.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, run } from '../harness/processes.ts';
+import { EmulatedAws } from './emulated-aws.ts';
+import { LoopbackInstances } from './loopback-instances.ts';
 
 const address = 'provider=aws tag_key=tserf:cluster tag_value=lab';
 

@@ -1,11 +1,13 @@
+// @module-tag ci
+// @module-tag needs/moto
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { type Finished, run } from '../harness/processes.ts';
 import type { FaultyAws } from './aws-faults.ts';
 import { EmulatedAws } from './emulated-aws.ts';
 import type { Moto } from './moto.ts';
-import { type Finished, run } from '../harness/processes.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-aws-network-'));
 let emulator: EmulatedAws;

@@ -1,10 +1,13 @@
+// @module-tag ci
+// @module-tag needs/moto
+// @module-tag needs/namespaces
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'vitest';
 import { motoPath } from '../../tools/test/components.mjs';
-import { awsEnvironment, motoSettings } from './moto.ts';
 import { play } from '../harness/page-player.ts';
+import { awsEnvironment, motoSettings } from './moto.ts';
 
 const url = 'http://127.0.0.1:5555';
 let dir: string;

@@ -1,3 +1,7 @@
+// @module-tag nightly
+// @module-tag needs/moto
+// @module-tag needs/root
+// @module-tag needs/sshd
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -5,12 +9,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
-import { DownloadSite } from './download-site.ts';
 import { eventually } from '../harness/eventually.ts';
-import { LoopbackInstances } from './loopback-instances.ts';
-import { type Moto, startMoto } from './moto.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
+import { DownloadSite } from './download-site.ts';
+import { LoopbackInstances } from './loopback-instances.ts';
+import { type Moto, startMoto } from './moto.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
 
@@ -22,7 +26,7 @@ beforeAll(async () => {
   moto = await startMoto();
   instances = await LoopbackInstances.prepare(moto);
   site = await DownloadSite.start(join(dir, 'site'));
-}, 600_000);
+});
 afterEach(killAll);
 afterAll(async () => {
   await site?.stop();

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { join } from 'node:path';
 import { detailSchema, historySchema, type Resource, stateSchema } from '@tserf/dashboard/api';
 import { afterAll, beforeAll, expect, test } from 'vitest';

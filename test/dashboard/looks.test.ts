@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/chromium
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import axe from 'axe-core';
 import pixelmatch from 'pixelmatch';
@@ -12,7 +14,7 @@ import { click, overflowPixels, settle, withChromium } from './tabs.ts';
 
 /*
  * After a visual change, re-record the screenshots and review them: RECORD=yes npx vitest run
- * test/browser/looks
+ * test/dashboard/looks
  */
 
 const newTab = withChromium();

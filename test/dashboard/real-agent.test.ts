@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/chromium
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

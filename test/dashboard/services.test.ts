@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/chromium
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { SampleAgent } from './sample-agent.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/chromium
 import { statSync } from 'node:fs';
 import type { Entry } from '@tserf/dashboard/api';
 import type { Browser, Page } from 'playwright-core';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/chromium
 import { execFileSync } from 'node:child_process';
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';

@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag serial
+// @module-tag needs/docker
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

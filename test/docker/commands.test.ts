@@ -1,9 +1,14 @@
+// @module-tag ci
+// @module-tag serial
+// @module-tag needs/docker
+// @module-tag needs/namespaces
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { runLabel } from '../../tools/test/docker-leftovers.mjs';
 import { tserf } from '../harness/agents.ts';
 import { cli, docker, inside, membersOf, start } from '../harness/docker.ts';
 import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
@@ -403,9 +408,15 @@ function vethOf(container: string): string | undefined {
 
 /** Lists everything that a cluster could leave behind. */
 function everything() {
+  // The servers of other test files come and go meanwhile.
+  const list = (...command: string[]) =>
+    docker(...command, '--format={{.ID}} {{.Labels}}')
+      .split('\n')
+      .filter((line) => line !== '' && !line.includes(runLabel))
+      .map((line) => line.split(' ')[0]);
   return {
-    containers: docker('ps', '-aq'),
-    networks: docker('network', 'ls', '-q'),
+    containers: list('ps', '--all'),
+    networks: list('network', 'ls'),
     volumes: docker('volume', 'ls', '-q'),
     files: readdirSync(tmpdir()).filter((file) => file.startsWith('tserf-image-')),
   };

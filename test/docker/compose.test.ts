@@ -1,11 +1,15 @@
+// @module-tag ci
+// @module-tag needs/compose
+// @module-tag needs/docker
+// @module-tag needs/machines
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { Guide } from './guide.ts';
 import { Machine } from '../harness/machine.ts';
 import { killAll } from '../harness/processes.ts';
+import { Guide } from './guide.ts';
 
 let dir: string;
 let machine: Machine;

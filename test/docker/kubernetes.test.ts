@@ -1,16 +1,19 @@
+// @module-tag weekly
+// @module-tag serial
+// @module-tag needs/docker
+// @module-tag needs/kubernetes
+// @module-tag needs/machines
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { Guide } from './guide.ts';
 import { Machine } from '../harness/machine.ts';
 import { killAll } from '../harness/processes.ts';
+import { Guide } from './guide.ts';
 
 // The tests share one cluster and build on each other.
-vi.setConfig({ testTimeout: 900_000 });
-
 let dir: string;
 let machine: Machine;
 let guide: Guide;
@@ -21,7 +24,7 @@ beforeAll(async () => {
   // Docker is only used to build images here. Disable its firewall rules, which would drop the
   // traffic between pods.
   await machine.startDocker('--iptables=false');
-  await machine.run(join(import.meta.dirname, 'start-cluster.sh'));
+  await machine.run(join(import.meta.dirname, 'start-kubernetes.sh'));
   guide = new Guide('examples/kubernetes/README.md', machine);
 });
 

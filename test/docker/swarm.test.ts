@@ -1,11 +1,15 @@
+// @module-tag weekly
+// @module-tag serial
+// @module-tag needs/docker
+// @module-tag needs/machines
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { Guide } from './guide.ts';
 import { Machine } from '../harness/machine.ts';
 import { killAll } from '../harness/processes.ts';
+import { Guide } from './guide.ts';
 
 const managerAddress = '10.99.0.1';
 const workerAddress = '10.99.0.2';

@@ -1,18 +1,25 @@
 // @module-tag nightly
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { buildRelease } from '../harness/debian-servers.ts';
+// @module-tag needs/age
+// @module-tag needs/debian-servers
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildRelease, caddyCa } from '../harness/debian-servers.ts';
+import {
+  type Answer,
+  guidePlatform,
+  Site,
+  type Step,
+  siteName,
+  stepsOf,
+} from '../harness/debian-site.ts';
 import { docker } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
-import { caddyCa, confirmRecipients } from './notes-site.ts';
-import { type Answer, guidePlatform, Site, type Step, siteName, stepsOf } from '../harness/debian-site.ts';
+import { confirmRecipients } from './notes-site.ts';
 
 /*
  * Sets up a server as in the tutorial, and follows the guide to backups on the laptop. The machine
  * web-2 replaces web-1, and web-4 replaces web-3. Each test builds on the previous one.
  */
-
-vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
 const tutorial = 'docs/guides/one-server.md';
 const page = 'docs/guides/backup.md';
@@ -29,7 +36,7 @@ let site: Site;
 let oldUid: string;
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   const age = ['/usr/bin/age', '/usr/bin/age-keygen'];
   const volumes = [`${root}:/opt/clone`, ...age.map((path) => `${path}:${path}`)];
   site = new Site({ ...guidePlatform(), volumes }, 'web-1');

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import { run } from '../harness/processes.ts';
 
 /*
  * Checks that the commands, flags, configuration keys and types in the documentation exist.
- * The suite in test/docs checks what they do.
+ * pages.test.ts checks what they do.
  */
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-pages-'));

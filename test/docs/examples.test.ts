@@ -1,8 +1,15 @@
+// @module-tag ci
+// @module-tag serial
+// @module-tag needs/bind
+// @module-tag needs/caches
+// @module-tag needs/docker
+// @module-tag needs/haproxy
+// @module-tag needs/nginx
+// @module-tag needs/prometheus
 import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { dockerIsMissing } from '../../tools/test/components.mjs';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { killAll, Running } from '../harness/processes.ts';
@@ -10,8 +17,7 @@ import { killAll, Running } from '../harness/processes.ts';
 const examples = readdirSync(join(root, 'examples'))
   .filter((name) => existsSync(join(root, 'examples', name, 'run.mjs')))
   // This example runs until Ctrl-C, so test/dashboard/http-api.test.ts covers it.
-  .filter((name) => name !== 'dashboard')
-  .filter((name) => name !== 'containers' || dockerIsMissing() === undefined);
+  .filter((name) => name !== 'dashboard');
 
 let dir: string;
 beforeAll(() => {

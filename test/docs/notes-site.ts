@@ -1,5 +1,12 @@
+import { caddyCa } from '../harness/debian-servers.ts';
+import {
+  type Answer,
+  type Machine,
+  type Site,
+  type Step,
+  stepsOf,
+} from '../harness/debian-site.ts';
 import { eventually } from '../harness/eventually.ts';
-import { type Answer, type Machine, type Site, type Step, stepsOf } from '../harness/debian-site.ts';
 
 /*
  * Sets up the cluster from docs/guides/haproxy-and-nginx.md, using the
@@ -8,13 +15,11 @@ import { type Answer, type Machine, type Site, type Step, stepsOf } from '../har
 
 export const webServers: readonly Machine[] = ['web-1', 'web-2', 'web-3'];
 
-export const caddyCa = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
-
 export const confirmRecipients: Answer = [/\[y\/N\]/, 'yes'];
 
-export const enterDatabaseUrl = (login: 1 | 2): Answer => [
+const enterDatabaseUrl: Answer = [
   /DATABASE_URL.*: /,
-  `postgresql+psycopg://notes_${login}:PASSWORD_${login}@10.0.0.6/notes`,
+  'postgresql+psycopg://notes_1:PASSWORD_1@10.0.0.6/notes',
 ];
 
 /** Starts from scratch and finishes with three web servers serving the shop behind HAProxy. */
@@ -46,7 +51,7 @@ export async function followAppSetup(site: Site): Promise<string> {
     ...webServers.map((machine) => site.follow(machine, accept)),
   ]);
   site.replacements.set('PASSWORD_1', /notes_1:(\w+)@/.exec(url)?.[1] ?? '');
-  await site.follow('balancer', secret, [confirmRecipients, enterDatabaseUrl(1)]);
+  await site.follow('balancer', secret, [confirmRecipients, enterDatabaseUrl]);
   await site.follow('balancer', deploy);
 
   site.replacements.set('\treverse_proxy', '\ttls internal\n\treverse_proxy');

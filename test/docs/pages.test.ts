@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/namespaces
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +20,8 @@ const untilUp = 'until tserf members; do sleep 1; done';
  */
 const privateVarTmp = 'mount -t tmpfs none /var/tmp';
 
-const otherShells = 'each line is for another shell; tested in test/platforms/shell-completion.test.ts';
+const otherShells =
+  'each line is for another shell; tested in test/platforms/shell-completion.test.ts';
 
 const largerCluster = 'output from a larger cluster';
 
@@ -27,7 +30,7 @@ const readings: readonly Reading[] = [
     page: 'README.md',
     skip: {
       'npm start': 'installs and builds this repository, which the test setup has done',
-      'tserf setup': 'needs a server; tested in test/docs/tutorial.test.ts',
+      'tserf setup': 'needs a server; tested in test/apps/main-path.test.ts',
     },
     prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
   },
@@ -182,7 +185,7 @@ const nightlyReadings: readonly Reading[] = [
   },
 ];
 
-/** Pages that this suite does not run, each with the reason or the test that runs it. */
+/** Pages that this file does not run, each with the reason or the test that runs it. */
 const testedElsewhere = {
   'docs/internals/architecture.md': 'has a diagram only',
   'docs/internals/decisions.md': 'has no blocks',
@@ -203,13 +206,13 @@ const testedElsewhere = {
   'docs/plugins/dns.md': 'test/plugins/dns.test.ts',
   'docs/plugins/exec.md': 'test/agent/operators.test.ts',
   'docs/plugins/load-balancer.md': 'test/plugins/load-balancer.test.ts',
-  'docs/plugins/notify.md': 'test/docs/alerts.test.ts',
+  'docs/plugins/notify.md': 'test/docs/haproxy.test.ts',
   'docs/plugins/uptime.md': 'test/plugins/uptime.test.ts',
   'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging/install.test.ts',
-  'docs/guides/service.md': 'needs systemd; tested in test/debian',
+  'docs/guides/service.md': 'test/servers/service.test.ts',
   'docs/guides/upgrading.md': 'test/servers/upgrade.test.ts',
   'docs/reference/platforms.md': 'needs other systems',
-  'docs/guides/haproxy-and-nginx.md': 'test/servers/package.test.ts and haproxy.test.ts',
+  'docs/guides/haproxy-and-nginx.md': 'test/docs/haproxy-first-deploy.test.ts and haproxy.test.ts',
   'docs/guides/one-server.md': 'test/docs/tutorial.test.ts',
   'docs/guides/backup.md': 'test/docs/backup.test.ts',
   'docs/guides/recipes.md': 'test/docs/recipes.test.ts',

@@ -2,11 +2,17 @@ import { cpSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { install } from '../harness/debian-servers.ts';
+import {
+  type Answer,
+  downloadWheels,
+  type Platform,
+  Site,
+  stepsOf,
+} from '../harness/debian-site.ts';
 import { buildRecipeImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
-import { type Answer, downloadWheels, type Platform, Site, stepsOf } from '../harness/debian-site.ts';
 
 const page = 'docs/guides/recipes.md';
 

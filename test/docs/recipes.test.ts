@@ -1,4 +1,5 @@
-// @module-tag nightly
+// @module-tag weekly
+// @module-tag needs/debian-servers
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { buildRelease } from '../harness/debian-servers.ts';
 import { RecipeServer, recipePlatform } from './recipe-server.ts';
@@ -14,12 +15,10 @@ import { RecipeServer, recipePlatform } from './recipe-server.ts';
  * Release N of an app shows "code-N" from its source, and "setting-N" from its tserf.yaml.
  */
 
-vi.setConfig({ testTimeout: 900_000 });
-
 let server: RecipeServer;
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   server = new RecipeServer(await recipePlatform());
   server.site.replacements
     .set('env: { ', 'env: { SETTING: setting-1, ')

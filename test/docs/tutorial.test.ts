@@ -1,11 +1,9 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { buildRelease } from '../harness/debian-servers.ts';
-import { eventually } from '../harness/eventually.ts';
-import { blocksOf, root } from '../harness/pages.ts';
-import { caddyCa, confirmRecipients, passwordSteps } from './notes-site.ts';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { buildRelease, caddyCa } from '../harness/debian-servers.ts';
 import {
   type Answer,
   guidePlatform,
@@ -15,14 +13,15 @@ import {
   siteName,
   stepsOf,
 } from '../harness/debian-site.ts';
+import { eventually } from '../harness/eventually.ts';
+import { blocksOf, root } from '../harness/pages.ts';
 import { Visitors } from '../harness/visitors.ts';
+import { confirmRecipients, passwordSteps } from './notes-site.ts';
 
 /*
  * Follows the tutorial on a laptop that has this clone, while visitors use the app. No request may
  * fail. Each test builds on the previous one.
  */
-
-vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
 const page = 'docs/guides/one-server.md';
 const servers: readonly Machine[] = ['web-1', 'web-2', 'web-3'];
@@ -32,7 +31,7 @@ let site: Site;
 let visitors: Visitors;
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   site = new Site({ ...guidePlatform(), volumes: [`${root}:/opt/clone`] }, 'web-1');
   site.replacements.set(
     `${siteName}: notes`,

@@ -16,10 +16,10 @@ export interface CommandLine {
   readonly before: readonly string[];
 }
 
-/** The built tserf, run by `NODE_UNDER_TEST` or by the Node.js that runs the tests. */
+/** The built tserf, run by the Node.js that runs the tests. */
 export const tserf: CommandLine = {
   kind: 'tserf',
-  command: process.env['NODE_UNDER_TEST'] ?? process.execPath,
+  command: process.execPath,
   before: [join(root, 'packages', 'cli', 'bin', 'tserf.js')],
 };
 

@@ -1,9 +1,12 @@
+import { randomUUID } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { runLabel } from '../../tools/test/docker-leftovers.mjs';
 import { docker, inside } from './docker.ts';
 import { buildDebianImage } from './docker-images.ts';
 import { eventually } from './eventually.ts';
+import { withLock } from './lock.ts';
 import { blocksOf, root } from './pages.ts';
 import { run } from './processes.ts';
 import { signRelease } from './release-key.ts';
@@ -13,19 +16,40 @@ import { signRelease } from './release-key.ts';
  * /dist.
  */
 
-const dist = join(root, 'dist');
-const servers: string[] = [];
+/** Test files that run together share what they build. Other programs build their own. */
+export const runId = process.env['TSERF_TEST_ID'] ?? randomUUID();
+
+/** A flag for Docker, which has the object removed at the end of the test run at the latest. */
+export const ofThisRun = `--label=${runLabel}=${runId}`;
 
 export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
 
-/** Builds and signs a release, once per test run. `packages` is passed to `npm run package`. */
-export async function buildRelease(packages: string): Promise<void> {
-  const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN'] ?? process.pid}.stamp`);
-  if (existsSync(stamp)) return;
-  const made = await run(process.execPath, ['tools/release/package.mjs', packages]);
-  expect(made.code, made.stdout + made.stderr).toBe(0);
-  writeFileSync(join(dist, 'test-key.pem'), signRelease(dist));
-  writeFileSync(stamp, '');
+/** The servers are offline, so "apt-get update" would only wait for timeouts. */
+export const skipAptUpdate = `printf '#!/bin/sh\\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get
+  chmod +x /usr/local/bin/apt-get`;
+
+export const caddyCa = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
+
+const servers: string[] = [];
+let releaseDir: string | undefined;
+
+/**
+ * Builds and signs a release, once per test run, and resolves to its directory. Servers that start
+ * afterward have it in /dist. `packages` is passed to `npm run package`.
+ */
+export async function buildRelease(packages = `${process.arch}.deb`): Promise<string> {
+  // `tserf setup` looks here too.
+  const dir = join(root, '.cache/packages', packages);
+  const stamp = join(dir, `${runId}.stamp`);
+  await withLock(`release-${packages}`, async () => {
+    if (existsSync(stamp)) return;
+    const made = await run(process.execPath, ['tools/release/package.mjs', packages, '--cache']);
+    expect(made.code, made.stdout + made.stderr).toBe(0);
+    writeFileSync(join(dir, 'test-key.pem'), signRelease(dir));
+    writeFileSync(stamp, '');
+  });
+  releaseDir = dir;
+  return dir;
 }
 
 /** Starts a server. `options` are passed to `docker run`. */
@@ -42,6 +66,7 @@ export function startServer(
     'run',
     '--detach',
     `--name=${name}`,
+    ofThisRun,
     ...options,
     '--env=container=docker',
     '--env=TSERF_URL=file:///dist',
@@ -52,7 +77,7 @@ export function startServer(
     '--security-opt=apparmor=unconfined',
     '--security-opt=seccomp=unconfined',
     '--tmpfs=/run',
-    `--volume=${dist}:/dist:ro`,
+    ...(releaseDir === undefined ? [] : [`--volume=${releaseDir}:/dist:ro`]),
     image,
     'sh',
     '-c',
@@ -61,7 +86,10 @@ export function startServer(
 }
 
 export async function untilBooted(server: string): Promise<void> {
-  await eventually(() => inside(server, 'systemctl is-system-running'), { withinMs: 60_000 });
+  await eventually(() => inside(server, 'systemctl is-system-running'), {
+    withinMs: 60_000,
+    everyMs: 500,
+  });
 }
 
 /** Waits for a server to shut down and restarts it, which completes a container's reboot. */

@@ -1,7 +1,15 @@
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { removeServers, startServer, untilBooted } from './debian-servers.ts';
+import {
+  ofThisRun,
+  removeServers,
+  skipAptUpdate,
+  startServer,
+  untilBooted,
+} from './debian-servers.ts';
 import { docker } from './docker.ts';
 import { buildGuideImage } from './docker-images.ts';
 import { blocksOf, root } from './pages.ts';
@@ -101,14 +109,12 @@ export class Site {
   /** Starts a server as a hosting provider delivers it: with sshd and the laptop's key. */
   async addSshServer(server: Machine): Promise<void> {
     await this.add(server);
-    // The server is offline, so "apt-get update" would only wait for timeouts.
     await this.run(
       server,
       `apt-get install -y openssh-server
       mkdir -p .ssh
       echo '${await this.run('laptop', 'cat .ssh/id_ed25519.pub')}' > .ssh/authorized_keys
-      printf '#!/bin/sh\\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get
-      chmod +x /usr/local/bin/apt-get`,
+      ${skipAptUpdate}`,
     );
   }
 
@@ -166,13 +172,18 @@ export function stepsOf(page: string, heading: string): Step[] {
 
 /** Downloads the packages in a requirements file, so that pip finds them on the machines. */
 export function downloadWheels(requirements: string, pythonVersion: string): void {
+  const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex');
+  const stamp = join(wheels, `${pythonVersion}-${hash}.stamp`);
+  if (existsSync(stamp)) return;
   const options = [
     '--quiet',
     '--only-binary=:all:',
     `--python-version=${pythonVersion}`,
     `--dest=${wheels}`,
   ];
-  execFileSync('python3', ['-m', 'pip', 'download', ...options, `--requirement=${requirements}`]);
+  const download = ['python3', '-m', 'pip', 'download', `--requirement=${requirements}`];
+  execFileSync('flock', [`${wheels}.lock`, ...download, ...options]);
+  writeFileSync(stamp, '');
 }
 
 export function guidePlatform(): Platform {
@@ -187,7 +198,7 @@ export function guidePlatform(): Platform {
 function createNetwork(name: string): string {
   for (let third = 1; ; third++) {
     try {
-      docker('network', 'create', `--subnet=10.0.${third}.0/24`, name);
+      docker('network', 'create', ofThisRun, `--subnet=10.0.${third}.0/24`, name);
       return `10.0.${third}.`;
     } catch (error) {
       if (third === 255 || !String(error).includes('overlaps')) throw error;

@@ -106,9 +106,11 @@ function bootstrapDebian(
   release: DebianRelease,
   options: readonly string[],
 ): string {
-  if (execFileSync('docker', ['image', 'ls', '--quiet', image]).length > 0) return image;
-  // A failure would otherwise leave an empty image in the cache.
-  const script = `mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io "$@" ${release} - | docker import - ${image} ||
+  // The lock keeps test files from building the same image at once. The final removal is there
+  // because a failure would otherwise leave an empty image in the cache.
+  const script = `exec 9>/tmp/${image.replace('/', '-')}.lock; flock 9
+    docker image inspect ${image} >/dev/null && exit
+    mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io "$@" ${release} - | docker import - ${image} ||
     { docker image rm ${image}; exit 1; }`;
   execFileSync('bash', ['-o', 'pipefail', '-c', script, 'bash', ...options], { stdio: 'pipe' });
   return image;

@@ -13,9 +13,9 @@ import { expect } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, recentOutput, tserf } from './agents.ts';
 import { eventually } from './eventually.ts';
+import { Haproxy } from './haproxy.ts';
 import { freePort } from './ports.ts';
 import { killAll, run } from './processes.ts';
-import { Haproxy } from './haproxy.ts';
 import { get } from './traffic.ts';
 
 const shop = new URL('./fixtures/shop.mjs', import.meta.url).pathname;

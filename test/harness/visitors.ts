@@ -10,8 +10,8 @@ const timeoutMs = 60_000;
 const pendingLimit = 4;
 
 /**
- * Uses the `notes` app over HTTPS until stopped. Two out of five requests add a note. Requests are
- * never retried.
+ * Uses an app such as `notes` over HTTPS until stopped. Two out of five requests add a note.
+ * Requests are never retried.
  */
 export class Visitors {
   /** The failed requests, with their reasons. */
@@ -21,6 +21,7 @@ export class Visitors {
   /** The responses to `GET /`, oldest first. */
   readonly pages: string[] = [];
   readonly #address: string;
+  readonly #domain: string;
   readonly #trust: SecureContext;
   readonly #pending = new Map<{ isExcused: boolean }, Promise<unknown>>();
   readonly #finished: Promise<void>;
@@ -28,7 +29,8 @@ export class Visitors {
   #isStopped = false;
 
   /** @param ca The CA certificate in PEM format. */
-  constructor(address: string, ca: string) {
+  constructor(address: string, ca: string, domain = siteName) {
+    this.#domain = domain;
     this.#address = address;
     this.#trust = createSecureContext({ ca });
     this.#finished = this.#run();
@@ -83,11 +85,11 @@ export class Visitors {
   #send(method: string, path: string, form?: string): Promise<string> {
     const options = {
       host: this.#address,
-      servername: siteName,
+      servername: this.#domain,
       secureContext: this.#trust,
       method,
       path,
-      headers: { host: siteName, 'content-type': 'application/x-www-form-urlencoded' },
+      headers: { host: this.#domain, 'content-type': 'application/x-www-form-urlencoded' },
       agent: false,
       signal: AbortSignal.timeout(timeoutMs),
     };

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/newest-node
 // Tests plugins and commands with a globally installed tserf. All files are outside the repository,
 // so there is no `node_modules` above them.
 import {
@@ -13,8 +15,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { copyInstalledPackages } from '@tserf/docker-tools';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { newestNodeIsMissing, newestNodePath } from '../../tools/test/components.mjs';
 import { root } from '../../tools/build/setup.mjs';
+import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
 import { npm, pack, withDependencies } from '../harness/pack.ts';
@@ -159,7 +161,7 @@ test('the package of docs/guides/writing-commands.md adds a signed command', asy
 });
 
 // Node.js 20 has a different hooks API than newer versions.
-const nodes = newestNodeIsMissing() ? [process.execPath] : [process.execPath, newestNodePath];
+const nodes = [process.execPath, newestNodePath];
 
 describe.each(nodes)('with %s', (node) => {
   const lineOf = (modules: string): CommandLine => ({

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag weekly
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 // Tests the example plugin package as users would install it: from a tarball, next to a globally
 // installed tserf.
 import {

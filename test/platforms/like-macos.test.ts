@@ -1,3 +1,6 @@
+// @module-tag weekly
+// @module-tag needs/bsdtar
+// @module-tag needs/namespaces
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
@@ -5,7 +8,7 @@ import { killAll, run } from '../harness/processes.ts';
 
 /*
  * Runs a new developer's first commands in the simulated macOS environment of tools/test/like-macos.sh.
- * The nightly step `like-macos` runs `npm test` there.
+ * The weekly step `like-macos` runs `npm test` there.
  */
 
 afterAll(killAll);
@@ -34,7 +37,7 @@ test('an example that needs more addresses explains how to add them before it bu
 test.for([
   ['service-discovery', '2.50 says prices-3'],
   ['feature-flags', 'web-3 has'],
-] as const)('the example %s runs', { tags: ['nightly'] }, async ([name, expected]) => {
+] as const)('the example %s runs', async ([name, expected]) => {
   const { code, stdout, stderr } = await likeMacos(
     process.execPath,
     join(root, 'tools/run/example.mjs'),

@@ -1,3 +1,5 @@
+// @module-tag weekly
+// @module-tag needs/bun-and-deno
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

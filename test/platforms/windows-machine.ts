@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, win32 } from 'node:path';
-import { windowsNodePath } from '../../tools/test/components.mjs';
 import { root } from '../../tools/build/setup.mjs';
+import { windowsNodePath } from '../../tools/test/components.mjs';
 import { eventually } from '../harness/eventually.ts';
 import { npm, pack, withDependencies } from '../harness/pack.ts';
 import type { Finished } from '../harness/processes.ts';

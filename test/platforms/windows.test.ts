@@ -1,3 +1,5 @@
+// @module-tag weekly
+// @module-tag needs/windows
 // Tests the packed packages with Node.js for Windows, either natively or under Wine.
 // docs/reference/platforms.md lists what Wine can't verify.
 import { execFileSync } from 'node:child_process';

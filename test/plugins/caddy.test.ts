@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/caddy
 // See docs/plugins/caddy.md. The tests of each Caddy build on each other.
 
 import { once } from 'node:events';
@@ -11,10 +13,10 @@ import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { caddyPaths } from '../../tools/test/components.mjs';
 import { Agent, call, recentOutput, tserf } from '../harness/agents.ts';
+import { Caddy } from '../harness/caddy.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll } from '../harness/processes.ts';
-import { Caddy } from '../harness/caddy.ts';
 
 const nightly = { tags: ['nightly'] };
 

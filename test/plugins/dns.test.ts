@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag needs/bind
+// @module-tag needs/haproxy
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag needs/haproxy
+// @module-tag needs/nginx
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag needs/haproxy
+// @module-tag needs/nginx
 // Pools follow a member to another port. See docs/internals/protocol/pools.md, "Ports".
 
 import { once } from 'node:events';
@@ -11,9 +14,9 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import loadBalancer from '@tserf/handlers/load-balancer';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
+import { Haproxy } from '../harness/haproxy.ts';
 import { freePort } from '../harness/ports.ts';
 import { Running } from '../harness/processes.ts';
-import { Haproxy } from '../harness/haproxy.ts';
 import { get, Traffic } from '../harness/traffic.ts';
 
 const soon = <T>(check: () => T | Promise<T>) =>

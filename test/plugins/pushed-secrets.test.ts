@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/age
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';

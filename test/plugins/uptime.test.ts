@@ -1,12 +1,15 @@
+// @module-tag ci
+// @module-tag needs/bind
+// @module-tag needs/haproxy
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
+import { Haproxy } from '../harness/haproxy.ts';
 import { freePort } from '../harness/ports.ts';
 import { run } from '../harness/processes.ts';
-import { Haproxy } from '../harness/haproxy.ts';
 import { generous, Site } from '../harness/site.ts';
 import { Traffic } from '../harness/traffic.ts';
 

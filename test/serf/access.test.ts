@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { afterEach, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { killAll } from '../harness/processes.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { afterEach, describe } from 'vitest';
 import { serfUnderTest } from '../harness/agents.ts';
 import { everyCommand } from '../harness/every-command.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { randomUUID } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, recentOutput, serfUnderTest, tserf } from '../harness/agents.ts';

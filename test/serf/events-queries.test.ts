@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,6 @@ import { KeyError, type KeyReport, type QueryOptions, type QueryUpdate } from '@
 import { Cluster } from '@tserf/core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
-import { EventRecorder, hex } from './event-recorder.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
   allSee,
@@ -18,6 +19,7 @@ import {
   theirs,
 } from '../harness/mixed.ts';
 import { killAll } from '../harness/processes.ts';
+import { EventRecorder, hex } from './event-recorder.ts';
 
 const serf = serfUnderTest();
 const keys = [

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import {
   chmodSync,
   mkdirSync,

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';

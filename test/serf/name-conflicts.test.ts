@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, recentOutput, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';

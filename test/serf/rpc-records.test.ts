@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
 import { afterEach, describe, expect, test } from 'vitest';

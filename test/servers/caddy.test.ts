@@ -1,37 +1,39 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 // Debian's Caddy under systemd. See docs/plugins/caddy.md. The tests build on each other.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildRelease, install, powerOn } from '../harness/debian-servers.ts';
+import { buildRelease, caddyCa, install, powerOn } from '../harness/debian-servers.ts';
+import { Site } from '../harness/debian-site.ts';
 import { docker } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf } from '../harness/pages.ts';
-import { soon } from '../apps/systemd/app-server.ts';
-import { Site } from '../harness/debian-site.ts';
 
 /** Caddy uses its own CA for this name. */
 const domain = 'shop.localhost';
-const ca = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
-const visit = `curl -fsS --cacert ${ca} -d order https://${domain}/`;
+const visit = `curl -fsS --cacert ${caddyCa} -d order https://${domain}/`;
 
 let site: Site;
 const sh = (commands: string) => site.run('web-1', commands);
 const until = (commands: string, expected: string | RegExp) =>
-  eventually(async () => expect(await sh(commands)).toMatch(expected), { ...soon, everyMs: 1_000 });
+  eventually(async () => expect(await sh(commands)).toMatch(expected), {
+    withinMs: 60_000,
+    everyMs: 1_000,
+  });
 
 /** The app listens only on loopback, and refuses requests that are not for its site. */
-function deploy(version: string, status = 200): Promise<string> {
+function deploy(version: string): Promise<string> {
   return sh(`mkdir -p release
     echo '{ run: /usr/lib/tserf/node app.js, health: /up, healthy_for: 1s, health_timeout: 15s }' > release/tserf.yaml
     echo "require('http').createServer(({ headers }, page) => {
       const isForSite = headers.host === '${domain}' && headers['x-forwarded-proto'] === 'https';
-      page.writeHead(isForSite ? ${status} : 400).end('release ${version}');
+      page.writeHead(isForSite ? 200 : 400).end('release ${version}');
     }).listen(process.env.PORT, '127.0.0.1')" > release/app.js
     tserf deploy shop ${version} ./release`);
 }
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   site = new Site();
   site.replacements.set('shop.example.com', domain);
   await site.add('web-1');
@@ -41,7 +43,7 @@ beforeAll(async () => {
     tserf init -trust-domain test -bind ${site.address('web-1')}
     cat > /etc/tserf/apps.yaml <<'END'\n${printed?.text}\nEND
     systemctl restart tserf`);
-}, 900_000);
+});
 afterAll(() => site.remove());
 
 test('the first deploy is served over HTTPS once Caddy is installed', async () => {
@@ -55,20 +57,6 @@ test('the first deploy is served over HTTPS once Caddy is installed', async () =
   await until('tserf status', /https:\/\/shop.localhost +shop +up on web-1/);
   expect(await sh('tserf deploy status shop')).not.toContain('pending');
   expect(await sh(`curl -sI http://${domain}/`)).toContain(`Location: https://${domain}/`);
-});
-
-test('no request fails during a deploy, a broken release and a restart of the agent', async () => {
-  const visits = sh(`until [ -e stop ]; do ${visit} || true; echo; sleep 0.05; done | sort -u`);
-  try {
-    await deploy('2');
-    await expect(deploy('3', 500)).rejects.toThrow('status 500');
-    await sh('systemctl restart tserf');
-    await until('tserf status', 'up on web-1');
-  } finally {
-    await sh('touch stop');
-  }
-
-  expect(await visits).toBe('release 1\nrelease 2');
 });
 
 test("an app can reach neither the admin endpoint nor the plugin's files", async () => {
@@ -95,7 +83,7 @@ test('another app that takes the port of a stopped one loses its visitors', asyn
     await sh(`systemctl stop intruder; systemctl start ${unit}`);
   }
 
-  await until(visit, 'release 2');
+  await until(visit, 'release 1');
   await until('tserf status', 'up on web-1');
 });
 
@@ -115,11 +103,11 @@ test("the site and the user's Caddyfile survive a reload, a restart and a reboot
 
   for (const verb of ['reload', 'restart']) {
     await sh(`systemctl ${verb} caddy; sync`);
-    await until(both, 'mine, release 2');
+    await until(both, 'mine, release 1');
   }
   docker('kill', site.container('web-1'));
   await powerOn(site.container('web-1'));
-  await until(both, 'mine, release 2');
+  await until(both, 'mine, release 1');
 });
 
 test('the agent takes over a Caddy with its own admin option only if root has listed it', async () => {

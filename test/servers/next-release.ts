@@ -48,9 +48,9 @@ const patches: readonly Patch[] = [
   },
 ];
 
-/** Turns the .deb in `dist` into a signed release in `dist/next`, with a .deb and a .tar.gz. */
-export async function buildNextRelease(): Promise<void> {
-  const dir = join(root, 'dist/next');
+/** Turns a release's .deb into a signed release in the subdirectory `next`, with a .deb and a .tar.gz. */
+export async function buildNextRelease(releaseDir: string): Promise<void> {
+  const dir = join(releaseDir, 'next');
   const unpacked = join(dir, 'unpacked');
   const deb = `tserf-${process.arch}.deb`;
   const archive = `tserf-${process.arch}.tar.gz`;

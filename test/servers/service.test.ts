@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -21,7 +22,7 @@ import { root } from '../harness/pages.ts';
  * stricter drop-in.
  */
 
-beforeAll(() => buildRelease(process.arch), 900_000);
+beforeAll(() => buildRelease(process.arch));
 
 describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
   const plain = `${release}-plain-${process.pid}`;
@@ -53,7 +54,7 @@ describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
     onBoth('install -d -o tserf /srv/shop; systemctl restart tserf');
     for (const block of serviceGuide('Confinement')) inside(strict, block);
     await untilJoined();
-  }, 900_000);
+  });
   afterAll(removeServers);
 
   test('listing a unit that is not installed grants nothing', () => {
@@ -153,7 +154,7 @@ END
       const writable = 'find /usr /etc/systemd /etc/tserf-control ! -type l -writable';
       expect(inside(server, `cd /; runuser -u tserf -- ${writable}`)).toBe('');
     }
-  }, 600_000);
+  });
 
   test('the prepared nodes get their configuration from a directory in Git', () => {
     const readme = readFileSync(join(root, 'docs/plugins/config-push.md'), 'utf8');
@@ -184,5 +185,5 @@ END
     inCheckout(status);
     inside(strict, "runuser -u tserf -- sh -c 'echo >> /etc/tserf/zone.yaml'");
     expect(failureOf(plain, `${status}`)).toContain('zone.yaml');
-  }, 600_000);
+  });
 });

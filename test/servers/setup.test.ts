@@ -1,36 +1,19 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import {
-  buildRelease,
-  removeServers,
-  startServer,
-  untilBooted,
-} from '../harness/debian-servers.ts';
-import { docker, inside } from '../harness/docker.ts';
-import { buildSshImage } from '../harness/docker-images.ts';
-import { root } from '../harness/pages.ts';
-import { killAll, Running } from '../harness/processes.ts';
+import { buildRelease, removeServers } from '../harness/debian-servers.ts';
+import { Laptop, on, outputOf } from '../harness/laptop.ts';
+import { killAll } from '../harness/processes.ts';
 
-/*
- * Runs `tserf setup` from this clone, against servers with sshd and systemd. Ada may use sudo
- * without a password, and Bob with one. The tests build on each other.
- */
+/* Runs `tserf setup` from this clone, against servers with sshd. The tests build on each other. */
 
 const hosts = ['web-1', 'web-2', 'web-3', 'test-1', 'test-2', 'demo-1'] as const;
-const laptop = mkdtempSync(join(tmpdir(), 'tserf-laptop-'));
-const env = {
-  PATH: `${laptop}/bin:${root}/node_modules/.bin:${process.env['PATH']}`,
-  XDG_CONFIG_HOME: join(laptop, 'config'),
-  TSERF_CLUSTER_FILE: '',
-  SSH_AUTH_SOCK: '',
-};
+const laptop = new Laptop();
+let releaseDir: string;
 
-const container = (host: string) => `setup-${host}-${process.pid}`;
-const on = (host: string, commands: string) => inside(container(host), `set -e\n${commands}`);
 const pidOf = (host: string) => on(host, 'systemctl show -P MainPID tserf');
 const stateOf = (host: string) =>
   pidOf(host) + on(host, "find /etc/tserf* /usr/lib/tserf/node -printf '%p %C@\\n'");
@@ -38,69 +21,32 @@ const stateOf = (host: string) =>
 const first = 'setup ssh://root@web-1 -config=server -install=caddy -trust-domain=production';
 const both = 'setup ssh://root@web-1 ssh://ada@web-2 -config=server';
 
-function write(name: string, text: string, mode = 0o644): void {
-  mkdirSync(dirname(join(laptop, name)), { recursive: true });
-  writeFileSync(join(laptop, name), text, { mode });
-}
-
-const start = (line: string) =>
-  new Running('sh', ['-c', `cd ${laptop}; exec ${line} 2>&1`], env, 'pipe');
-
-async function outputOf(running: Running, exitCode = 0): Promise<string> {
-  const code = await running.exited;
-  expect(code, running.stdout).toBe(exitCode);
-  return running.stdout;
-}
-
-const tserf = (line: string, exitCode = 0) => outputOf(start(`tserf ${line}`), exitCode);
+const tserf = (line: string, exitCode = 0) => laptop.run(`tserf ${line}`, exitCode);
 
 async function answering(line: string, question: RegExp, answer: string): Promise<string> {
-  const running = start(`script -qec 'tserf ${line}' /dev/null`);
+  const running = laptop.start(`script -qec 'tserf ${line}' /dev/null`);
   await running.printed(question);
   running.child.stdin?.write(`${answer}\r`);
   return outputOf(running);
 }
 
 beforeAll(async () => {
-  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'ada', '-f', `${laptop}/key`]);
-  const key = readFileSync(`${laptop}/key.pub`, 'utf8').trim();
-  for (const host of hosts) startServer(container(host), [`--hostname=${host}`], buildSshImage());
-  const config = ['Host gone', 'HostName 127.0.0.1', 'Port 1'];
-  for (const host of hosts) {
-    await untilBooted(container(host));
-    // The servers are offline, so "apt-get update" would only wait for timeouts.
-    write('apt-get', '#!/bin/sh\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"\n', 0o755);
-    docker('cp', `${laptop}/apt-get`, `${container(host)}:/usr/local/bin/`);
-    on(
-      host,
-      `useradd -m ada; useradd -m -G sudo bob; echo bob:sesame | chpasswd
-      echo 'ada ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ada
-      for home in /root /home/*; do mkdir -p $home/.ssh; echo '${key}' > $home/.ssh/authorized_keys; done
-      rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh`,
-    );
-    config.push(`Host ${host}`, `HostName ${on(host, 'hostname -i')}`);
-  }
-  config.push('Host *', `IdentityFile ${laptop}/key`, 'IdentitiesOnly yes', 'LogLevel ERROR');
-  config.push(`UserKnownHostsFile ${laptop}/known_hosts`, 'StrictHostKeyChecking accept-new');
-  write('ssh-config', config.join('\n'));
-  write(
-    'bin/ssh',
-    `#!/bin/sh\necho "$@" >> ${laptop}/arguments\nexec /usr/bin/ssh -F ${laptop}/ssh-config "$@"`,
-    0o755,
-  );
-  write(
+  releaseDir = await buildRelease();
+  await Promise.all(hosts.map((host) => laptop.addServer(host)));
+  laptop.addHost('gone', '127.0.0.1', 1);
+  laptop.write(
     'server/shop.yaml',
     'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { shop: {} } } }]',
   );
   // On a busy machine, a restart can outlast the default profile's failure timeout.
-  write('server/patient.yaml', 'profile: wan');
-  write('server/hosts/web-1/proxy.yaml', 'tags: { role: proxy }');
-}, 900_000);
+  laptop.write('server/patient.yaml', 'profile: wan');
+  laptop.write('server/hosts/web-1/proxy.yaml', 'tags: { role: proxy }');
+});
 
 afterAll(async () => {
   await killAll();
   removeServers();
-  rmSync(laptop, { recursive: true });
+  laptop.remove();
 });
 
 test('no server is touched if one is unreachable, unsupported or needs a password', async () => {
@@ -125,7 +71,7 @@ test('one command creates a cluster, which later commands use', async () => {
   expect(await tserf('members')).toMatch(
     /Using the cluster 'production'.*\nweb-1 .* alive .*role=proxy/,
   );
-  write('secrets.env', 'TOKEN=hidden');
+  laptop.write('secrets.env', 'TOKEN=hidden');
   await answering('secret set shop -env-file=secrets.env', /\[y\/N\]/, 'y');
 });
 
@@ -139,10 +85,10 @@ test('repeating it changes nothing', async () => {
 test('a server joins despite interruptions, and the first stays as it is', async () => {
   const before = stateOf('web-1');
   const line = 'setup ssh://ada@web-2 -config=server';
-  const installing = start(`setsid tserf ${line}`);
+  const installing = laptop.start(`setsid tserf ${line}`);
   await installing.printed(/installing tserf/);
   process.kill(-installing.pid, 'SIGINT');
-  const configuring = start(`tserf ${line}`);
+  const configuring = laptop.start(`tserf ${line}`);
   await configuring.printed(/checking the configuration/, 180_000);
   on('web-2', "kill -KILL $(pgrep -f '^/usr/lib/tserf/node .*configure-server')");
   await outputOf(configuring, 1);
@@ -156,8 +102,8 @@ test('a server joins despite interruptions, and the first stays as it is', async
 
 test('files are added and removed without a restart', async () => {
   const pid = pidOf('web-1');
-  write('server/zone.yaml', 'tags: { zone: a }');
-  rmSync(join(laptop, 'server/hosts'), { recursive: true });
+  laptop.write('server/zone.yaml', 'tags: { zone: a }');
+  rmSync(join(laptop.dir, 'server/hosts'), { recursive: true });
 
   expect(await tserf(both)).not.toContain('secret grant');
   expect(on('web-1', 'tserf info')).not.toContain('role = proxy');
@@ -172,9 +118,9 @@ test.each([
 ])('with "%s", the agents keep their configuration', async (text, message, keepsRunning) => {
   const pid = pidOf('web-1');
   const second = stateOf('web-2');
-  write('server/zone.yaml', text);
+  laptop.write('server/zone.yaml', text);
   const output = await tserf(both, 1);
-  write('server/zone.yaml', 'tags: { zone: a }');
+  laptop.write('server/zone.yaml', 'tags: { zone: a }');
 
   expect(output).toContain(message);
   expect(on('web-1', 'cat /etc/tserf/zone.yaml; tserf info')).toMatch(/zone: a.*zone = a/s);
@@ -188,7 +134,9 @@ test("another name creates a second cluster, here with sudo's password", async (
 
   expect(output).toContain("For 'production', pass -rpc-addr=ssh://root@web-1");
   // An invitation starts with zlib's header.
-  expect(output + readFileSync(`${laptop}/arguments`, 'utf8')).not.toMatch(/sesame|eJ[\w-]{60}/);
+  expect(output + readFileSync(`${laptop.dir}/arguments`, 'utf8')).not.toMatch(
+    /sesame|eJ[\w-]{60}/,
+  );
 });
 
 test('a member of another cluster is left untouched', async () => {
@@ -200,7 +148,7 @@ test('a member of another cluster is left untouched', async () => {
 });
 
 test('a single self-managed server accepts pushed configuration', async () => {
-  write('rack.yaml', 'tags: { rack: b }');
+  laptop.write('rack.yaml', 'tags: { rack: b }');
 
   await tserf('push rack.yaml -path=/etc/tserf/rack.yaml');
   expect(on('web-3', 'tserf info')).toContain('rack = b');
@@ -208,7 +156,7 @@ test('a single self-managed server accepts pushed configuration', async () => {
 
 test("the agent's links don't make root write elsewhere", async () => {
   const line = 'setup ssh://root@web-3 -rpc-addr=ssh://root@web-3 -config=linked';
-  write('linked/hooks/job', '#!/bin/sh', 0o755);
+  laptop.write('linked/hooks/job', '#!/bin/sh', 0o755);
   on('web-3', 'runuser -u tserf -- ln -s /usr/local/sbin /etc/tserf/hooks');
 
   expect(await tserf(line, 1)).toContain('permission denied');
@@ -229,8 +177,8 @@ test('one command creates a cluster of several new servers', async () => {
 
 test('-bind and -operator can only repeat what is in effect', async () => {
   const line = 'setup ssh://root@test-1 -config=server';
-  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', `${laptop}/other`]);
-  write('server/rack.yaml', 'tags: { rack: c }');
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', `${laptop.dir}/other`]);
+  laptop.write('server/rack.yaml', 'tags: { rack: c }');
   const before = stateOf('test-1');
 
   expect(await tserf(`${line} -bind=127.0.0.1`, 1)).toContain('-bind cannot move a member');
@@ -241,21 +189,20 @@ test('-bind and -operator can only repeat what is in effect', async () => {
 
 test('a tserf that is not in a clone installs the release, unless it was tampered with', async () => {
   const name = `tserf-${process.arch}.deb`;
-  await buildRelease(`${process.arch}.deb`);
-  cpSync(join(root, 'dist'), join(laptop, 'mirror'), { recursive: true });
-  execFileSync('dpkg-deb', ['--extract', join(root, 'dist', name), join(laptop, 'installed')]);
-  const setup = `env TSERF_URL=file://${laptop}/mirror TSERF_RELEASE_KEY=mirror/test-key.pem \
+  cpSync(releaseDir, join(laptop.dir, 'mirror'), { recursive: true });
+  execFileSync('dpkg-deb', ['--extract', join(releaseDir, name), join(laptop.dir, 'installed')]);
+  const setup = `env TSERF_URL=file://${laptop.dir}/mirror TSERF_RELEASE_KEY=mirror/test-key.pem \
     installed/usr/lib/tserf/tserf setup ssh://root@demo-1 -trust-domain=demo`;
 
-  write(`mirror/${name}`, 'forged');
+  laptop.write(`mirror/${name}`, 'forged');
   for (const flag of ['-dry-run', ''])
-    expect(await outputOf(start(`${setup} ${flag}`), 1)).toContain('does not match the signed');
+    expect(await laptop.run(`${setup} ${flag}`, 1)).toContain('does not match the signed');
   expect(on('demo-1', "find /etc /run /var -name 'tserf*'")).toBe('');
 
-  cpSync(join(root, 'dist', name), join(laptop, 'mirror', name));
-  expect(await outputOf(start(setup))).toContain('Downloading');
+  cpSync(join(releaseDir, name), join(laptop.dir, 'mirror', name));
+  expect(await laptop.run(setup)).toContain('Downloading');
   expect(on('demo-1', 'tserf members')).toMatch(/demo-1 .* alive/);
-  expect(await outputOf(start(setup))).not.toContain('Downloading');
+  expect(await laptop.run(setup)).not.toContain('Downloading');
 });
 
 test('only -package downgrades a server', async () => {

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import {
   buildRelease,
@@ -10,14 +11,8 @@ import {
 } from '../harness/debian-servers.ts';
 import { inside, membersOf } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
-import {
-  buildNextRelease,
-  nextOption,
-  nextVersion,
-  novelty,
-  thisVersion,
-} from './next-release.ts';
 import { run } from '../harness/processes.ts';
+import { buildNextRelease, nextOption, nextVersion, novelty, thisVersion } from './next-release.ts';
 
 /*
  * Follows docs/guides/upgrading.md: a cluster goes from this build to the next minor release and
@@ -140,8 +135,7 @@ async function installEverywhere(from: string, to: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  await buildRelease(process.arch);
-  await buildNextRelease();
+  await buildNextRelease(await buildRelease(process.arch));
   for (const server of servers) startServer(server, [`--hostname=${server}`]);
   for (const server of servers) await untilBooted(server);
   // Without dpkg, the installer falls back to the tarball.

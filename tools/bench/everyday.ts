@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Machine, Site } from '../../test/harness/debian-site.ts';
 import { buildRelease, install } from '../../test/harness/debian-servers.ts';
+import { type Machine, Site } from '../../test/harness/debian-site.ts';
 import { buildGuideImage } from '../../test/harness/docker-images.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { Running } from '../../test/harness/processes.ts';
@@ -27,7 +27,7 @@ type Durations = Readonly<Record<string, number>>;
 export const everyday: Benchmark = async () => {
   // Otherwise, the package of an earlier benchmark would be reused.
   process.env['TSERF_TEST_RUN'] ??= `bench-${process.pid}`;
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   const site = new Site({ image: buildGuideImage(), volumes: [] });
   try {
     const invitation = await addFirstServer(site);

@@ -17,8 +17,9 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type CommandLine, call, tserf } from '../../test/harness/agents.ts';
 import { killAll } from '../../test/harness/processes.ts';
-import { debianIsMissing, rsyncIsMissing, serfBinaries } from '../test/components.mjs';
 import { root } from '../build/setup.mjs';
+import { serfBinaries } from '../test/components.mjs';
+import { needs, programs } from '../test/needs.mjs';
 import { archive } from './archive.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
@@ -53,9 +54,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
 
 /** Checks for the software that a benchmark needs besides Serf. */
 const prerequisites: Readonly<Record<string, () => string | undefined>> = {
-  deploy: rsyncIsMissing,
-  everyday: debianIsMissing,
-  run: debianIsMissing,
+  deploy: () => programs({ rsync: 'rsync' }) ?? needs.sshd(),
+  everyday: needs['debian-servers'],
+  run: needs['debian-servers'],
 };
 
 const { values, positionals: wanted } = parseArgs({

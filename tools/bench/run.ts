@@ -52,7 +52,7 @@ export const run: Benchmark = async () => {
 async function setUpServer(): Promise<void> {
   // Otherwise, the package of an earlier benchmark would be reused.
   process.env['TSERF_TEST_RUN'] ??= server;
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   startServer(server, ['--volume=/var/lib/tserf-apps', '--volume=/srv']);
   await untilBooted(server);
   const configuration = { handlers: [{ use: '@tserf/handlers/deploy', with: { apps } }] };

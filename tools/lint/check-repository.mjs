@@ -1,8 +1,8 @@
 // Enforces repository rules that no other tool checks.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { deadReferences } from './check-references.mjs';
 import { projectUrlProblem } from '../release/project-url.mjs';
+import { deadReferences } from './check-references.mjs';
 
 const files = execFileSync('git', ['ls-files', '-z'], { encoding: 'utf8' })
   .split('\0')

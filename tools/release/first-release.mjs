@@ -8,8 +8,8 @@ import { execFileSync } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { projectUrl } from './project-url.mjs';
 import { root } from '../build/setup.mjs';
+import { projectUrl } from './project-url.mjs';
 
 const patchFile = 'tools/release/first-release.patch';
 

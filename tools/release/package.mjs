@@ -14,10 +14,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeVersion, verifyNodeArchive } from './bundled-node.mjs';
-import { nfpmModule, nfpmPath } from '../test/components.mjs';
-import { projectUrl } from './project-url.mjs';
 import { prepare, root } from '../build/setup.mjs';
+import { nfpmModule, nfpmPath } from '../test/components.mjs';
+import { nodeVersion, verifyNodeArchive } from './bundled-node.mjs';
+import { projectUrl } from './project-url.mjs';
 
 const wanted = process.argv[2] ?? '';
 const files = ['x64', 'arm64'].flatMap((arch) =>

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { checkNeeds } from '../../examples/needs.mjs';
 import { hasLoopbackNetwork } from '../../examples/network.mjs';
-import { exitWithNpm } from './exit-with-npm.mjs';
 import { prepare, root } from '../build/setup.mjs';
+import { exitWithNpm } from './exit-with-npm.mjs';
 
 const dir = join(root, 'examples');
 const names = readdirSync(dir).filter((name) => existsSync(join(dir, name, 'run.mjs')));

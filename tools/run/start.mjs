@@ -1,8 +1,8 @@
 // `npm start` installs, builds, and runs a small cluster in this terminal.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { exitWithNpm } from './exit-with-npm.mjs';
 import { prepare, root } from '../build/setup.mjs';
+import { exitWithNpm } from './exit-with-npm.mjs';
 
 exitWithNpm();
 await prepare();

@@ -2,9 +2,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { isInstalled } from '../build/setup.mjs';
 import { eventually } from '../../test/harness/eventually.ts';
 import { killAll, Running } from '../../test/harness/processes.ts';
+import { isInstalled } from '../build/setup.mjs';
 
 afterEach(killAll);
 

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const cacheDir = fileURLToPath(new URL('../node_modules/.cache/ts-hooks', import.meta.url));
+const cacheDir = fileURLToPath(new URL('../../node_modules/.cache/ts-hooks', import.meta.url));
 
 const options = {
   loader: 'ts',

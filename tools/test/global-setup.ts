@@ -1,16 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import type { TestProject } from 'vitest/node';
 import { build } from '../build/setup.mjs';
-import { suites } from './suites.mjs';
+import { removeDockerLeftovers } from './docker-leftovers.mjs';
 
-/**
- * Builds tserf. Fails with installation instructions if the suite needs a component that is
- * missing.
- */
-export default async function setup({ name }: TestProject): Promise<void> {
-  const remedy = suites.find((suite) => suite.name === name)?.missing?.();
-  if (remedy !== undefined) throw new Error(`the ${name} suite cannot run here: ${remedy}`);
-  // Workers inherit this ID and use it to recognize artifacts built during this run.
-  process.env['TSERF_TEST_RUN'] ??= randomUUID();
+/** Builds and cleans up as `npm test` does, if Vitest was started directly, such as by an editor. */
+export default async function setup() {
+  if (process.env['TSERF_TEST_ID'] !== undefined) return undefined;
+  const id = randomUUID();
+  process.env['TSERF_TEST_ID'] = id;
   await build();
+  return () => removeDockerLeftovers(id);
 }

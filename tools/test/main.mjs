@@ -1,113 +1,124 @@
-// `npm test` runs the quick suites and the unit tests that aren't tagged `slow`. `npm test -- all`
-// runs every suite that this machine supports, and `npm test -- unit docker` runs the named ones.
-// The name of a lane stands for its suites. This wrapper around Vitest installs and builds first,
-// kills leftover processes, and prints a one-line summary.
+// `npm test` is a wrapper around Vitest. It installs and builds first, says what to install for files
+// that can't run, kills leftover processes, and ends with a one-line summary.
 import { fork } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
-import { constants, setPriority } from 'node:os';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { prepare, root, testTempDir } from '../build/setup.mjs';
-import { isNightly, suites } from './suites.mjs';
+import { removeDockerLeftovers } from './docker-leftovers.mjs';
+import { remediesFor } from './needs.mjs';
+import { isAfter, loads, runs } from './runs.mjs';
+import { select, UsageError, usage } from './selection.mjs';
+import { projectOf, testFiles } from './test-files.mjs';
 
-const args = process.argv.slice(2);
-const selected = choose(args);
-if (args.length === 0) process.env['TSERF_SKIP_SLOW'] = 'yes';
-await prepare();
+/**
+ * A Vitest process runs projects with different worker limits one after another. Two processes keep
+ * the cores busy while the `light` and `serial` files wait.
+ */
+const lanes = [
+  ['unit', 'parallel'],
+  ['light', 'serial'],
+];
 
-const notices = [];
-const runnable = selected.filter(({ name, missing }) => {
-  const remedy = missing?.();
-  if (remedy !== undefined) notices.push(`NOT RUN  ${name}: ${remedy}`);
-  return remedy === undefined;
-});
-for (const notice of notices) console.log(notice);
-
-const total = { passed: 0, skipped: 0, nightly: 0, slow: 0, failures: [] };
+const { files, candidates, lastRun, namePattern, onlyLists } = readArguments(process.argv.slice(2));
+const id = randomUUID();
+const total = { passed: 0, skipped: [], failures: [] };
 const processGroups = new Set();
-let isInterrupted = false;
-const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
-// Some tests access this directory as another user.
-chmodSync(tempDir, 0o755);
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, async () => {
-    isInterrupted = true;
-    await Promise.all([...processGroups].map(killGroup));
-    finish(128 + constants.signals[signal]);
+
+if (onlyLists) for (const { path, tags } of files) console.log([path, ...tags].join('  '));
+else await runTests();
+
+function readArguments(args) {
+  if (args.includes('--help') || args.includes('-h')) {
+    console.log(usage);
+    process.exit(0);
+  }
+  try {
+    // npm runs scripts in the root, and passes on where it was called.
+    return select(args, testFiles(), process.env['INIT_CWD'] ?? process.cwd());
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    console.error(`Error: ${error.message}\n\n${usage}`);
+    process.exit(2);
+  }
+}
+
+async function runTests() {
+  const runnable = files.filter(({ path, tags }) => {
+    const remedies = remediesFor(tags);
+    if (remedies.length > 0) total.failures.push(`${path} cannot run: ${remedies.join('; ')}`);
+    return remedies.length === 0;
   });
-}
+  if (runnable.length > 0) {
+    for (const failure of total.failures) console.log(failure);
+    await prepare();
+  }
 
-// The unit tests saturate every core, so only light suites run beside them. A lower priority isn't
-// enough, because Linux may divide the CPU equally between sessions (sched(7), "autogroup").
-const isInFirstStage = ({ name, isLight }) => name === 'unit' || isLight;
-await runStage(runnable.filter(isInFirstStage));
-await runStage(runnable.filter((suite) => !isInFirstStage(suite)));
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.on(signal, () => {
+      process.exitCode = 128 + constants.signals[signal];
+      for (const pid of processGroups) void killGroup(pid);
+    });
+  }
+  await Promise.all(
+    lanes.map((lane) => runVitest(runnable.filter((file) => lane.includes(projectOf(file))))),
+  );
+  if (runnable.some(({ tags }) => tags.includes('needs/debian-servers'))) removeDockerLeftovers(id);
 
-// CI installs every component first, so a suite that cannot run there is an error.
-const isIncomplete = isInterrupted || (Boolean(process.env['CI']) && notices.length > 0);
-finish(total.failures.length > 0 || total.passed === 0 || isIncomplete ? 1 : 0);
-
-function choose(args) {
-  const all = [{ name: 'unit' }, ...suites];
-  const namesOf = ({ name, lane, isNightlyOnly }) =>
-    isNightlyOnly && !isNightly ? [name] : [name, lane, 'all'];
-  const names = args.length > 0 ? args : ['unit', 'quick', 'answers'];
-  const unknown = names.find((name) => !all.some((suite) => namesOf(suite).includes(name)));
-  if (unknown === undefined)
-    return all.filter((suite) => namesOf(suite).some((name) => names.includes(name)));
-  const known = all.map(({ name }) => name).join(', ');
-  console.error(`Unknown suite '${unknown}'. Use 'all', 'parallel', 'serial', or any of: ${known}`);
-  process.exit(2);
-}
-
-/** A Vitest process has a single worker limit, so the parallel lane gets its own process. */
-function runStage(list) {
-  return Promise.all([
-    runVitest(list.filter(({ lane }) => lane === 'parallel')),
-    runVitest(list.filter(({ lane }) => lane !== 'parallel')),
-  ]);
+  if (total.passed + total.failures.length === 0) total.failures.push('no test has run');
+  printSummary();
+  process.exitCode ??= total.failures.length > 0 ? 1 : 0;
 }
 
 async function runVitest(list) {
-  if (list.length === 0 || isInterrupted) return;
-  const names = list.map(({ name }) => name).join(', ');
-  console.log(`Running ${names} …`);
+  if (list.length === 0) return;
+  const projects = [...new Set(list.map(projectOf))];
+  const subject = `${countOf(list)} (${projects.join(', ')})`;
+  console.log(`Running ${subject} …`);
   const startMs = Date.now();
+  const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
+  // Some tests access this directory as another user.
+  chmodSync(tempDir, 0o755);
   const child = fork(
-    join(root, 'node_modules', 'vitest', 'vitest.mjs'),
+    join(root, 'node_modules/vitest/vitest.mjs'),
     [
       'run',
-      `--reporter=${join(root, 'tools', 'test-reporter.mjs')}`,
-      ...list.map(({ name }) => `--project=${name}`),
+      `--reporter=${join(root, 'tools/test/reporter.mjs')}`,
+      ...projects.map((name) => `--project=${name}`),
+      ...(namePattern === undefined ? [] : [`--testNamePattern=${namePattern}`]),
+      ...list.map(({ path }) => path),
     ],
     {
       cwd: root,
       // Use a separate process group, so that everything the tests spawn can be killed together.
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      env: { ...process.env, TMPDIR: tempDir },
+      env: { ...process.env, TMPDIR: tempDir, TSERF_TEST_RUN: lastRun, TSERF_TEST_ID: id },
     },
   );
   processGroups.add(child.pid);
-  // Agents in the parallel lane must answer probes in time, no matter how busy the other lane is.
-  if (list[0].lane !== 'parallel') setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
 
   let hasReportedFailure = false;
-  child.on('message', ({ passed = 0, skipped = 0, nightly = 0, slow = 0, failures = [] }) => {
+  child.on('message', ({ passed = 0, skipped = [], failures = [] }) => {
     total.passed += passed;
-    total.skipped += skipped;
-    total.nightly += nightly;
-    total.slow += slow;
+    total.skipped.push(...skipped);
     total.failures.push(...failures);
     hasReportedFailure ||= failures.length > 0;
   });
   const [code, signal] = await once(child, 'close');
   await killGroup(child.pid);
   if (signal !== null || (code !== 0 && !hasReportedFailure)) {
-    total.failures.push(`Vitest exited with ${signal ?? code} while running ${names}`);
+    total.failures.push(`Vitest exited with ${signal ?? code} while running ${subject}`);
   }
-  console.log(`Finished ${names} in ${Math.round((Date.now() - startMs) / 1_000)} s`);
+  try {
+    rmSync(tempDir, { recursive: true, force: true });
+  } catch (error) {
+    console.log(`Could not delete ${tempDir}: ${error.message}`);
+  }
+  console.log(`Finished ${subject} in ${Math.round((Date.now() - startMs) / 1_000)} s`);
 }
 
 /** Sends SIGTERM to a process group, and SIGKILL after five seconds. */
@@ -125,17 +136,18 @@ async function killGroup(pid) {
   processGroups.delete(pid);
 }
 
-function finish(exitCode) {
-  try {
-    rmSync(tempDir, { recursive: true, force: true });
-  } catch (error) {
-    console.log(`Could not delete ${tempDir}: ${error.message}`);
-  }
+function printSummary() {
+  const { passed, skipped, failures } = total;
   console.log('');
-  for (const failure of total.failures) console.log(`FAILED  ${failure}`);
-  for (const notice of notices) console.log(notice);
-  if (total.slow > 0) console.log(`${total.slow} more tests run in npm test -- unit`);
-  if (total.nightly > 0) console.log(`${total.nightly} more tests run in npm run test:nightly`);
-  console.log(`${total.passed} passed, ${total.failures.length} failed, ${total.skipped} skipped`);
-  process.exit(exitCode);
+  for (const test of skipped) console.log(`SKIPPED  ${test}`);
+  for (const failure of failures) console.log(`FAILED  ${failure}`);
+  const later = runs.filter(
+    (run) => isAfter(run, lastRun) && candidates.some((file) => loads(run, file)),
+  );
+  if (later.length > 0) console.log(`More tests run with: --${later.join(', --')}`);
+  console.log(`${passed} passed, ${failures.length} failed, ${skipped.length} skipped`);
+}
+
+function countOf(list) {
+  return list.length === 1 ? '1 file' : `${list.length} files`;
 }

@@ -2,22 +2,21 @@
 // and sends the counts to tools/test/main.mjs, which sums them across Vitest processes.
 import { relative } from 'node:path';
 import { root } from '../build/setup.mjs';
-import { isNightly, skipsSlowTests } from './suites.mjs';
+import { isAfter, runOf } from './runs.mjs';
 
 /** Tests slower than this are listed under their file. */
 const slowTestMs = 20_000;
 
-/**
- * @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }}
- *   Counts
- */
+/** @typedef {{ passed: number, skipped: string[], failures: string[] }} Counts */
 
 /** @implements {import('vitest/node').Reporter} */
 export default class TestReporter {
   #logger;
+  #namePattern;
 
   onInit(vitest) {
     this.#logger = vitest.logger;
+    this.#namePattern = vitest.config.testNamePattern;
   }
 
   onUserConsoleLog({ content }) {
@@ -38,16 +37,12 @@ export default class TestReporter {
     }
 
     const passed = [...module.children.allTests('passed')];
-    const notRun = [...module.children.allTests('skipped')];
-    const reasons = notRun.map(whyNotRun);
-    const count = (reason) => reasons.filter((each) => each === reason).length;
-    const skipped = count('skipped');
-    send({ passed: passed.length, skipped, nightly: count('nightly'), slow: count('slow') });
-    const deferred = notRun.length - skipped;
-    if (deferred > 0 && deferred === [...module.children.allTests()].length) return;
+    const skipped = [...module.children.allTests('skipped')].filter((test) => this.#isWanted(test));
+    send({ passed: passed.length, skipped: skipped.map(skipNotice) });
+    if (passed.length + skipped.length === 0 && module.ok()) return;
 
     const { duration, collectDuration } = module.diagnostic();
-    const counts = `${passed.length} passed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+    const counts = `${passed.length} passed${skipped.length > 0 ? `, ${skipped.length} skipped` : ''}`;
     const mark = module.ok() ? '✓' : '✗';
     console.log(`${mark} ${seconds(collectDuration + duration)}  ${titleOf(module)} (${counts})`);
     for (const test of passed) {
@@ -63,6 +58,12 @@ export default class TestReporter {
     }
   }
 
+  /** Vitest also calls a test skipped if the command line has left it out. */
+  #isWanted({ tags, fullName }) {
+    if (isAfter(runOf(tags), process.env['TSERF_TEST_RUN'])) return false;
+    return this.#namePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true;
+  }
+
   #fail(title, errors, { project } = {}) {
     console.log(`\nFAILED  ${title}`);
     for (const error of errors) this.#logger.printError(error, { project });
@@ -70,17 +71,17 @@ export default class TestReporter {
   }
 }
 
-function whyNotRun({ tags }) {
-  if (!isNightly && tags.includes('nightly')) return 'nightly';
-  return skipsSlowTests && tags.includes('slow') ? 'slow' : 'skipped';
+function skipNotice(test) {
+  const { note } = test.result();
+  return `${titleOf(test.module)} > ${test.fullName}${note ? `: ${note}` : ''}`;
 }
 
 function send(/** @type {Partial<Counts>} */ counts) {
   process.send?.(counts);
 }
 
-function titleOf({ project, moduleId }) {
-  return `[${project.name}] ${relative(root, moduleId)}`;
+function titleOf({ moduleId }) {
+  return relative(root, moduleId);
 }
 
 function seconds(ms) {

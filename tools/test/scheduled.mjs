@@ -3,8 +3,8 @@
 // stop the others.
 import { spawnSync } from 'node:child_process';
 import { delimiter, dirname, join } from 'node:path';
-import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 import { prepare, root } from '../build/setup.mjs';
+import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 
 /** The suites of a plain `npm test`. Naming them explicitly also runs the tests tagged `slow`. */
 const basicSuites = ['unit', 'quick', 'answers'];

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { slug } from 'github-slugger';
 import { defineConfig } from 'vitepress';
-import { projectUrl } from '../../../tools/release/project-url.mjs';
 import { root } from '../../../tools/build/setup.mjs';
+import { projectUrl } from '../../../tools/release/project-url.mjs';
 import { diagrams, inlineCode, repositoryLinks } from './markdown.mjs';
 import { excluded, routes } from './pages.mjs';
 import { sidebar } from './sidebar.mjs';

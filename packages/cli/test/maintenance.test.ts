@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readStatus } from '@tserf/agent/experimental';

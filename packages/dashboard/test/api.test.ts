@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { fileURLToPath } from 'node:url';
 import { handlerConfig } from '@tserf/agent';
 import { Client } from '@tserf/client';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

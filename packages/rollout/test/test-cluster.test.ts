@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // A third party's rollout plugin and its command, tested with the public test kit alone.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

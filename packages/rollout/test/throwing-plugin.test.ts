@@ -31,7 +31,7 @@ test('a resource that cannot be created is refused, and does not stop the others
 });
 
 test('a resource that throws is reported, does not hold up the others, and recovers', {
-  tags: ['slow'],
+  tags: ['ci'],
 }, async () => {
   const kind = defineRolloutKind({ plugin: 'flags', noun: 'flag' });
   let isBroken = false;

@@ -1,4 +1,6 @@
 // @module-tag nightly
+// @module-tag serial
+// @module-tag needs/docker
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,12 +11,12 @@ import type { Settings } from '../../../packages/handlers/src/deploy/app/setting
 import { runConsoleContainer } from '../../../packages/handlers/src/deploy/container/console.js';
 import { Docker } from '../../../packages/handlers/src/deploy/container/docker.js';
 import { tserf } from '../../harness/agents.ts';
-import { testConsole } from '../console-tests.ts';
 import { docker } from '../../harness/docker.ts';
 import { buildShellImage, shellImage } from '../../harness/docker-images.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { freePort } from '../../harness/ports.ts';
 import { killAll, Running, run } from '../../harness/processes.ts';
+import { testConsole } from '../console-tests.ts';
 
 const app = `console-${process.pid}`;
 const dir = mkdtempSync(join(tmpdir(), 'tserf-console-'));

@@ -1,3 +1,6 @@
+// @module-tag ci
+// @module-tag serial
+// @module-tag needs/docker
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/bindfs
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {

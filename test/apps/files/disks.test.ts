@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/loop-disks
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,

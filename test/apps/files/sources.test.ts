@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/build-tools
 import { mkdtempSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { lostRequests, unreportedOutages, untrueResults } from './checks.ts';
 import type { Command, Fault } from './episode.ts';

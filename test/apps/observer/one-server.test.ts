@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { testScripts } from './test-scripts.ts';
 
 testScripts('one-server');

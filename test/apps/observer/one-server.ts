@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Site as Machines } from '../../harness/debian-site.ts';
 import { buildRelease, install } from '../../harness/debian-servers.ts';
+import { Site as Machines } from '../../harness/debian-site.ts';
 import { inside } from '../../harness/docker.ts';
 import { eventually } from '../../harness/eventually.ts';
 import type { Episode, Fault, Release } from './episode.ts';
@@ -47,7 +47,7 @@ export class OneServer implements Site {
   readonly runningAgents = [this.agent()];
 
   async start(): Promise<void> {
-    await buildRelease(`${process.arch}.deb`);
+    await buildRelease();
     await this.#machines.add(server);
     const shop = { ...appTiming, health: { http: '/', every: healthInterval } };
     const config = {

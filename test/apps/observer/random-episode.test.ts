@@ -1,3 +1,4 @@
+// @module-tag ci
 import { isDeepStrictEqual } from 'node:util';
 import { RandomSource } from '@tserf/simulator';
 import { expect, test } from 'vitest';

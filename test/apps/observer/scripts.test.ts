@@ -1,4 +1,6 @@
 // @module-tag nightly
+// @module-tag needs/caddy
+// @module-tag needs/haproxy
 import { testScripts } from './test-scripts.ts';
 
 testScripts('haproxy');

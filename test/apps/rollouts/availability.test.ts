@@ -1,12 +1,14 @@
+// @module-tag ci
+// @module-tag needs/haproxy
 // Two web servers with two apps behind HAProxy, under load. See
 // docs/internals/protocol/rollouts.md, "Availability".
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { freePort } from '../../harness/ports.ts';
-import { balancer, drain, Fleet } from './fleet.ts';
 import { Haproxy } from '../../harness/haproxy.ts';
+import { freePort } from '../../harness/ports.ts';
 import { get } from '../../harness/traffic.ts';
+import { balancer, drain, Fleet } from './fleet.ts';
 
 const fleet = new Fleet();
 const webs = ['web-1', 'web-2'];

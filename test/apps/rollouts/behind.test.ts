@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/haproxy
 // Two web servers behind HAProxy. See docs/internals/protocol/rollouts.md, "Nodes that are behind".
 
 import { writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 // Tests operator commands against two web servers that accept only signed commands.
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';

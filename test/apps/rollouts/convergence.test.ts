@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/haproxy
 // Three web servers behind HAProxy, under load. See docs/internals/protocol/rollouts.md,
 // "Reconciliation".
 

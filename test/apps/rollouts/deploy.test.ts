@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/haproxy
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';

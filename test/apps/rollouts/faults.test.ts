@@ -1,3 +1,7 @@
+// @module-tag nightly
+// @module-tag serial
+// @module-tag needs/haproxy
+// @module-tag needs/ss
 import { afterAll, expect, type TestContext, test, vi } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
 import { closeNats, Nat } from '../../harness/nat.ts';

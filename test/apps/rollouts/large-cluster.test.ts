@@ -1,6 +1,10 @@
 // @module-tag nightly
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { LargeCluster, largestMessageBytes, transferredEntries } from '../../harness/large-cluster.ts';
+import {
+  LargeCluster,
+  largestMessageBytes,
+  transferredEntries,
+} from '../../harness/large-cluster.ts';
 
 /*
  * Large enough to overflow a page of progress and a list of sources. `npm run bench -- rollout`

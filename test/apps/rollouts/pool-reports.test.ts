@@ -1,11 +1,12 @@
 // @module-tag nightly
+// @module-tag needs/haproxy
 // What HAProxy does with two web servers decides about deploys and the status. See
 // docs/internals/protocol/pools.md.
 
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { call, tserf } from '../../harness/agents.ts';
-import { balancer, Fleet } from './fleet.ts';
 import { get, Traffic } from '../../harness/traffic.ts';
+import { balancer, Fleet } from './fleet.ts';
 
 const fleet = new Fleet();
 const webs = ['web-1', 'web-2'];

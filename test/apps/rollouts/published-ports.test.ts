@@ -1,13 +1,14 @@
 // @module-tag nightly
+// @module-tag needs/haproxy
 // HAProxy follows the ports of an app. See docs/plugins/deploy.md, "Ports".
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { call, tserf } from '../../harness/agents.ts';
-import { freePort } from '../../harness/ports.ts';
-import { balancer, drain, Fleet } from './fleet.ts';
 import { Haproxy } from '../../harness/haproxy.ts';
+import { freePort } from '../../harness/ports.ts';
 import { Traffic } from '../../harness/traffic.ts';
+import { balancer, drain, Fleet } from './fleet.ts';
 
 const fleet = new Fleet();
 const haproxy = new Haproxy(fleet.dir, { service: 'shop', select: undefined, port: undefined });

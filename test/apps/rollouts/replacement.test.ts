@@ -1,15 +1,14 @@
+// @module-tag ci
 // Web servers come and go, and the balancer stays. All commands are signed.
 
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { closeNats, Nat } from '../../harness/nat.ts';
 import { freePort } from '../../harness/ports.ts';
 import { balancer, Fleet } from './fleet.ts';
 
 // Each test starts its own agents, one after another.
-vi.setConfig({ testTimeout: 600_000 });
-
 const toWeb = '-to=role=web';
 const quick = { shop: { healthy_for: '1ms' } };
 let fleet: Fleet;

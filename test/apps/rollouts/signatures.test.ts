@@ -1,3 +1,4 @@
+// @module-tag ci
 import { randomUUID } from 'node:crypto';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,8 +10,8 @@ import { RolloutKey } from '../../../packages/rollout/src/protocol/rollout-key.t
 import { type Envelope, specIdOf } from '../../../packages/rollout/src/protocol/spec.ts';
 import { TestKey } from '../../../packages/signing/test/keys.ts';
 import { eventually } from '../../harness/eventually.ts';
-import { askMembers, memberQuery } from './rollout-wire.ts';
 import { generous, Site } from '../../harness/site.ts';
+import { askMembers, memberQuery } from './rollout-wire.ts';
 
 const site = new Site();
 const bob = TestKey.make(site.dir, 'bob');

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { beforeAll, expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
 import { shop, useAppServer } from './app-server.ts';

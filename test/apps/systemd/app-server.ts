@@ -1,7 +1,9 @@
 import { afterAll, beforeAll } from 'vitest';
-import { buildRelease, install } from '../../harness/debian-servers.ts';
+import { buildRelease, install, runId } from '../../harness/debian-servers.ts';
+import { guidePlatform, type Platform, Site } from '../../harness/debian-site.ts';
+import { docker } from '../../harness/docker.ts';
 import { eventually } from '../../harness/eventually.ts';
-import { Site } from '../../harness/debian-site.ts';
+import { withLock } from '../../harness/lock.ts';
 
 export const shop = '/var/lib/tserf-apps/shop';
 export const soon = { withinMs: 60_000, everyMs: 200 };
@@ -19,16 +21,13 @@ export function useAppServer(handlers: readonly object[] = [deployEntry]) {
   const sh = (commands: string) => site.run('web-1', commands);
 
   beforeAll(async () => {
-    await buildRelease(`${process.arch}.deb`);
-    site = new Site();
+    await buildRelease();
+    site = new Site(await withLock('app-server', installedPlatform));
     await site.add('web-1');
-    await sh(`${install}
-      ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-      tserf init -trust-domain test -bind 127.0.0.1
-      ${write('/etc/tserf/apps.yaml', JSON.stringify({ handlers }))}
-      systemctl restart tserf`);
+    await sh(`${write('/etc/tserf/apps.yaml', JSON.stringify({ handlers }))}
+      systemctl enable --now tserf`);
     await eventually(() => sh('tserf members'), soon);
-  }, 900_000);
+  });
   afterAll(() => site.remove());
 
   return {
@@ -46,6 +45,27 @@ export function useAppServer(handlers: readonly object[] = [deployEntry]) {
       return String(version);
     },
   };
+}
+
+/** Installs tserf once per test run, and saves the server as an image with the agent disabled. */
+async function installedPlatform(): Promise<Platform> {
+  const platform = guidePlatform();
+  const image = `tserf-test/app-server:${runId}`;
+  if (docker('image', 'ls', '--quiet', image) === '') {
+    const site = new Site(platform);
+    await site.add('web-1');
+    await site.run(
+      'web-1',
+      `${install}
+      ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+      tserf init -trust-domain test -bind 127.0.0.1
+      systemctl disable --now tserf`,
+    );
+    // The image inherits the server's label, so it is removed at the end of the run.
+    docker('commit', site.container('web-1'), image);
+    site.remove();
+  }
+  return { ...platform, image };
 }
 
 function write(path: string, text: string): string {

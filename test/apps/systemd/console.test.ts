@@ -1,7 +1,8 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { beforeAll, expect, test } from 'vitest';
-import { testConsole } from '../console-tests.ts';
 import { eventually } from '../../harness/eventually.ts';
+import { testConsole } from '../console-tests.ts';
 import { shop, soon, useAppServer } from './app-server.ts';
 
 const { sh, deploy } = useAppServer();

@@ -1,9 +1,10 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildRelease, install } from '../../harness/debian-servers.ts';
-import { eventually } from '../../harness/eventually.ts';
 import { keepInvitation } from '../../docs/notes-site.ts';
+import { buildRelease, install } from '../../harness/debian-servers.ts';
 import { Site, stepsOf } from '../../harness/debian-site.ts';
+import { eventually } from '../../harness/eventually.ts';
 
 /* An app that is defined by its tserf.yaml. web-1 runs all of it, and web-2 only its worker. */
 
@@ -42,7 +43,7 @@ function accepting(apps: string, verb = 'restart'): string {
 }
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   site = new Site();
   await site.add('web-1', 'web-2');
   await Promise.all([sh(install), site.run('web-2', install)]);
@@ -58,7 +59,7 @@ beforeAll(async () => {
   );
   await eventually(async () => expect(await sh('tserf members')).toMatch(/web-2 .*alive/), soon);
   await sh(`mkdir shop\n${write('shop/web.js', web)}`);
-}, 900_000);
+});
 afterAll(() => site.remove());
 
 test('a release without a definition is refused, with the name of the file', async () => {

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { expect, onTestFinished, test } from 'vitest';
 import { shop, useAppServer } from './app-server.ts';
 

@@ -1,28 +1,23 @@
 // @module-tag nightly
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import {
-  buildRelease,
-  failureOf,
-  install,
-  removeServers,
-  startServer,
-  untilBooted,
-} from '../../harness/debian-servers.ts';
+// @module-tag needs/debian-servers
+import { beforeAll, expect, test } from 'vitest';
+import { failureOf } from '../../harness/debian-servers.ts';
 import { docker, inside } from '../../harness/docker.ts';
 import { eventually } from '../../harness/eventually.ts';
+import { useAppServer } from './app-server.ts';
 
 /*
  * Follows an app with a worker and a job on a single server, up to that server's retirement. The tests
  * build on each other, and each may have to wait for the next full minute.
  */
 
-vi.setConfig({ testTimeout: 600_000 });
-
-const server = `jobs-${process.pid}`;
+const { container } = useAppServer([
+  { use: '@tserf/handlers/deploy', with: { apps: { shop: { keep: 2 }, old: {} } } },
+]);
 const data = '/var/lib/tserf-apps/shop/shared/data';
 const soon = { withinMs: 150_000, everyMs: 1_000 };
 
-const sh = (command: string) => inside(server, `set -e; cd /root\n${command}`);
+const sh = (command: string) => inside(container(), `set -e; cd /root\n${command}`);
 const write = (path: string, text: string) => `cat > ${path} <<'END'\n${text}\nEND`;
 const status = () => sh('tserf status || true');
 const runs = () => sh(`cat ${data}/runs`).split('\n');
@@ -58,24 +53,14 @@ function once() {
 }
 
 function reboot(): void {
-  docker('kill', '--signal=SIGRTMIN+4', server);
-  docker('wait', server);
-  docker('start', server);
+  docker('kill', '--signal=SIGRTMIN+4', container());
+  docker('wait', container());
+  docker('start', container());
 }
 
-beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
-  startServer(server, [`--hostname=${server}`]);
-  await untilBooted(server);
-  sh(`${install}
-    mkdir release
-    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-    tserf init -trust-domain test -bind 127.0.0.1
-    ${configure('shop: { keep: 2 }, old: {}')}
-    systemctl restart tserf`);
-  await eventually(() => sh('tserf members'), soon);
-}, 900_000);
-afterAll(removeServers);
+beforeAll(() => {
+  sh('mkdir release');
+});
 
 test("a job gets the app's secrets, and its failure leads from the status to its output", async () => {
   sh('echo swordfish-1234567 | tserf secret set -new-recipients=accept shop TOKEN');
@@ -150,14 +135,14 @@ test('a retired node stops its apps, jobs and builds for good, and keeps their d
     (echo app run old build release 0 1 | tserf-control) >/dev/null 2>&1 &`);
   await eventually(() => sh('ls /run/tserf-apps/old/build.release'), soon);
 
-  const output = sh(`tserf retire -allow-downtime ${server}`);
+  const output = sh(`tserf retire -allow-downtime web-1`);
 
   expect(appProcesses()).toBe('');
   expect(output).toMatch(/shop has stopped \(its data is kept in .*old has stopped/s);
   reboot();
   // The system counts as degraded, because the agent refuses to start.
   await eventually(
-    () => expect(failureOf(server, 'systemctl is-system-running')).toBe('degraded'),
+    () => expect(failureOf(container(), 'systemctl is-system-running')).toBe('degraded'),
     soon,
   );
   expect(sh('systemctl show -P ExecMainStatus tserf')).toBe('78');

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/debian-servers
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -63,7 +65,7 @@ function writeRelease(scripts: Readonly<Record<string, string>> = {}): void {
 }
 
 beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
+  await buildRelease();
   startServer(server, [`--hostname=${server}`]);
   await untilBooted(server);
   sh(`${install}
@@ -79,7 +81,7 @@ beforeAll(async () => {
     run: 'echo confidential | tee /dev/shm/other; ipcmk -M 4321; exec sleep infinity',
   });
   sh('tserf deploy other 1 ./release');
-}, 900_000);
+});
 afterAll(removeServers);
 
 describe('a web app with a secret and a migration', () => {

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
@@ -22,7 +23,7 @@ beforeAll(async () => {
   const files = { 'php-fpm.conf': pool, 'public/index.php': '<?php echo "Hello";', key: 'private' };
   await deploy({ run, env: { TOKEN: 'private' } }, files, 'blog');
   expect(await sh('curl -fsS http://127.0.0.1:8080/')).toBe('Hello');
-}, 900_000);
+});
 
 test.each([
   ['run a script in /dev/shm', '/dev/shm/x', 'index.php'],

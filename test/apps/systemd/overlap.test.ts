@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 // One server under load, with HAProxy in front of its app. The tests build on each other.
 
 import { beforeAll, expect, test } from 'vitest';

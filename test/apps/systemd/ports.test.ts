@@ -1,22 +1,19 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 // The port of an app under systemd. See docs/plugins/deploy.md, "Ports".
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import {
-  buildRelease,
-  failureOf,
-  install,
-  removeServers,
-  startServer,
-  untilBooted,
-} from '../../harness/debian-servers.ts';
+import { beforeAll, expect, test } from 'vitest';
+import { failureOf } from '../../harness/debian-servers.ts';
 import { inside } from '../../harness/docker.ts';
 import { eventually } from '../../harness/eventually.ts';
+import { useAppServer } from './app-server.ts';
 
-const server = `ports-${process.pid}`;
+const { container } = useAppServer([
+  { use: '@tserf/handlers/deploy', with: { apps: { shop: {}, blog: {} } } },
+]);
 const soon = { withinMs: 60_000, everyMs: 500 };
-const sh = (command: string) => inside(server, `set -e; cd /root\n${command}`);
-const fails = (command: string) => failureOf(server, `cd /root; ${command}`);
+const sh = (command: string) => inside(container(), `set -e; cd /root\n${command}`);
+const fails = (command: string) => failureOf(container(), `cd /root; ${command}`);
 const write = (path: string, data: object) => `cat > ${path} <<'END'\n${JSON.stringify(data)}\nEND`;
 const publishedPort = () => /shop:(\d+)/.exec(sh('tserf members'))?.[1];
 const listen = (port = '$PORT', host = '127.0.0.1') =>
@@ -28,21 +25,10 @@ function deploy(app: string, version: string, definition: object): string {
   return `tserf deploy ${app} ${version} ./release`;
 }
 
-beforeAll(async () => {
-  await buildRelease(`${process.arch}.deb`);
-  startServer(server, [`--hostname=${server}`]);
-  await untilBooted(server);
-  const handlers = [{ use: '@tserf/handlers/deploy', with: { apps: { shop: {}, blog: {} } } }];
-  sh(`${install}
-    mkdir release
-    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-    tserf init -trust-domain test -bind 127.0.0.1
-    ${write('/etc/tserf/apps.yaml', { handlers })}
-    systemctl restart tserf`);
-  await eventually(() => sh('tserf members'), soon);
+beforeAll(() => {
+  sh('mkdir release');
   sh(deploy('shop', '1', { run: listen(), health: { http: '/', every: '1s' } }));
-}, 900_000);
-afterAll(removeServers);
+});
 
 test('an app keeps its port through a restart of the agent, and despite a secret named PORT', async () => {
   const port = publishedPort();

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { expect, test } from 'vitest';
 import { powerOn } from '../../harness/debian-servers.ts';
 import { docker } from '../../harness/docker.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { describe, expect, test } from 'vitest';
 import { docker } from '../../harness/docker.ts';
 import { eventually } from '../../harness/eventually.ts';

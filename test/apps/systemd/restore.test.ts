@@ -1,12 +1,11 @@
 // @module-tag nightly
-import { expect, test, vi } from 'vitest';
+// @module-tag needs/debian-servers
+import { expect, test } from 'vitest';
 import { sendToRootScript } from '../../harness/debian-servers.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { shop, useAppServer } from './app-server.ts';
 
 /* Restores that differ from the guide, on one server. Each test builds on the previous one. */
-
-vi.setConfig({ testTimeout: 600_000 });
 
 const { sh, deploy, container } = useAppServer();
 const patiently = { withinMs: 240_000, everyMs: 1_000 };

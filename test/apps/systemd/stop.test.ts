@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag needs/debian-servers
 import { beforeAll, expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
 import { shop, soon, useAppServer } from './app-server.ts';
@@ -62,7 +63,7 @@ beforeAll(async () => {
       'package.json': JSON.stringify({ scripts }),
     },
   );
-}, 900_000);
+});
 
 /** Resolves to how long it took, in milliseconds. */
 async function stop(name: string): Promise<number> {

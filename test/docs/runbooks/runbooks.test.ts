@@ -1,3 +1,6 @@
+// @module-tag nightly
+// @module-tag needs/machines
+// @module-tag needs/sshd
 // Follows each runbook in docs/guides/security.md as printed while the attacker is a member, then
 // tries the old credentials.
 

@@ -1,7 +1,9 @@
+// @module-tag ci
+// @module-tag needs/serf
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { titled } from '../output/run-case.ts';
 import { call, tserf } from '../../harness/agents.ts';
 import { killAll } from '../../harness/processes.ts';
+import { titled } from '../output/run-case.ts';
 import { guardedCases, plainCases } from './cases.ts';
 import {
   eventBlocks,

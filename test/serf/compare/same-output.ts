@@ -1,10 +1,10 @@
 import { expect } from 'vitest';
-import type { Case } from '../output/cases.ts';
-import { type Form, normalForm } from '../output/normal-form.ts';
-import { runCase, type Target } from '../output/run-case.ts';
 import { type CommandLine, call, serfUnderTest, tserf } from '../../harness/agents.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { type Finished, Running } from '../../harness/processes.ts';
+import type { Case } from '../output/cases.ts';
+import { type Form, normalForm } from '../output/normal-form.ts';
+import { runCase, type Target } from '../output/run-case.ts';
 
 export const serf = serfUnderTest();
 export const kinds = ['serf', 'tserf'] as const;

@@ -1,7 +1,7 @@
 import { encode } from '@msgpack/msgpack';
 import { describe, test } from 'vitest';
-import { answer, FaultyPeer, type FaultyReply, validReply } from './faulty-peer.ts';
 import { SerfAnswers } from './answers.ts';
+import { answer, FaultyPeer, type FaultyReply, validReply } from './faulty-peer.ts';
 
 /*
  * tserf's commands report the same errors as Serf's when the agent closes the connection or

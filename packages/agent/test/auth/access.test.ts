@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readSource } from '../../src/config/yaml-source.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { Worker } from 'node:worker_threads';
 import { Client } from '@tserf/client';
 import { describe, expect, test, vi } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineHandler } from '../../src/plugin.js';
 import { statusProtocol } from '../../src/status/protocol.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { QueryEvent, UserEvent } from '@tserf/core';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { handlerConfig } from '../../src/handlers/handler-config.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Payload, QueryEvent, UserEvent } from '@tserf/core';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { Client } from '@tserf/client';
 import { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';

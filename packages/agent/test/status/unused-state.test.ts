@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

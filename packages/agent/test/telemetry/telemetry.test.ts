@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { createSocket } from 'node:dgram';
 import { createServer, type Socket } from 'node:net';
 import { hostname } from 'node:os';

@@ -3,7 +3,7 @@ import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { run } from '../support/terminal.js';
 
-/* The test/platforms suite runs the scripts in real shells. */
+/* test/platforms/shell-completion.test.ts runs the scripts in real shells. */
 
 const agent = fakeAgent({
   members: [

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';

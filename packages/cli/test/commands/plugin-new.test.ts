@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { execFile } from 'node:child_process';
 import {
   mkdtempSync,

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { type Coordinate, origin, originOf } from '../../src/coordinates/coordinate.js';
 import { distanceNanoseconds, distanceSeconds, magnitude } from '../../src/coordinates/distance.js';

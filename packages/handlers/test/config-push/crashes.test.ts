@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { readdirSync } from 'node:fs';
 import type * as fs from 'node:fs/promises';
 import { beforeEach, expect, test, vi } from 'vitest';

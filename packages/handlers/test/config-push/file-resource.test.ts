@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { renameSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import type { Spec } from '@tserf/rollout';

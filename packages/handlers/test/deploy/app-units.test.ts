@@ -1,5 +1,5 @@
 // These tests replace the root script with a stand-in. The real systemd units are tested in
-// test/debian.
+// test/apps/systemd.
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';

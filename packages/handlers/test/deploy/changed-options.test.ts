@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';

@@ -1,5 +1,5 @@
-// @module-tag slow
-// Jobs under systemd are tested in test/debian.
+// @module-tag ci
+// Jobs under systemd are tested in test/apps/systemd.
 
 import { abortable, type NodeRecord, pause } from '@tserf/agent/experimental';
 import {

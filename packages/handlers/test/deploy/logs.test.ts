@@ -14,7 +14,7 @@ import { testDir } from '../shared/files.js';
 const shopWith = (log?: string) => ({ apps: { shop: { dir: join(testDir(), 'shop'), log } } });
 
 test('reading logs needs its own role, is audited, and names the nodes that fail', {
-  tags: ['slow'],
+  tags: ['ci'],
   timeout: 180_000,
 }, async () => {
   const ada = new TestOperator('ada', { roles: ['logs.shop@tserf'] });

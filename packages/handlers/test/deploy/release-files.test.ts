@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import * as fs from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';

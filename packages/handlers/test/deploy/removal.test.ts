@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

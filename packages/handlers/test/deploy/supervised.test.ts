@@ -1,4 +1,4 @@
-// The real systemd units are tested in test/debian.
+// The real systemd units are tested in test/apps/systemd.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

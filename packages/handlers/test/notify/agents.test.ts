@@ -30,7 +30,7 @@ async function webhook() {
 }
 
 test('real agents take turns, and share what was reported', {
-  tags: ['slow'],
+  tags: ['ci'],
   timeout: 120_000,
 }, async () => {
   const { messages, blocked, options } = await webhook();
@@ -48,7 +48,7 @@ test('real agents take turns, and share what was reported', {
 });
 
 test('nodes that cannot tell whether they have the same channel each send', {
-  tags: ['slow'],
+  tags: ['ci'],
   timeout: 120_000,
 }, async () => {
   const { messages, options: shared } = await webhook();
@@ -62,7 +62,7 @@ test('nodes that cannot tell whether they have the same channel each send', {
 });
 
 test('a restarted agent reports the return of a node that it had reported as failed', {
-  tags: ['slow'],
+  tags: ['ci'],
   timeout: 120_000,
 }, async () => {
   const { messages, options } = await webhook();

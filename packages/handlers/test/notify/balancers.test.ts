@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import type { KnownNode } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { TestHandler, testMember } from '@tserf/agent/testing';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { TserfError } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { clusterStatus } from '@tserf/agent/experimental';
 import type { UserEvent } from '@tserf/core';
 import { expect, test } from 'vitest';

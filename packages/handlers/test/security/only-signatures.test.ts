@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // An attacker with the gossip key and full access to an agent sends every declared call to a real
 // node, with the most dangerous input that it can make up.
 

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { randomBytes } from 'node:crypto';
 import type { runJob } from '@tserf/agent/plugin';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';

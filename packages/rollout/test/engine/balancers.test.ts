@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import type { Routing } from '@tserf/agent/experimental';
 import { expect, test } from 'vitest';
 import { minute } from './world/clock.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { TestOperator } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
 import type { DryRun } from '../../src/protocol/dry-run.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
 import { StepError } from '../../src/resource/resource.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 import { readJson } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ChangeJournal } from '../../src/executor/journal.js';
 import { InterruptedStepError } from '../../src/resource/resource.js';

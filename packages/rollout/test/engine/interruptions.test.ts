@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { fingerprintOf } from '../../src/coordinator/descriptions.js';
 import { ChangeJournal } from '../../src/executor/journal.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test, vi } from 'vitest';
 import type { AgentServices } from './world/agent-services.js';
 import { Client } from './world/client.js';

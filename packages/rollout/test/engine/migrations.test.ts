@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
 import { InterruptedStepError, StepError } from '../../src/resource/resource.js';

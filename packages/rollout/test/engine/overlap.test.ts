@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // The world checks that no visitor gets a version that never passed, or a port that was stopped.
 
 import { describe, expect, test } from 'vitest';

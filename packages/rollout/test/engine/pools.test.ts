@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 // A service whose nodes are spread over several pools, such as one per zone.
 
 import type { ServiceAvailability } from '@tserf/agent/experimental';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { readSpec, remember, type Spec, type SpecFields } from '../../src/protocol/spec.js';
 import { Client } from './world/client.js';

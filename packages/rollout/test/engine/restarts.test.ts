@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { NoReleaseError } from '../../src/client/operator.js';
 import { minute, second } from './world/clock.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { resultText } from '../../src/commands/progress-text.js';
 import { collectHistory } from '../../src/history/collect-history.js';

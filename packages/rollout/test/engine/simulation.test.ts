@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 
 // Each of these changes to the engine makes the default seeds fail. Try them again after changing
 // the seeds or the scenario.

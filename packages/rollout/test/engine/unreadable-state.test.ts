@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';

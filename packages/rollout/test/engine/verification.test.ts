@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { readStatus } from '../../src/client/requests.js';
 import { minute, second } from './world/clock.js';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 

@@ -33,7 +33,7 @@ test('faults end with the run: cuts are repaired and paused nodes are resumed', 
 });
 
 test('a long pause loses the packets that do not fit into the socket buffer', {
-  tags: ['slow'],
+  tags: ['ci'],
 }, () => {
   const calm = play(five([], { settleMs: 0, runMs: 2_400_000 }), 1);
   const flooded = play(

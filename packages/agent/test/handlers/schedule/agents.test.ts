@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Owners } from '@tserf/core';

@@ -27,7 +27,7 @@ test('a task with an invalid schedule is a warning, and does not hold up the oth
 });
 
 test('in threads, a failure is a warning until another node has run the task', {
-  tags: ['slow'],
+  tags: ['ci'],
   timeout: 180_000,
 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-tasks-'));

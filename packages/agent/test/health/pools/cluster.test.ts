@@ -20,7 +20,7 @@ const plugin = `export default {
 };`;
 
 test("a pool in a worker thread lowers another node's availability", {
-  tags: ['slow'],
+  tags: ['ci'],
 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-pools-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import type { Worker } from 'node:worker_threads';
 import { errorText } from '@tserf/core/internal';
 import { expect, onTestFinished, test } from 'vitest';

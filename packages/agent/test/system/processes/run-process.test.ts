@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

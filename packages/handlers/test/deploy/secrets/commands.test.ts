@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';

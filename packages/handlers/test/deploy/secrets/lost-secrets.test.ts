@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, TestOperator, waitFor } from '@tserf/agent/testing';

@@ -1,4 +1,4 @@
-// @module-tag slow
+// @module-tag ci
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestOperator } from '@tserf/agent/testing';
