@@ -3,7 +3,7 @@ set -eu
 
 release=https://github.com/tserf/tserf/releases/latest/download
 
-# The public key that signs SHA256SUMS, as PEM. CONTRIBUTING.md explains how the maintainers create it.
+# The public key that signs SHA256SUMS, as PEM. docs/internals/releasing.md explains how the maintainers create it.
 release_key=''
 
 help() {

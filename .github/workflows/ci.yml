@@ -1,4 +1,4 @@
-# Checks every pull request and every commit on main. Also called by the nightly and release workflows.
+# Checks every pull request and every commit on main. Also called by the scheduled and release workflows.
 name: CI
 on:
   pull_request:
@@ -27,10 +27,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Together, the four default jobs do what .ci/run does without arguments.
+        # Together, the three default jobs do what .ci/run does without arguments.
         arguments: >-
           ${{ fromJSON(inputs.arguments && format('["{0}"]', inputs.arguments)
-          || '["checks", "tests unit", "tests parallel", "tests serial"]') }}
+          || '["checks", "tests --exclude=test", "tests test"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.timeout-minutes || 60 }}
     env:
@@ -52,7 +52,7 @@ jobs:
           key: go-programs-${{ hashFiles('.ci/install') }}
       # Ubuntu restricts user namespaces, which the documentation tests need.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      # The suites need Debian's packages and root, and start their own Docker Engine, whose storage needs a volume.
+      # The tests need Debian's packages and root, and start their own Docker Engine, whose storage needs a volume.
       # The image has the oldest Node.js version that tserf supports.
       - name: .ci/run on Debian 12
         run: >-
@@ -63,7 +63,7 @@ jobs:
           node:20-bookworm
           bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
 
-  # Runs the Windows suite natively. .ci/run runs it under Wine.
+  # Runs the Windows tests natively. The weekly run has them under Wine.
   windows:
     if: ${{ !inputs.arguments }}
     runs-on: windows-2025
@@ -74,9 +74,10 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
       - run: npm ci
-      - run: npx vitest run --project windows
+      - run: npx vitest run test/platforms/windows.test.ts
+        env: { TSERF_TEST_RUN: weekly }
 
-  # Runs on real macOS, which the like-macos suite only imitates.
+  # Runs on real macOS, which the weekly run only imitates.
   macos:
     if: ${{ !inputs.arguments }}
     runs-on: macos-15
@@ -87,7 +88,7 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
       - run: npm ci
-      - run: npm test -- unit quick answers
+      - run: npm test
       - run: npm run example observability
       - run: npm run example service-discovery
       - run: npm run example feature-flags

@@ -1,7 +1,7 @@
-# Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass, the nightly ones too: packages
+# Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass, the scheduled ones too: packages
 # for Linux servers, the container image, and the packages on npm.
 #
-# Only `test`, `nightly` and `build` run code from dependencies, and they can't publish anything. Each of the other jobs
+# Only `test`, `scheduled` and `build` run code from dependencies, and they can't publish anything. Each of the other jobs
 # has one credential, and handles the built files without running them.
 name: Release
 on:
@@ -16,13 +16,14 @@ jobs:
     permissions:
       contents: read
 
-  nightly:
-    uses: ./.github/workflows/nightly.yml
+  scheduled:
+    uses: ./.github/workflows/scheduled.yml
+    with: { runs: nightly weekly }
     permissions:
       contents: read
 
   build:
-    needs: [test, nightly]
+    needs: [test, scheduled]
     runs-on: ubuntu-24.04
     permissions:
       contents: read
@@ -77,7 +78,7 @@ jobs:
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
         run: |
-          : "${RELEASE_KEY:?is missing: see the release key in CONTRIBUTING.md}"
+          : "${RELEASE_KEY:?is missing: see the release key in docs/internals/releasing.md}"
           openssl dgst -sha256 -sign <(printenv RELEASE_KEY) -out SHA256SUMS.sig dist/SHA256SUMS
       - name: Verify every package with the committed installer
         run: |

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/newest-node
 // @module-tag needs/root
 import { spawnSync } from 'node:child_process';

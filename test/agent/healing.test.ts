@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/sshd
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -219,7 +219,7 @@ test("a node's failed reload and failing schedule show on other nodes until they
   await shows(monitor, /^notes is up/, 0);
 });
 
-test('a dead service is down although the tags are full', { tags: ['nightly'] }, async () => {
+test('a dead service is down although the tags are full', async () => {
   const monitor = await start('monitor');
   const tags = { big: 'x'.repeat(495) };
   await start('web-1', { ...checking('notes', join(dir, 'missing')), tags, startup_grace: '0s' });
@@ -228,7 +228,7 @@ test('a dead service is down although the tags are full', { tags: ['nightly'] },
   expect((await run(monitor, 'members')).stdout).toContain('down=*');
 });
 
-test('the services of an agent that hangs are unknown', { tags: ['nightly'] }, async () => {
+test('the services of an agent that hangs are unknown', async () => {
   const plugin = join(dir, 'blocking.mjs');
   const released = join(dir, 'released');
   writeFileSync(
@@ -251,7 +251,7 @@ test('the services of an agent that hangs are unknown', { tags: ['nightly'] }, a
   await shows(monitor, /^notes is up/, 0);
 });
 
-test('only the node with the wrong clock is blamed', { tags: ['nightly'] }, async () => {
+test('only the node with the wrong clock is blamed', async () => {
   const preload = join(dir, 'clock.cjs');
   writeFileSync(preload, 'const { now } = Date; Date.now = () => now() + 40 * 86_400_000;');
   const web = await start('web-1', checking('notes'));

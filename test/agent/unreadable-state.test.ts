@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import {
   existsSync,
   mkdirSync,

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/compose
 // @module-tag needs/docker
 // @module-tag needs/machines

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag serial
 // @module-tag needs/bind
 // @module-tag needs/caches
@@ -29,13 +29,8 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** The suites `real` and `docker` run the same rollouts. */
-const nightlyExamples = ['config-push', 'containers', 'deploy'];
-
 describe.concurrent.each(examples)('the example %s', (name) => {
-  const tags = nightlyExamples.includes(name) ? ['nightly'] : [];
-
-  test('prints what its page shows, and leaves nothing behind', { tags }, async () => {
+  test('prints what its page shows, and leaves nothing behind', async () => {
     const [command, output] = blocksOf(`examples/${name}/README.md`);
     expect(command?.text).toBe(`npm run example ${name}\n`);
     const disk = mkdtempSync(join(dir, 'x-'));

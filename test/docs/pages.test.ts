@@ -25,7 +25,8 @@ const otherShells =
 
 const largerCluster = 'output from a larger cluster';
 
-const readings: readonly Reading[] = [
+/** What a new user reads first. */
+const firstReadings: readonly Reading[] = [
   {
     page: 'README.md',
     skip: {
@@ -38,6 +39,9 @@ const readings: readonly Reading[] = [
     page: 'docs/guides/getting-started.md',
     skip: { 'npm start': 'installs and builds this repository, which the test setup has done' },
   },
+];
+
+const otherReadings: readonly Reading[] = [
   { page: 'docs/guides/events-and-queries.md' },
   {
     page: 'docs/guides/joining.md',
@@ -167,10 +171,6 @@ const readings: readonly Reading[] = [
       'api-2 has': 'output of an interactive session; tested in test/docs/embedding.test.ts',
     },
   },
-];
-
-/** Pages whose commands have short timeouts, which a busy machine could exceed. */
-const nightlyReadings: readonly Reading[] = [
   {
     page: 'docs/plugins/deploy.md',
     given: privateVarTmp,
@@ -188,6 +188,9 @@ const nightlyReadings: readonly Reading[] = [
 /** Pages that this file does not run, each with the reason or the test that runs it. */
 const testedElsewhere = {
   'docs/internals/architecture.md': 'has a diagram only',
+  'docs/internals/observer.md': 'has no blocks',
+  'docs/internals/releasing.md': 'would publish a release',
+  'docs/internals/testing.md': 'the nightly and weekly runs have its commands',
   'docs/internals/decisions.md': 'has no blocks',
   'docs/reference/differences.md': 'has no blocks',
   'docs/reference/glossary.md': 'has no blocks',
@@ -255,14 +258,14 @@ afterAll(() => {
 });
 
 test('every page is either run or listed as an exception', () => {
-  const played = [...readings, ...nightlyReadings].map(({ page }) => page);
+  const played = [...firstReadings, ...otherReadings].map(({ page }) => page);
   const read = [...played, ...Object.keys(testedElsewhere)];
   expect(read.sort()).toEqual([...pages].sort());
 });
 
 describe.concurrent('as printed', () => {
-  test.each(readings)('$page', playInNewDirectory);
-  test.each(nightlyReadings)('$page', { tags: ['nightly'] }, playInNewDirectory);
+  test.each(firstReadings)('$page', playInNewDirectory);
+  test.each(otherReadings)('$page', { tags: ['nightly'] }, playInNewDirectory);
 });
 
 async function playInNewDirectory(reading: Reading): Promise<void> {

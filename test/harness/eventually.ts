@@ -2,13 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
  * Retries `check` until it stops throwing, and returns its result. After `withinMs`, fails with the
- * last error.
+ * last error. Without `everyMs`, it backs off, because many checks start a process.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
-  { withinMs, everyMs = 100 }: { readonly withinMs: number; readonly everyMs?: number },
+  { withinMs, everyMs }: { readonly withinMs: number; readonly everyMs?: number },
 ): Promise<T> {
-  const deadline = Date.now() + withinMs;
+  const startMs = Date.now();
+  const deadline = startMs + withinMs;
   for (;;) {
     try {
       return await check();
@@ -21,7 +22,7 @@ export async function eventually<T>(
           },
         );
       }
-      await sleep(everyMs);
+      await sleep(everyMs ?? Math.min(500, 100 + (Date.now() - startMs) / 10));
     }
   }
 }

@@ -4,13 +4,15 @@ import { eventually } from './eventually.ts';
 
 /* Clusters of tserf and Serf agents. */
 
+export const encrypted = '-encrypt=HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=';
+
 /** For tests that run with and without encryption. */
 export const plainAndEncrypted: readonly {
   readonly form: string;
   readonly flags: readonly string[];
 }[] = [
   { form: 'plain', flags: [] },
-  { form: 'encrypted', flags: ['-encrypt=HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8='] },
+  { form: 'encrypted', flags: [encrypted] },
 ];
 
 export function tagsOf(node: string): Record<string, string> {

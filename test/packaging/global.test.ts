@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/newest-node
 // Tests plugins and commands with a globally installed tserf. All files are outside the repository,
 // so there is no `node_modules` above them.

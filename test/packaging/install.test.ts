@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';

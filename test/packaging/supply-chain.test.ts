@@ -129,12 +129,12 @@ describe('the release workflow', () => {
     for (const job of building) expect(job).not.toMatch(/: write|secrets|environment:/);
   });
 
-  test('starts no job before the tests and the nightly tests have passed', () => {
+  test('starts no job before the tests and the scheduled tests have passed', () => {
     expect(jobs.filter((job) => !job.includes('needs:'))).toEqual([
       expect.stringContaining('ci.yml'),
-      expect.stringContaining('nightly.yml'),
+      expect.stringContaining('scheduled.yml\n    with: { runs: nightly weekly }'),
     ]);
-    expect(body).toContain('  build:\n    needs: [test, nightly]\n');
+    expect(body).toContain('  build:\n    needs: [test, scheduled]\n');
   });
 
   test('pins every action by commit', () => {

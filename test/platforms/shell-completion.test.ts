@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag weekly
 // @module-tag needs/shells
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/age
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -7,6 +7,7 @@ import { Agent, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
   allSee,
+  encrypted,
   lastOf,
   ours,
   plainAndEncrypted,
@@ -32,11 +33,7 @@ const leaveRepairMs = 90_000;
 
 const forms = [...plainAndEncrypted, { form: 'uncompressed', flags: ['-disable-compression'] }];
 
-describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
-  // The join test covers the wire format of each variant. Failures and leaves behave the same in
-  // all of them.
-  const repeat = { tags: form === 'encrypted' ? [] : ['nightly'] };
-
+describe.each(forms)('a mixed $form cluster', ({ flags }) => {
   test('joins in both directions and agrees on members and tags', async () => {
     const agents = await startAll(2, flags);
     const [ourFirst, ourSecond] = ours(agents);
@@ -58,8 +55,13 @@ describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
       }
     }
   });
+});
 
-  test('lists killed agents as failed, and agents that leave as left', repeat, async () => {
+// The join test covers each wire format. Failures and leaves behave the same in all of them.
+describe('a mixed cluster', () => {
+  const flags = [encrypted];
+
+  test('lists killed agents as failed, and agents that leave as left', async () => {
     const agents = await startJoined(2, flags);
     const [ourFirst, ourSecond] = ours(agents);
     const [theirFirst, theirSecond] = theirs(agents);
@@ -77,42 +79,38 @@ describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
     await allSee([ourFirst], expected);
   });
 
-  test(
-    'lists a tserf agent as left even if it does a push/pull while it leaves',
-    repeat,
-    async () => {
-      const agents = await startJoined(2, flags);
-      const leaver = ours(agents)[1];
-      const [theirFirst] = theirs(agents);
+  test('lists a tserf agent as left even if it does a push/pull while it leaves', async () => {
+    const agents = await startJoined(2, flags);
+    const leaver = ours(agents)[1];
+    const [theirFirst] = theirs(agents);
 
-      // Connect first, because spawning a process for each command could take too long.
-      const [asking, joining] = await Promise.all(
-        [leaver, theirFirst].map(({ rpc }) => Client.connect({ address: rpc })),
-      );
+    // Connect first, because spawning a process for each command could take too long.
+    const [asking, joining] = await Promise.all(
+      [leaver, theirFirst].map(({ rpc }) => Client.connect({ address: rpc })),
+    );
 
-      const left = leaver.leave();
-      await eventually(
-        async () => {
-          const self = (await asking?.members())?.find(({ name }) => name === leaver.node);
-          expect(self?.status).toBe('leaving');
-        },
-        { withinMs: 60_000, everyMs: 5 },
-      );
-      expect(await joining?.join([leaver.gossip])).toBe(1);
-      await Promise.all([asking?.close(), joining?.close()]);
+    const left = leaver.leave();
+    await eventually(
+      async () => {
+        const self = (await asking?.members())?.find(({ name }) => name === leaver.node);
+        expect(self?.status).toBe('leaving');
+      },
+      { withinMs: 60_000, everyMs: 5 },
+    );
+    expect(await joining?.join([leaver.gossip])).toBe(1);
+    await Promise.all([asking?.close(), joining?.close()]);
 
-      expect(await left).toBe(0);
-      const others = agents.filter((agent) => agent !== leaver);
-      await allSee(others, { ...statuses(agents, 'alive'), [leaver.node]: 'left' });
-    },
-  );
+    expect(await left).toBe(0);
+    const others = agents.filter((agent) => agent !== leaver);
+    await allSee(others, { ...statuses(agents, 'alive'), [leaver.node]: 'left' });
+  });
 
   test.each([
     { program: 'tserf', line: tserf },
     { program: 'Serf', line: serf },
   ])(
     'lists a killed $program agent as failed, and as alive after its restart',
-    repeat,
+
     async ({ line }) => {
       const agents = await startJoined(2, flags);
       const victim = lastOf(agents, line);

@@ -3,14 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, recentOutput, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import {
-  allSee,
-  ours,
-  plainAndEncrypted,
-  startJoined,
-  statuses,
-  theirs,
-} from '../harness/mixed.ts';
+import { allSee, encrypted, ours, startJoined, statuses, theirs } from '../harness/mixed.ts';
 import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
@@ -21,7 +14,8 @@ async function seen(by: Agent, node: string): Promise<string | undefined> {
   return member && `${member.addr} ${member.status}`;
 }
 
-describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
+describe('in a mixed cluster', () => {
+  const flags = [encrypted];
   let agents: Agent[];
   beforeAll(async () => {
     agents = await startJoined(2, flags);

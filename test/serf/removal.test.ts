@@ -6,9 +6,9 @@ import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
   allSee,
+  encrypted,
   lastOf,
   ours,
-  plainAndEncrypted,
   startJoined,
   statuses,
   tagsOf,
@@ -18,8 +18,8 @@ import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags: form }) => {
-  const flags = ['-profile=local', ...form];
+describe('in a mixed cluster', () => {
+  const flags = ['-profile=local', encrypted];
   // The tests mostly wait, so they run concurrently.
   afterAll(killAll);
 

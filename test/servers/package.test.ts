@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/debian-servers
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import {

@@ -1,4 +1,5 @@
-// The Node.js version bundled with the server packages. CONTRIBUTING.md explains how to upgrade it.
+// The Node.js version bundled with the server packages. To upgrade it, see
+// docs/internals/releasing.md.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 

@@ -1,6 +1,6 @@
 // `node tools/release/first-release.mjs KEY_FILE` prepares the commit of the first release, once the project
 // owns its names. It stores the public release key, applies first-release.patch, which tells readers
-// to install the published packages, and removes itself. See CONTRIBUTING.md.
+// to install the published packages, and removes itself. See docs/internals/releasing.md.
 //
 // `npm run lint` checks that the patch still applies. If it doesn't, edit its lines to match; the
 // line numbers and counts don't matter.
@@ -19,7 +19,8 @@ const git = (args, input) => execFileSync('git', args, { cwd: root, input });
 const [keyFile] = process.argv.slice(2);
 if (keyFile === undefined) fail('Usage: node tools/release/first-release.mjs KEY_FILE');
 const key = createPublicKey(readFileSync(keyFile));
-if (key.asymmetricKeyType !== 'ec') fail(`${keyFile} is not an EC key; see CONTRIBUTING.md`);
+if (key.asymmetricKeyType !== 'ec')
+  fail(`${keyFile} is not an EC key; see docs/internals/releasing.md`);
 if (git(['status', '--porcelain']).length > 0)
   fail('Commit or remove your changes first, and keep the key outside the repository.');
 

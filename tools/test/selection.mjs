@@ -34,10 +34,17 @@ export function select(args, all, cwd) {
       throw new UsageError(`${argument} is neither a test file nor a directory with tests`);
     return found;
   };
+  const isLoaded = (/** @type {(typeof all)[number]} */ file) =>
+    run === undefined || loads(run, file);
+  const unused = positionals.find((argument) => !filesIn(argument).some(isLoaded));
+  if (unused !== undefined)
+    throw new UsageError(
+      `${unused} has no tests for --${run}; without that flag, all of its tests run`,
+    );
   const included = new Set(positionals.length > 0 ? positionals.flatMap(filesIn) : all);
   const excluded = new Set(values.exclude?.flatMap(filesIn));
   const candidates = [...included].filter((file) => !excluded.has(file));
-  const files = candidates.filter((file) => run === undefined || loads(run, file));
+  const files = candidates.filter(isLoaded);
   if (files.length === 0) throw new UsageError(`no tests match ${args.join(' ')}`);
   return {
     files,

@@ -6,7 +6,7 @@ import { seedsFrom } from './runs.js';
 vi.setConfig({ testTimeout: 400_000 });
 
 // The seeds are fixed, so that a change can't fail this test because of an unrelated bug that a new
-// seed happens to find. `npm run test:nightly` also tries 1,000 new seeds.
+// seed happens to find. The nightly and weekly runs also try new seeds.
 const title = 'seed %i violates no invariant, and all nodes agree at the end';
 
 test.each(seedsFrom(1, 6))(title, checkSeed);

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/bindfs
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';

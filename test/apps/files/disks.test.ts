@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/loop-disks
 import { randomBytes } from 'node:crypto';
 import {
@@ -95,9 +95,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(readTree(target.current)).toEqual(readTree(larger));
   });
 
-  test('pushed files, their removal and their earlier versions survive a power loss after each command', {
-    tags: ['nightly'],
-  }, async () => {
+  test('pushed files, their removal and their earlier versions survive a power loss after each command', async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const etc = join(target.rootDir, 'etc');
     await shell(target.rootDir, 'mkdir etc; sync -f .');
@@ -126,9 +124,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(readTree(join(etc, 'web'))).toEqual(readTree(first));
   });
 
-  test('a commit and a rollback work on full disks, and survive a power loss', {
-    tags: ['nightly'],
-  }, async () => {
+  test('a commit and a rollback work on full disks, and survive a power loss', async () => {
     const health = {
       command: 'if [ -e waits ] && [ ! -e ../../go ]; then touch ../../checked; exit 1; fi',
     };
@@ -194,9 +190,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
   });
 });
 
-test('a deploy is rolled back if the disk fills up during its switch, and stays so after a power loss', {
-  tags: ['nightly'],
-}, async () => {
+test('a deploy is rolled back if the disk fills up during its switch, and stays so after a power loss', async () => {
   const after = `
     echo $DEPLOY_VERSION >> ../../started
     while [ -e ../../hold ] && kill -0 $PPID; do sleep 0.1; done`;

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/build-tools
 import { mkdtempSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -52,9 +52,7 @@ test('a pnpm tree runs, as a directory and as archives', async () => {
   }
 });
 
-test('a Python venv runs without drift, as a directory and as an archive', {
-  tags: ['nightly'],
-}, async () => {
+test('a Python venv runs without drift, as a directory and as an archive', async () => {
   const dir = temporaryDir();
   await shell(dir, 'python3 -m venv app/venv; tar -cf app.tar -C app .');
   const built = readTree(join(dir, 'app'));

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -25,9 +25,7 @@ test('a command that restarts the agent runs once', async () => {
   expect(readFileSync(join(site.dir, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
 });
 
-test('a command that a stop has killed runs again, and cancel kills it for good', {
-  tags: ['nightly'],
-}, async () => {
+test('a command that a stop has killed runs again, and cancel kills it for good', async () => {
   const path = '/app.conf';
   const reload = 'trap "exit 0" TERM; cat {} >> {}.log; if grep -q hangs {}; then sleep 600; fi';
   const log = () => readFileSync(join(site.dir, 'web-1', 'app.conf.log'), 'utf8');

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // A hostile member that can also read and replay all traffic to web-2. See
 // docs/internals/protocol/rollouts.md, "What a node acts on".
 

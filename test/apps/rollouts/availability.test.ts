@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/haproxy
 // Two web servers with two apps behind HAProxy, under load. See
 // docs/internals/protocol/rollouts.md, "Availability".

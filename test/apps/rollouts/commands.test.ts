@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // Tests operator commands against two web servers that accept only signed commands.
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -147,9 +147,7 @@ async function raceWithoutWaiting(rounds: number): Promise<void> {
 test('of two simultaneous deploys that do not wait, exactly one succeeds', () =>
   raceWithoutWaiting(3));
 
-test('exactly one succeeds in each of 25 races', { tags: ['nightly'], timeout: 900_000 }, () =>
-  raceWithoutWaiting(25),
-);
+test('exactly one succeeds in each of 25 races', () => raceWithoutWaiting(25));
 
 test('files with the same base name have their own health checks', async () => {
   const paths = ['a', 'b', 'c', 'd'].map((dir) => `/${dir}/config.yml`);

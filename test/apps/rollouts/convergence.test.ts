@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/haproxy
 // Three web servers behind HAProxy, under load. See docs/internals/protocol/rollouts.md,
 // "Reconciliation".

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // Web servers come and go, and the balancer stays. All commands are signed.
 
 import { createServer } from 'node:http';
@@ -22,9 +22,7 @@ afterEach(async () => {
   await fleet.tearDown();
 });
 
-test('a rollback works after every node was replaced, and a fleet can be scaled to zero and back', {
-  tags: ['nightly'],
-}, async () => {
+test('a rollback works after every node was replaced, and a fleet can be scaled to zero and back', async () => {
   await fleet.startBalancer();
   await fleet.startWeb('web-1', quick);
   await fleet.meet(balancer, 'web-1');

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -99,9 +99,7 @@ test('secrets precede the first release, change with one restart, and appear in 
   expect(new Set(modes)).toEqual(new Set([0o100600]));
 });
 
-test('a change survives the crash of a node, and cancel undoes one', {
-  tags: ['nightly'],
-}, async () => {
+test('a change survives the crash of a node, and cancel undoes one', async () => {
   const hold = fleet.path('web-2', 'hold');
   const running = () => ['web-1', 'web-2'].map((name) => startsOn(name).at(-1));
   await succeeds(set('TOKEN=a\nOTHER=a', accept));
@@ -131,7 +129,7 @@ test('a change survives the crash of a node, and cancel undoes one', {
   });
 });
 
-test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async () => {
+test('a new server waits, drained, for a grant', async () => {
   await succeeds(set('TOKEN=swordfish\nOTHER=marlin', accept));
   await succeeds(deploy());
   await startWeb('web-3');
@@ -149,7 +147,7 @@ test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async ()
     expect(startsOn(name)).toEqual(['swordfish marlin']);
 });
 
-test('a node that was offline restarts once with all changes', { tags: ['nightly'] }, async () => {
+test('a node that was offline restarts once with all changes', async () => {
   await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin', accept));
   await succeeds(deploy());
   await fleet.cutPower('web-2');

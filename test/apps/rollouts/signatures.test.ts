@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { randomUUID } from 'node:crypto';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -175,6 +175,8 @@ describe('an object scanner', () => {
   test('needs little more memory than the bytes that have arrived', () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage: () => void = runInNewContext('gc');
+    // With changed flags, the threads of later test files could not use Node's code cache.
+    setFlagsFromString('--no-expose-gc');
     const scanner = new ObjectScanner(2 ** 20);
     scanner.push(fromHex('c6000f0000'));
     scanner.next();

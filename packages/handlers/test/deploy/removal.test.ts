@@ -22,13 +22,13 @@ const patience = { timeout: 60_000 };
  * Starts a cluster where version 1 of `shop` is deployed and has an uploaded file. Commands go
  * through `lb`, which has no apps.
  */
-async function deployed(names: readonly string[], app: object = {}) {
+async function deployed(names: readonly string[], app: object = {}, every = '1s') {
   const root = testDir();
   const source = testDir();
   writeFileSync(join(source, 'index.html'), 'shop');
   const pathIn = (node: string, path: string) => join(root, node, path);
   const optionsOf = (node: string) => {
-    const health = { command: `test -e ${pathIn(node, 'current')}`, every: '100ms', failures: 1 };
+    const health = { command: `test -e ${pathIn(node, 'current')}`, every, failures: 1 };
     const shop = { dir: join(root, node), shared: ['uploads'], health, healthy_for: '1ms', ...app };
     return { apps: { shop } };
   };
@@ -62,7 +62,7 @@ async function deployed(names: readonly string[], app: object = {}) {
 const failure = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
 
 test('removing an app keeps its data, is not an outage, and allows a later deploy', async () => {
-  await using site = await deployed(['a'], { drain: '1s' });
+  await using site = await deployed(['a'], { drain: '1s' }, '100ms');
   const { cluster, command, pathIn } = site;
   const node = cluster.node('a');
 

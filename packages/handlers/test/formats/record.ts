@@ -1,4 +1,4 @@
-// Records the formats of this version. See CONTRIBUTING.md, "Formats".
+// Records the formats of this version. See docs/internals/testing.md, "Recordings".
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

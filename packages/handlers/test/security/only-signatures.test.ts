@@ -184,6 +184,8 @@ const harmlessFields = {
   holder: { id: 'id', coordinator: 'web', description: '', sinceMs: 0, isPreemptible: true },
 };
 
+const key = new RolloutKey();
+
 /** Tries to go back to the first version, whose files the node still has. */
 function rolloutFields({ plugin, name }: Call, resource: string, sign: Sign) {
   const action = plugin === 'config-push' ? 'push' : resource.includes('/') ? 'secret' : 'deploy';
@@ -195,7 +197,6 @@ function rolloutFields({ plugin, name }: Call, resource: string, sign: Sign) {
     const { json, signature } = splitSignedText(sign({ ...fields, action, resource }));
     return { command: json, signature: signature.toString('base64') };
   };
-  const key = new RolloutKey();
   const spec = signed({
     ...first,
     id: randomUUID(),

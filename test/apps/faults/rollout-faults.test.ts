@@ -1,5 +1,4 @@
 // @module-tag nightly
-// @module-tag serial
 // @module-tag needs/haproxy
 // @module-tag needs/ss
 import { afterAll, expect, type TestContext, test, vi } from 'vitest';
