@@ -31,7 +31,7 @@ operators: ${dir}/operators
 trust_domain: test
 handlers:
   - use: ../greeter.mjs
-    on: user:greet,query:greet
+    on: [user:greet, query:greet]
     with: { greeting: Hello from ${node} }
   - use: "@tserf/handlers/deploy"
     with:

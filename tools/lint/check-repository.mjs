@@ -87,7 +87,7 @@ for (const { file, manifest } of manifests) {
 const { buildTools } = JSON.parse(readFileSync('nx.json', 'utf8')).namedInputs;
 for (const { file, manifest } of manifests) {
   const { build = '', bundle = '', typecheck = '' } = manifest.scripts ?? {};
-  if (!build.startsWith('node ../../tools/clean-dist.mjs && ')) {
+  if (!build.startsWith('node ../../tools/build/clean-dist.mjs && ')) {
     problems.push(`${file}: the build must start with tools/build/clean-dist.mjs`);
   }
   for (const [, path] of `${build} ${bundle}`.matchAll(/\.\.\/\.\.\/(\S+)/g)) {
