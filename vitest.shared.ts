@@ -1,6 +1,10 @@
+import { hash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import type { Plugin } from 'vitest/config';
 import { engineProgramModule } from './tools/build/engine-program.mjs';
-import { testTempDir } from './tools/build/setup.mjs';
+import { root, testTempDir } from './tools/build/setup.mjs';
 import { needs } from './tools/test/needs.mjs';
 import { isAfter, runs } from './tools/test/runs.mjs';
 
@@ -24,21 +28,39 @@ export const tags = [
   ...Object.keys(needs).map((name) => ({ name: `needs/${name}` })),
 ];
 
+const isEngineProgram = (path: string) => path.endsWith('/engine/thread/engine-program.ts');
+
 /**
  * Bundles the engine worker as the build does. Loading it from TypeScript would take eight times as
  * much CPU time per node.
  */
-const bundledEngine = {
+const bundledEngine: Plugin = {
   name: 'bundled-engine',
-  load: (path: string) =>
-    path.endsWith('/engine/thread/engine-program.ts')
+  load: (path) =>
+    isEngineProgram(path)
       ? engineProgramModule(path.replace(/engine-program\.ts$/, 'engine-thread.ts'))
       : undefined,
 };
 
+/**
+ * Vitest caches a compiled module by its own text. But its imports are resolved through the
+ * packages' `exports`, and the engine's bundle depends on a hundred other files.
+ */
+const cacheKeys: Plugin = {
+  name: 'cache-keys',
+  configureVitest({ experimental_defineCacheKeyGenerator: defineKey }) {
+    const manifests = readdirSync(join(root, 'packages'))
+      .map((name) => join(root, 'packages', name, 'package.json'))
+      .filter(existsSync)
+      .map((path) => readFileSync(path, 'utf8'));
+    const key = hash('sha1', manifests.join());
+    defineKey(({ id }) => (isEngineProgram(id) ? false : key));
+  },
+};
+
 /** Makes tests load all workspace packages from source, including in workers. */
 export const fromSource = {
-  plugins: [bundledEngine],
+  plugins: [bundledEngine, cacheKeys],
   // Vite's default conditions include `module`, which resolves to the AWS SDK's bundler-only files.
   ssr: { resolve: { conditions: ['@tserf/source', 'node'] } },
   test: {
@@ -47,6 +69,8 @@ export const fromSource = {
     // Reuse workers across files. Starting one per file takes four times as long as the tests
     // themselves.
     isolate: false,
+    // Compiling a file's imports again would often take longer than its tests.
+    experimental: { fsModuleCache: true },
     setupFiles: [new URL('./tools/test/fresh-modules.ts', import.meta.url).pathname],
     // Many tests wait for timers or processes, so keeping all cores busy takes extra workers.
     maxWorkers: availableParallelism() + 2,

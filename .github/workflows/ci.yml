@@ -88,7 +88,8 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 22 }
       - run: npm ci
-      - run: npm test
+      - run: npm test -- --ci packages
+      - run: npm test -- --quick test
       - run: npm run example observability
       - run: npm run example service-discovery
       - run: npm run example feature-flags

@@ -39,6 +39,7 @@ test.each([
   { view: 'query', doing: 'scrolling', act: scroll },
 ])(
   '1,000 nodes change without a slow frame while $doing in $view',
+  { tags: ['nightly'] },
   async ({ view, doing, act }) => {
     const sample = sampleCluster(1_000);
     const { nodes, resources } = sample.state;

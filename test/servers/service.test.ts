@@ -28,6 +28,8 @@ describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
   const plain = `${release}-plain-${process.pid}`;
   const strict = `${release}-strict-${process.pid}`;
   const servers = [plain, strict];
+  /** For tests that take minutes, and hardly depend on the version of systemd. */
+  const slow = { tags: [release === 'bookworm' ? 'nightly' : 'weekly'] };
 
   const onBoth = (command: string) => servers.map((server) => inside(server, `set -e\n${command}`));
   const untilJoined = () =>
@@ -131,32 +133,41 @@ END
     expect(onBoth('curl -s 127.0.0.1:8080')).toEqual(['1', '1']);
   });
 
-  test('the agents replace their own executable and configuration, but nothing that root runs', async () => {
-    const [prepare = '', push = ''] = serviceGuide('Change all nodes');
-    const [deploy = ''] = serviceGuide('Upgrade with a deploy', 'upgrading.md');
-    // These servers have no sshd, so each sets itself up through a stand-in for ssh.
-    onBoth(`mkdir /root/bin; echo 'for last; do :; done; exec sh -c "$last"' > /root/bin/ssh
+  test(
+    'the agents replace their own executable and configuration, but nothing that root runs',
+    slow,
+    async () => {
+      const [prepare = '', push = ''] = serviceGuide('Change all nodes');
+      const [deploy = ''] = serviceGuide('Upgrade with a deploy', 'upgrading.md');
+      // These servers have no sshd, so each sets itself up through a stand-in for ssh.
+      onBoth(`mkdir /root/bin; echo 'for last; do :; done; exec sh -c "$last"' > /root/bin/ssh
       chmod +x /root/bin/ssh; export PATH=/root/bin:$PATH TSERF_RPC_ADDR=ssh://self
       ${prepare.replace(/ssh:.*/, 'ssh://self')}`);
-    await untilJoined();
+      await untilJoined();
 
-    inside(plain, `cd /root; sh /usr/lib/tserf/install.sh --download tserf-${process.arch}.tar.gz`);
-    inside(plain, `cd /root\n${deploy.replace('x64', process.arch)}`);
-    inside(plain, "cd /root; echo 'tags: { role: web }' > common.yaml");
-    inside(plain, "cd /root; echo 'tags: { pool: a }' > web.yaml");
-    inside(plain, `cd /root\n${push}`);
+      inside(
+        plain,
+        `cd /root; sh /usr/lib/tserf/install.sh --download tserf-${process.arch}.tar.gz`,
+      );
+      inside(plain, `cd /root\n${deploy.replace('x64', process.arch)}`);
+      inside(plain, "cd /root; echo 'tags: { role: web }' > common.yaml");
+      inside(plain, "cd /root; echo 'tags: { pool: a }' > web.yaml");
+      inside(plain, `cd /root\n${push}`);
 
-    const executable = 'readlink /proc/$(systemctl show -P MainPID tserf)/exe';
-    for (const server of servers) {
-      expect(inside(server, `runuser -u tserf -- ${executable}`)).toContain('/opt/tserf/releases/');
-      expect(inside(server, 'tserf info')).toContain('pool = a');
-      expect(inside(server, 'readlink -f $(command -v tserf)')).toBe('/usr/lib/tserf/tserf');
-      const writable = 'find /usr /etc/systemd /etc/tserf-control ! -type l -writable';
-      expect(inside(server, `cd /; runuser -u tserf -- ${writable}`)).toBe('');
-    }
-  });
+      const executable = 'readlink /proc/$(systemctl show -P MainPID tserf)/exe';
+      for (const server of servers) {
+        expect(inside(server, `runuser -u tserf -- ${executable}`)).toContain(
+          '/opt/tserf/releases/',
+        );
+        expect(inside(server, 'tserf info')).toContain('pool = a');
+        expect(inside(server, 'readlink -f $(command -v tserf)')).toBe('/usr/lib/tserf/tserf');
+        const writable = 'find /usr /etc/systemd /etc/tserf-control ! -type l -writable';
+        expect(inside(server, `cd /; runuser -u tserf -- ${writable}`)).toBe('');
+      }
+    },
+  );
 
-  test('the prepared nodes get their configuration from a directory in Git', () => {
+  test('the prepared nodes get their configuration from a directory in Git', slow, () => {
     const readme = readFileSync(join(root, 'docs/plugins/config-push.md'), 'utf8');
     const [preview, push, status] =
       readme.match(/tserf push [^`\n]*\/etc\/tserf\b[^`\n]*(?=` \|)/g) ?? [];

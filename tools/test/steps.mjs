@@ -41,6 +41,8 @@ export const steps = {
       observer: ['test/apps/observer'],
       servers: ['test/servers'],
       guides: ['test/docs'],
+      // Other tests would distort its measurements.
+      'dashboard-speed': ['test/dashboard/speed.test.ts'],
     }),
     'newest-node': { tags: ['needs/newest-node'], commands: [`${withNewestNode} npm test`] },
     simulate: {
@@ -55,7 +57,11 @@ export const steps = {
     },
   },
   weekly: {
-    ...testSteps('weekly', { orchestrators: ['test/docker'], recipes: ['test/docs'] }),
+    ...testSteps('weekly', {
+      orchestrators: ['test/docker'],
+      recipes: ['test/docs'],
+      servers: ['test/servers'],
+    }),
     'serf-versions': {
       tags: ['needs/serf', 'needs/debian-serf'],
       commands: [

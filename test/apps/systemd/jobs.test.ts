@@ -135,7 +135,7 @@ test('a retired node stops its apps, jobs and builds for good, and keeps their d
     (echo app run old build release 0 1 | tserf-control) >/dev/null 2>&1 &`);
   await eventually(() => sh('ls /run/tserf-apps/old/build.release'), soon);
 
-  const output = sh(`tserf retire -allow-downtime web-1`);
+  const output = sh('tserf retire -allow-downtime web-1');
 
   expect(appProcesses()).toBe('');
   expect(output).toMatch(/shop has stopped \(its data is kept in .*old has stopped/s);

@@ -236,14 +236,14 @@ export async function startServer(
 /** A client that sends and compares bytes. */
 export class RawClient {
   readonly socket: Socket;
-  #received = Buffer.alloc(0);
+  #chunks: Buffer[] = [];
   #isClosed = false;
   #wake = () => {};
 
   constructor(socket: Socket) {
     this.socket = socket;
     socket.on('data', (chunk) => {
-      this.#received = Buffer.concat([this.#received, chunk]);
+      this.#chunks.push(chunk);
       this.#wake();
     });
     socket.on('error', () => {});
@@ -272,14 +272,15 @@ export class RawClient {
 
   /** Returns the next `length` bytes in hex, or fewer when the server disconnects. */
   async read(length: number): Promise<string> {
-    while (this.#received.length < length && !this.#isClosed) {
+    const receivedBytes = () => this.#chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    while (receivedBytes() < length && !this.#isClosed) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
-    const read = this.#received.subarray(0, length).toString('hex');
-    this.#received = this.#received.subarray(length);
-    return read;
+    const received = Buffer.concat(this.#chunks);
+    this.#chunks = [received.subarray(length)];
+    return received.subarray(0, length).toString('hex');
   }
 
   /** Throws unless these are the next bytes. */
