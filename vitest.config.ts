@@ -3,7 +3,11 @@ import { FileOrder } from './tools/test/file-order.ts';
 import { projectOf, testFiles } from './tools/test/test-files.mjs';
 import { fromSource, tags } from './vitest.shared.ts';
 
+type ProjectName = ReturnType<typeof projectOf>;
+
 const files = testFiles();
+const pathsOf = (name: ProjectName) =>
+  files.filter((file) => projectOf(file) === name).map(({ path }) => path);
 
 /**
  * All packages share one project, because each project starts its own workers and recompiles and
@@ -11,7 +15,7 @@ const files = testFiles();
  */
 const unit = {
   ...fromSource,
-  test: { ...fromSource.test, name: 'unit', include: ['{packages/*/test,tools}/**/*.test.ts'] },
+  test: { ...fromSource.test, name: 'unit', include: pathsOf('unit') },
 };
 
 export default defineConfig({
@@ -33,13 +37,13 @@ export default defineConfig({
 });
 
 function endToEnd(
-  name: ReturnType<typeof projectOf>,
+  name: ProjectName,
   { groupOrder, maxWorkers }: { groupOrder: number; maxWorkers: number },
 ): TestProjectInlineConfiguration {
   return {
     test: {
       name,
-      include: files.filter((file) => projectOf(file) === name).map(({ path }) => path),
+      include: pathsOf(name),
       sequence: { groupOrder },
       maxWorkers,
       tags,

@@ -71,7 +71,9 @@ export const fromSource = {
     isolate: false,
     // Compiling a file's imports again would often take longer than its tests.
     experimental: { fsModuleCache: true },
-    setupFiles: [new URL('./tools/test/fresh-modules.ts', import.meta.url).pathname],
+    setupFiles: ['check-needs.ts', 'fresh-modules.ts'].map((name) =>
+      join(root, 'tools/test', name),
+    ),
     // Many tests wait for timers or processes, so keeping all cores busy takes extra workers.
     maxWorkers: availableParallelism() + 2,
     // Generous because test machines are often under load. These timeouts only catch hung tests.

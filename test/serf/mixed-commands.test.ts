@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag needs/serf
 import { afterEach, describe, expect, test } from 'vitest';
-import { type Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
+import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { ours, plainAndEncrypted, startJoined, tagsOf, theirs } from '../harness/mixed.ts';
 import { killAll } from '../harness/processes.ts';
@@ -18,6 +18,15 @@ test('handlers -all lists the handlers of tserf agents, and identifies Serf agen
   expect(stdout).toBe(`tserf-1  true  idle  waiting 0  succeeded 0  failed 0  timed out 0
 serf-1: did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent
 `);
+});
+
+test("Serf's own command stops a tserf agent", async () => {
+  const agent = await Agent.start(tserf, { node: 'web-1' });
+
+  const { stdout } = await call(serf, 'leave', `-rpc-addr=${agent.rpc}`);
+
+  expect(stdout).toContain('Graceful leave complete');
+  expect(await agent.process.exited).toBe(0);
 });
 
 describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {

@@ -68,9 +68,10 @@ async function runTests() {
   );
   if (runnable.some(({ tags }) => tags.includes('needs/debian-servers'))) removeDockerLeftovers(id);
 
+  if (process.exitCode !== undefined) return console.log('\nInterrupted.');
   if (total.passed + total.failures.length === 0) total.failures.push('no test has run');
   printSummary();
-  process.exitCode ??= total.failures.length > 0 ? 1 : 0;
+  process.exitCode = total.failures.length > 0 ? 1 : 0;
 }
 
 async function runVitest(list) {

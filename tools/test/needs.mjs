@@ -24,7 +24,7 @@ const [debianSerf, newestSerf] = serfBinaries;
 export const needs = {
   age: () => programs({ age: 'age' }),
   bind: () => programs({ named: 'bind9', dig: 'bind9-dnsutils' }),
-  bindfs: () => programs({ bindfs: 'bindfs' }),
+  bindfs: () => programs({ bindfs: 'bindfs' }) ?? files(['/dev/fuse'], 'modprobe fuse'),
   bsdtar: () => programs({ bsdtar: 'libarchive-tools' }),
   'build-tools': () =>
     files([pnpmPath], 'npm install --prefix .cache/pnpm pnpm@10') ??

@@ -2,7 +2,8 @@
 // and sends the counts to tools/test/main.mjs, which sums them across Vitest processes.
 import { relative } from 'node:path';
 import { root } from '../build/setup.mjs';
-import { isAfter, runOf } from './runs.mjs';
+import { isAfter, runOf, tagProblem } from './runs.mjs';
+import { readTestFile } from './test-files.mjs';
 
 /** Tests slower than this are listed under their file. */
 const slowTestMs = 20_000;
@@ -34,6 +35,12 @@ export default class TestReporter {
       if (group.errors().length === 0) continue;
       const title = group === module ? titleOf(module) : `${titleOf(module)} > ${group.fullName}`;
       this.#fail(title, group.errors(), group);
+    }
+
+    const file = readTestFile(titleOf(module));
+    for (const { tags, fullName } of module.children.allTests()) {
+      const problem = tagProblem(tags, file);
+      if (problem !== undefined) this.#fail(`${file.path} > ${fullName}: ${problem}`, []);
     }
 
     const passed = [...module.children.allTests('passed')];

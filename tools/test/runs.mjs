@@ -28,3 +28,17 @@ export function loads(run, { tags, source }) {
   if (!isAfter(run, 'ci')) return true;
   return tags.includes(run) || new RegExp(`\\btags\\b.*'${run}'`).test(source);
 }
+
+/**
+ * Files are selected by their text, before Vitest evaluates it. Given the tags that a test has turned
+ * out to have, returns what that selection has missed, if anything.
+ *
+ * @param {readonly string[]} testTags
+ * @param {Pick<import('./test-files.mjs').TestFile, 'tags' | 'source'>} file
+ */
+export function tagProblem(testTags, file) {
+  const run = runOf(testTags);
+  if (!loads(run, file)) return `the ${run} run cannot find it: write tags: ['${run}'] on one line`;
+  const misplaced = testTags.find((tag) => ![...runs, ...file.tags].includes(tag));
+  return misplaced && `${misplaced} applies to a whole file: declare it as a module tag`;
+}

@@ -52,7 +52,7 @@ export function select(args, all, cwd) {
     candidates,
     /** Tests that belong to a later run than this one are left out. */
     lastRun: run ?? 'weekly',
-    namePattern: values.name,
+    namePattern: values.name?.join('|'),
     onlyLists: values.list === true,
   };
 }
@@ -70,7 +70,7 @@ function parse(/** @type {string[]} */ args) {
         weekly: flag,
         list: flag,
         exclude: { type: 'string', multiple: true },
-        name: { type: 'string', short: 't' },
+        name: { type: 'string', short: 't', multiple: true },
       },
     });
   } catch (cause) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { root } from '../build/setup.mjs';
-import { runs } from './runs.mjs';
+import { runOf, runs, tagProblem } from './runs.mjs';
 import { select } from './selection.mjs';
 import { steps } from './steps.mjs';
 import { testFiles } from './test-files.mjs';
@@ -38,8 +38,25 @@ test('paths are relative to the directory in which npm was called', () => {
   expect(namesFor('apps', join(root, 'test'))).toBe('long rare');
 });
 
-test('a path alone leaves out none of its tests', () => {
-  expect(select(['test/app'], files, root).lastRun).toBe(runs.at(-1));
+test.each([
+  [[], 'quick'],
+  [['--ci'], ci],
+  [['--nightly', 'test/app'], nightly],
+  [['test/app'], weekly],
+])('with %j, the tests after the %s run are left out', (args, lastRun) => {
+  expect(select(args, files, root).lastRun).toBe(lastRun);
+});
+
+test('a test can belong to a later run than its file', () => {
+  expect(runOf([ci, nightly])).toBe(nightly);
+});
+
+test("a tag that the file's text does not reveal is reported", () => {
+  const file = { tags: [ci, 'serial'], source: `{ tags: ['${nightly}'] }\n{ tags: [computed] }` };
+
+  expect(tagProblem([ci, 'serial', nightly], file)).toBeUndefined();
+  expect(tagProblem([ci, weekly], file)).toContain('run cannot find it');
+  expect(tagProblem([ci, 'needs/docker'], file)).toContain('applies to a whole file');
 });
 
 test.each([
@@ -68,4 +85,10 @@ test('the quick tests need no third-party software', () => {
   const quick = select([], testFiles(), root).files;
 
   expect(quick.filter(({ tags }) => tags.length > 0).map(({ path }) => path)).toEqual([]);
+});
+
+test('no line has a second module tag, which Vitest would ignore', () => {
+  const wrong = testFiles().filter(({ source }) => /^\/\/ @module-tag [\w/-]+[ ,]/m.test(source));
+
+  expect(wrong.map(({ path }) => path)).toEqual([]);
 });

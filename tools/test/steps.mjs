@@ -44,7 +44,13 @@ export const steps = {
       // Other tests would distort its measurements.
       'dashboard-speed': ['test/dashboard/speed.test.ts'],
     }),
-    'newest-node': { tags: ['needs/newest-node'], commands: [`${withNewestNode} npm test`] },
+    'newest-node': {
+      tags: ['needs/newest-node'],
+      commands: [
+        `${withNewestNode} npm test`,
+        `${withNewestNode} npm test -- test/docs/embedding.test.ts`,
+      ],
+    },
     simulate: {
       commands: ['npm run simulate -- --seeds=100', 'npm run simulate -- --seeds=100 --rollouts'],
     },

@@ -14,10 +14,13 @@ import { runOf } from './runs.mjs';
 
 /** @returns {TestFile[]} */
 export function testFiles() {
-  return ['packages', 'test', 'tools'].flatMap(testPathsIn).map((path) => {
-    const source = readFileSync(join(root, path), 'utf8');
-    return { path, source, tags: moduleTagsOf(source) };
-  });
+  return ['packages', 'test', 'tools'].flatMap(testPathsIn).map(readTestFile);
+}
+
+/** @returns {TestFile} */
+export function readTestFile(/** @type {string} */ path) {
+  const source = readFileSync(join(root, path), 'utf8');
+  return { path, source, tags: moduleTagsOf(source) };
 }
 
 export function moduleTagsOf(/** @type {string} */ source) {
@@ -38,7 +41,7 @@ export function projectOf(/** @type {TestFile} */ { path, tags }) {
 function testPathsIn(/** @type {string} */ dir) {
   return readdirSync(join(root, dir), { withFileTypes: true }).flatMap((entry) => {
     const path = `${dir}/${entry.name}`;
-    if (!entry.isDirectory()) return path.endsWith('.test.ts') ? [path] : [];
+    if (!entry.isDirectory()) return /\.test\.tsx?$/.test(path) ? [path] : [];
     return ['dist', 'fixtures', 'node_modules'].includes(entry.name) ? [] : testPathsIn(path);
   });
 }

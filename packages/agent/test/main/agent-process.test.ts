@@ -1,6 +1,5 @@
 // @module-tag ci
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
@@ -85,20 +84,4 @@ test('the exit code is 1 when startup fails', async () => {
 
   expect(await agent.ended).toEqual({ code: 1, signal: null });
   expect(agent.stdout).toContain('connection refused\n\n\n==> No agent could be joined');
-});
-
-const serf = ['/opt/serf-newest/serf', '/usr/bin/serf'].find((path) => existsSync(path));
-
-test.skipIf(serf === undefined)('the real `serf` can control and stop the agent', async () => {
-  const rpc = `127.0.0.1:${await freePort()}`;
-  const agent = new AgentProcess({ ...local('web-1'), 'rpc-addr': rpc, tag: ['role=web'] });
-  await agent.until('Log data will now stream in');
-  const run = (...args: string[]): string =>
-    execFileSync(serf ?? '', [...args, `-rpc-addr=${rpc}`], { encoding: 'utf8', timeout: 60_000 });
-
-  expect(run('members')).toMatch(/^web-1 +127\.0\.0\.1:\d+ +alive +role=web\s*$/);
-  expect(run('info')).toContain('name = web-1');
-  expect(run('leave')).toContain('Graceful leave complete');
-
-  expect((await agent.ended).code).toBe(0);
 });

@@ -5,29 +5,27 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { CommandError } from '@tserf/command';
 import type { HeaderData } from 'tar';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, type TestContext, test } from 'vitest';
 import { testDir, writeTree } from '../shared/files.js';
 import { contentsOf, craftTar, craftZip } from './archives.js';
 
 const has = (program: string) => spawnSync(program, ['-h']).error === undefined;
 
-/** macOS ships BSD tar. */
-const tools = {
-  tar: execSync('tar --version').includes('GNU'),
-  bsdtar: has('bsdtar'),
-  zip: has('zip'),
-  git: has('git'),
+/** What to install, for each tool that is missing. macOS ships BSD tar. */
+const missing: Readonly<Record<string, string | false>> = {
+  tar: !execSync('tar --version').includes('GNU') && 'GNU tar',
+  bsdtar: !has('bsdtar') && 'bsdtar (package libarchive-tools)',
+  zip: !has('zip') && 'zip',
+  git: !has('git') && 'git',
 };
-
-/** Filters out commands whose tool is not installed. */
-const available = (...commands: string[]) =>
-  commands.filter((command) => tools[command.split(' ')[0] as keyof typeof tools]);
 
 const plain = { 'server.js': 'server'.repeat(200), 'bin/start': '→ ../server.js', empty: '' };
 
 let app: string;
 let archive: string;
-beforeEach(() => {
+let skip: TestContext['skip'];
+beforeEach((context) => {
+  skip = context.skip;
   const dir = testDir();
   app = join(dir, 'app');
   archive = join(dir, 'out.zip');
@@ -36,6 +34,8 @@ beforeEach(() => {
 
 /** Runs a command in the app's directory. The command writes the archive to `$OUT`. */
 function pack(command: string): Buffer {
+  const needed = missing[command.split(' ')[0] ?? ''];
+  if (needed) skip(`needs ${needed}`);
   const env = { PATH: process.env['PATH'], LC_ALL: 'C.UTF-8', OUT: archive };
   execSync(command, { cwd: app, env, stdio: 'pipe' });
   return fs.readFileSync(archive);
@@ -52,23 +52,21 @@ const modesOf = ({ entries }: Awaited<ReturnType<typeof read>>) =>
 describe('archives from real tools', () => {
   const commit = 'git init -q && git add . && git -c user.name=a -c user.email=a@b commit -qm a';
 
-  test.for(
-    available(
-      'tar --format=gnu -czf $OUT .',
-      'tar --format=gnu --label=shop -cf $OUT *',
-      'tar --format=pax -czf $OUT .',
-      'tar --format=ustar -cf $OUT .',
-      'tar --format=v7 -cf $OUT .',
-      'tar --format=v7 -czf $OUT .',
-      'bsdtar -czf - . > $OUT',
-      'bsdtar --format=pax -cf $OUT .',
-      'bsdtar --format=zip -cf $OUT .',
-      'zip -qry $OUT .',
-      'zip -qryD -fz $OUT .',
-      `${commit} && git archive --format=tar.gz --prefix=shop-9f3c/ HEAD > $OUT`,
-      `${commit} && git archive --format=zip --prefix=shop-9f3c/ HEAD > $OUT`,
-    ),
-  )('%s', async (command) => {
+  test.for([
+    'tar --format=gnu -czf $OUT .',
+    'tar --format=gnu --label=shop -cf $OUT *',
+    'tar --format=pax -czf $OUT .',
+    'tar --format=ustar -cf $OUT .',
+    'tar --format=v7 -cf $OUT .',
+    'tar --format=v7 -czf $OUT .',
+    'bsdtar -czf - . > $OUT',
+    'bsdtar --format=pax -cf $OUT .',
+    'bsdtar --format=zip -cf $OUT .',
+    'zip -qry $OUT .',
+    'zip -qryD -fz $OUT .',
+    `${commit} && git archive --format=tar.gz --prefix=shop-9f3c/ HEAD > $OUT`,
+    `${commit} && git archive --format=zip --prefix=shop-9f3c/ HEAD > $OUT`,
+  ])('%s', async (command) => {
     const length = command.includes('v7') ? 20 : command.includes('ustar') ? 70 : 200;
     const long = { [`${'x'.repeat(length)}/${'ü'.repeat(length / 2)}/日本 語`]: 'long' };
     writeTree(app, long);
@@ -91,22 +89,20 @@ describe('archives from real tools', () => {
     return fs.statSync(join(app, 'empty')).blocks === 0;
   }
 
-  test.for(
-    available(
-      'bsdtar -cf $OUT bin',
-      'tar --sparse --format=gnu -cf $OUT bin',
-      'tar --sparse --format=oldgnu -cf $OUT bin',
-      'tar --sparse --format=pax --sparse-version=0.0 -cf $OUT bin',
-      'tar --sparse --format=pax --sparse-version=0.1 -cf $OUT bin',
-      'tar --sparse --format=pax --sparse-version=1.0 -cf $OUT bin',
-    ),
-  )('refuses sparse files, and says how to repack: %s', async (command, { skip }) => {
+  test.for([
+    'bsdtar -cf $OUT bin',
+    'tar --sparse --format=gnu -cf $OUT bin',
+    'tar --sparse --format=oldgnu -cf $OUT bin',
+    'tar --sparse --format=pax --sparse-version=0.0 -cf $OUT bin',
+    'tar --sparse --format=pax --sparse-version=0.1 -cf $OUT bin',
+    'tar --sparse --format=pax --sparse-version=1.0 -cf $OUT bin',
+  ])('refuses sparse files, and says how to repack: %s', async (command) => {
     skip(!addSparseFiles(), 'the file system has no holes');
 
     await expect(read(pack(command))).rejects.toThrow('bin/dätä is a sparse file: repack');
   });
 
-  test.for(available('bsdtar --format=gnutar -cf $OUT .', 'tar -cf $OUT .'))(
+  test.for(['bsdtar --format=gnutar -cf $OUT .', 'tar -cf $OUT .'])(
     'reads files with holes that were repacked as advised: %s',
     async (command) => {
       addSparseFiles();
@@ -228,7 +224,7 @@ describe('refuses', () => {
     await expect(read(bytes)).rejects.toThrow(message);
   });
 
-  test.runIf(tools.zip).for([
+  test.for([
     ['-P secret', 'server.js is encrypted'],
     ['-Z bzip2', 'server.js is not compressed with Deflate'],
   ])('a zip file made with %s', async ([option, message]) => {
@@ -255,11 +251,7 @@ describe('damaged archives', () => {
     ['the headers of a tar', () => craftTar({ path: 'a' }, { path: 'b' }), 61],
     ['a tar.gz', () => gzipSync(tar), 4],
     ['a zip', () => craftZip({ 'a.js': 'one', 'b.js': 'two' }), 3],
-    ...available('zip -qX -fz $OUT server.js').map((command): [string, () => Buffer, number] => [
-      'a zip64',
-      () => pack(command),
-      1,
-    ]),
+    ['a zip64', () => pack('zip -qX -fz $OUT server.js'), 1],
   ])('a flipped bit in %s is either refused or harmless', async ([, make, step]) => {
     const bytes = make();
     const intact = await read(bytes);
