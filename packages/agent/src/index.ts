@@ -22,7 +22,8 @@ export { isPermission, unknownPermission } from './auth/permissions.js';
 export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
 export { type FindOptions, findAddresses } from './discovery/providers/find-addresses.js';
 export { handlerConfig } from './handlers/handler-config.js';
-export { type AgentConfig, defaultConfig } from './main/config/agent-config.js';
+export type { HandlerEntry } from './handlers/handler-schema.js';
+export { type AgentConfig, defaultConfig, type SettingsLayer } from './main/config/agent-config.js';
 export {
   type CheckFilesOptions,
   checkConfigFiles,
@@ -30,7 +31,13 @@ export {
 } from './main/config/check-files.js';
 export { secretsIn } from './main/config/exposed-secrets.js';
 export type { AgentFlags } from './main/config/flags.js';
-export { readConfig, readSettings, resolveConfig } from './main/config/resolve-config.js';
+export { readGivenLayers } from './main/config/read-layers.js';
+export {
+  readConfig,
+  readSettings,
+  resolveConfig,
+  resolveLayers,
+} from './main/config/resolve-config.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
 export type { TextSink } from './main/console/console.js';
 export { type RunOptions, runAgent } from './main/run-agent.js';

@@ -154,3 +154,6 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
 });
 
 export type HandlerSettings = z.output<typeof handlerSchema>;
+
+/** An entry of `handlers:` as it is written in a configuration file. */
+export type HandlerEntry = z.input<typeof handlerSchema>;

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import type { ReloadReport } from '@tserf/client';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
-import { isPlugin } from '../handlers/handler-config.js';
+import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
+import type { HandlerEntry } from '../handlers/handler-schema.js';
 import type { StartHttpApp } from '../http/app.js';
 import { openRecords } from '../maintenance/own-record.js';
 import { Agent as NodeAgent } from '../node/agent.js';
@@ -19,8 +20,13 @@ import { type Agent, services } from './services.js';
 import { startCluster } from './start-cluster.js';
 
 /** The node's name, and all settings that differ from Serf's defaults. */
-export interface AgentOptions extends Partial<AgentConfig> {
+export interface AgentOptions extends Partial<Omit<AgentConfig, 'handlers'>> {
   readonly node: string;
+  /**
+   * The same entries as in a configuration file, with paths relative to the working directory, or
+   * the `handlers` that `resolveConfig` has returned.
+   */
+  readonly handlers?: readonly HandlerEntry[] | readonly HandlerConfig[];
 }
 
 export interface StartOptions {
@@ -44,11 +50,12 @@ export interface StartOptions {
  * other nodes automatically. Several agents can run in one process. An agent with plugins stays
  * offline until their `setup` has run; see `agent.online`.
  *
+ * @throws {ConfigError} If an entry of `handlers` is invalid, or its plugin cannot be loaded.
  * @throws {AgentStartError} If an address, file or service cannot be used. Nothing is left open in
  *   that case.
  * @example
  * ```ts
- * const agent = await startAgent({ node: 'web-1', bind: { host: '127.0.0.1', port: 7946 } });
+ * const agent = await startAgent({ node: 'web-1', handlers: [{ use: './greeter.js' }] });
  * await agent.join(['10.0.0.5']);
  * ```
  */
@@ -61,7 +68,6 @@ export async function startAgent(
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
   }: StartOptions = {},
 ): Promise<Agent> {
-  const config: AgentConfig = { ...defaultConfig, ...options };
   const logs = new LogRing();
   let hasFailed = false;
   const log: Log = (level, text) => {
@@ -72,6 +78,11 @@ export async function startAgent(
   const events = new EventLoop();
   let agent: Agent | undefined;
   try {
+    const config: AgentConfig = {
+      ...defaultConfig,
+      ...options,
+      handlers: await handlersOf(options),
+    };
     const tags = await openTags(config, log);
     const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
@@ -116,6 +127,17 @@ export async function startAgent(
     await (agent?.shutdown() ?? rpcListener.close());
     throw error;
   }
+}
+
+async function handlersOf({ handlers = [], operators }: AgentOptions) {
+  if (areResolved(handlers)) return handlers;
+  // Imported lazily, because `tserf agent` doesn't need it.
+  const { resolveEntries } = await import('./config/resolve-entries.js');
+  return resolveEntries(handlers, operators);
+}
+
+function areResolved(handlers: readonly object[]): handlers is readonly HandlerConfig[] {
+  return handlers.every((handler) => Object.hasOwn(handler, 'runs'));
 }
 
 /** The node's tags, from the tags file if there is one. */

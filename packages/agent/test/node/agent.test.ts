@@ -17,6 +17,31 @@ const options = (node: string, more: Partial<AgentOptions> = {}): AgentOptions =
   ...more,
 });
 
+test('startAgent takes the same handlers as a configuration file', async () => {
+  const handlers = [
+    { use: '@tserf/handlers/uptime' },
+    { on: 'query:ping', script: 'echo pong', timeout: '1m' },
+  ];
+  const agent = await startAgent(options('a', { handlers }));
+  await agent.online;
+  const names = agent.handlers().map(({ name }) => name);
+  await agent.shutdown();
+
+  expect(names).toEqual(['uptime', 'echo pong']);
+  expect(agent.config.handlers[1]?.timeoutMs).toBe(60_000);
+});
+
+test.each([
+  [{ script: 'date', on: 'user', timout: '1s' }, "did you mean 'timeout'?"],
+  [{ use: '@tserf/handlers/uptime', with: { cheks: {} } }, "did you mean 'checks'?"],
+  [{ script: 'date', cron: 'often' }, "'handlers[0].cron'"],
+])('startAgent rejects the handler %j', async (entry, reason) => {
+  await expect(startAgent(options('a', { handlers: [entry] }))).rejects.toMatchObject({
+    name: 'ConfigError',
+    message: expect.stringContaining(reason),
+  });
+});
+
 test('several agents in one process form a cluster, each with its own RPC port', async () => {
   const agents = await Promise.all(
     ['a', 'b', 'c'].map((node) => startAgent(options(node, { tags: { node } }))),
