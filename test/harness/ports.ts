@@ -8,18 +8,26 @@ import { createServer } from 'node:net';
 const first = 10_100;
 const count = 10_000;
 
+/** Like `freePorts`, for one port. */
+export function freePort(): Promise<number> {
+  return freePorts(1);
+}
+
 /**
- * Finds a port on 127.0.0.1 that is free for both TCP and UDP, and reserves it until this process
- * exits.
+ * Finds consecutive ports on 127.0.0.1 that are free for both TCP and UDP, reserves them until this
+ * process exits, and returns the first.
  */
-export async function freePort(): Promise<number> {
+export async function freePorts(length: number): Promise<number> {
   for (let attempt = 0; attempt < 200; attempt += 1) {
-    const port = first + Math.floor(Math.random() * count);
-    if ((await claim(port + count)) && (await tcpIsFree(port)) && (await udpIsFree(port))) {
-      return port;
-    }
+    const port = first + Math.floor(Math.random() * (count - length + 1));
+    const reserved = await Promise.all(Array.from({ length }, (_, index) => reserve(port + index)));
+    if (reserved.every(Boolean)) return port;
   }
   throw new Error(`no free port between ${first} and ${first + count} after 200 tries`);
+}
+
+async function reserve(port: number): Promise<boolean> {
+  return (await claim(port + count)) && (await tcpIsFree(port)) && (await udpIsFree(port));
 }
 
 /** Listens on `port` until this process exits. Returns false if the port is in use. */

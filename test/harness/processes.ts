@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Processes started by tests that are still running. */
@@ -118,6 +118,17 @@ function threadsOf(pid: number): { state: string; waitsIn: string }[] {
 }
 
 const signalNumbers: Readonly<Record<string, number>> = { SIGINT: 2, SIGKILL: 9, SIGTERM: 15 };
+
+/** Lists the processes whose environment contains `text`, such as a test's directory. Linux only. */
+export function processesWith(text: string): string[] {
+  return (existsSync('/proc') ? readdirSync('/proc') : []).filter((pid) => {
+    try {
+      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/environ`, 'utf8').includes(text);
+    } catch {
+      return false; // The process has exited, or is another user's.
+    }
+  });
+}
 
 export interface Finished {
   readonly code: number;

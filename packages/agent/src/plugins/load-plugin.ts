@@ -36,12 +36,6 @@ export interface PluginConfig {
  */
 const loadLimitMs = 60_000;
 
-/**
- * Matches the modification time that `tserf dev` appends to the file name to bypass Node.js's
- * module cache, which is keyed by URL.
- */
-const versionSuffix = /\?[\d.]+$/;
-
 export interface PluginProblem {
   readonly message: string;
   /** Path to the invalid value inside `with:`, or undefined if the problem is with the module. */
@@ -115,7 +109,7 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const known = registered.get(config.use);
   if (known !== undefined) return { file: '', ...(await withOptions(known, config)) };
   const url = moduleUrl(config.use, config.dir);
-  const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
+  const definition = await importPlugin(config.use, url);
   // Check the platform first, because any option errors would only be symptoms.
   const platform = config.isForOtherHost ? undefined : excludedPlatform(definition.platforms);
   if (platform !== undefined)
@@ -224,14 +218,13 @@ function placeOf(error: unknown, url: string): string {
  */
 export function moduleUrl(use: string, dir: string): string {
   if (isFilePath(use)) {
-    const [version = ''] = versionSuffix.exec(use) ?? [];
-    const file = resolve(dir, use.replace(versionSuffix, ''));
+    const file = resolve(dir, use);
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
     if (statSync(file).isDirectory()) {
-      const example = `${use.replace(versionSuffix, '').replace(/[\\/]$/, '')}/index.js`;
+      const example = `${use.replace(/[\\/]$/, '')}/index.js`;
       throw new PluginError(`'${use}' is a directory (specify a module in it, such as ${example})`);
     }
-    return pathToFileURL(file).href + version;
+    return pathToFileURL(file).href;
   }
   if (!isPackagePath(use))
     throw new PluginError(

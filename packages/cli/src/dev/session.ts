@@ -1,17 +1,28 @@
-import { type Io, printLine, showValue } from '@tserf/command';
-import { onStopSignal, sortedByName } from '@tserf/command/experimental';
+import { relative } from 'node:path';
+import { type Io, printLine, showText, showValue } from '@tserf/command';
+import { onStopSignal } from '@tserf/command/experimental';
 import { choosePaint, openScreen, type Paint, type Screen } from '@tserf/command/terminal';
-import type { ClusterEvent } from '@tserf/core';
 import { errorText, pause } from '@tserf/core/internal';
 import { DevCluster, type DevOptions, type StartDevAgent } from './cluster.js';
 import { HOST } from './ports.js';
+import type { DevControls, DevScenario } from './scenario.js';
 import {
+  commandLine,
   type DevLine,
-  dashboardLine,
+  type DevState,
   formatLine,
+  formatMembers,
+  heading,
   introduction,
   renderScreen,
+  shellSetup,
 } from './screen-text.js';
+import { SourceFiles } from './watch.js';
+
+interface SessionOptions extends DevOptions {
+  readonly isPlain: boolean;
+  readonly scenario?: DevScenario | undefined;
+}
 
 const QUIT_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
 
@@ -28,6 +39,7 @@ const LINES_KEPT = 200;
  * Runs a cluster and shows it full-screen, or as plain lines when the output is a pipe or a file.
  */
 export class DevSession {
+  readonly #options: SessionOptions;
   readonly #io: Io;
   readonly #paint: Paint;
   readonly #cluster: DevCluster;
@@ -36,50 +48,40 @@ export class DevSession {
   readonly #end = new AbortController();
   #lines: DevLine[] = [];
   #hasStarted = false;
+  /** The scenario's actions run in the order in which their keys were pressed. */
+  #lastAction: Promise<unknown> = Promise.resolve();
 
-  constructor(
-    { isPlain, ...options }: DevOptions & { readonly isPlain: boolean },
-    startAgent: StartDevAgent,
-    io: Io,
-  ) {
+  constructor(options: SessionOptions, startAgent: StartDevAgent, io: Io) {
+    this.#options = options;
     this.#io = io;
     this.#paint = choosePaint(io);
     this.#cluster = new DevCluster(options, startAgent, {
-      onEvent: (event) => this.#addLine(event.type, detailsOf(event)),
+      onLine: (what, details) => this.#addLine(what, details),
       onLog: (text) => this.#addLine('log', text),
-      onChange: () => this.#onChange(),
+      onExit: ({ spec }) => {
+        this.#addLine('note', `${spec.name} has stopped`);
+        // Without a keyboard, stopped agents cannot be restarted, so exit when none are left.
+        if (this.#cluster.running.length === 0 && io.onKey === undefined) this.#end.abort();
+      },
     });
-    if (isPlain || io.stdout.isTTY !== true || io.onKey === undefined) return;
-    this.#screen = openScreen(io, (size) => {
-      const { nodes, members } = this.#cluster;
-      const upSeconds = (performance.now() - this.#startedAtMs) / 1_000;
-      const state = { nodes, members, lines: this.#lines, upSeconds };
-      return renderScreen(state, io.env, size, this.#paint);
-    });
+    if (options.isPlain || io.stdout.isTTY !== true || io.onKey === undefined) return;
+    this.#screen = openScreen(io, (size) => renderScreen(this.#state, size, this.#paint));
   }
 
   /** Runs the cluster until a key or signal stops it, and returns the exit code. */
   async run(): Promise<number> {
     const stopListening = this.#listen();
-    // Some membership changes emit no event, so redraw periodically.
-    const clock = setInterval(() => this.#screen?.redraw(), 1_000);
-    const { signal } = this.#end;
+    const clock = setInterval(() => this.#screen?.redraw(), 500);
     try {
-      if (this.#screen === undefined)
-        printLine(this.#io.stdout, dashboardLine(this.#cluster.nodes));
-      this.#addLine('note', `starting the agents on ${HOST}`);
-      const starting = this.#cluster.startAll().then(() => this.#started(), errorText);
-      const ended = pause(Number.POSITIVE_INFINITY, signal);
-      const failure = await Promise.race([starting, ended]);
-      if (failure === undefined) {
-        await ended;
-        this.#addLine('note', 'stopping: the agents are leaving the cluster');
-      }
-      await this.#cluster.stopAll();
+      const ended = pause(Number.POSITIVE_INFINITY, this.#end.signal);
+      const failure = await Promise.race([this.#serve().catch(errorText), ended]);
+      if (!failure) this.#addLine('note', 'stopping: the agents are leaving the cluster');
+      this.#end.abort();
+      await this.#cluster.close();
       this.#screen?.close();
-      if (failure === undefined) printLine(this.#io.stdout, 'The cluster has stopped.');
-      else printLine(this.#io.stderr, `Error starting the cluster: ${failure}`);
-      return failure === undefined ? 0 : 1;
+      if (failure) printLine(this.#io.stderr, `Error starting the cluster: ${showText(failure)}`);
+      else printLine(this.#io.stdout, 'The cluster has stopped.');
+      return failure ? 1 : 0;
     } finally {
       clearInterval(clock);
       this.#screen?.close();
@@ -87,11 +89,41 @@ export class DevSession {
     }
   }
 
-  #started(): undefined {
+  get #state(): DevState {
+    const { source, dir, scenario } = this.#options;
+    const { nodes, members } = this.#cluster;
+    const upSeconds = (performance.now() - this.#startedAtMs) / 1_000;
+    return { source, dir, scenario, nodes, members, lines: this.#lines, upSeconds };
+  }
+
+  /** Starts the agents, and restarts them whenever their files change. */
+  async #serve(): Promise<void> {
+    const { source, scenario } = this.#options;
+    const { signal } = this.#end;
+    this.#printPlain(heading(this.#state));
+    this.#addLine('note', `starting the agents on ${HOST}`);
+    // Look at the files before the agents load them, so that no change is missed.
+    let files = await SourceFiles.find(source);
+    await this.#cluster.start();
+    if (signal.aborted) return;
     this.#hasStarted = true;
-    if (this.#screen !== undefined) return;
-    const { stdout, env } = this.#io;
-    printLine(stdout, introduction(this.#cluster, env, this.#paint));
+    this.#screen?.redraw();
+    this.#printPlain(introduction(this.#state, this.#paint));
+    if (scenario !== undefined) this.#act(scenario.start);
+    for (;;) {
+      const path = await files.changed(signal);
+      if (path === undefined) return;
+      files = await SourceFiles.find(source);
+      this.#addLine('note', `${showValue(relative('.', path))} has changed`);
+      await this.#restart();
+    }
+  }
+
+  #restart(): Promise<void> {
+    return this.#reportErrors(async () => {
+      await this.#cluster.restart();
+      if (this.#cluster.running.length > 0) this.#addLine('note', 'the agents have restarted');
+    });
   }
 
   /** Listens for signals and keys. Returns a function that removes the listeners. */
@@ -99,7 +131,7 @@ export class DevSession {
     const ignoreSignals = onStopSignal(this.#io, () => end());
     const ignoreKeys = this.#io.onKey?.((key) => {
       if (QUIT_KEYS.has(key)) end();
-      else if (/^[1-9]$/.test(key)) void this.#toggle(Number(key) - 1);
+      else if (this.#hasStarted) this.#onKey(key);
     });
     const end = () => {
       this.#end.abort();
@@ -113,40 +145,55 @@ export class DevSession {
     };
   }
 
-  async #toggle(index: number): Promise<void> {
-    const node = this.#cluster.nodes[index];
-    if (node === undefined) return;
-    const { name } = node.spec;
-    this.#addLine('note', `${name} ${node.agent === undefined ? 'is starting' : 'is crashing'}`);
+  #onKey(key: string): void {
+    const node = this.#cluster.nodes[Number(key) - 1];
+    const action = this.#options.scenario?.actions[key];
+    if (node !== undefined) void this.#reportErrors(() => this.#cluster.toggle(node));
+    else if (key === 'r') void this.#restart();
+    else if (action !== undefined) this.#act(action.run);
+  }
+
+  #act(action: (dev: DevControls) => Promise<void>): void {
+    const cluster = this.#cluster;
+    const controls: DevControls = {
+      nodes: cluster.nodes,
+      isFullScreen: this.#screen !== undefined,
+      signal: this.#end.signal,
+      shellSetup: shellSetup(this.#options.dir),
+      members: () => cluster.members,
+      commandLine: (command) => commandLine(command, cluster.nodes),
+      toggle: (node) => cluster.toggle(node),
+      print: (text) => this.#add({ text: showValue(text) }),
+      printMembers: () => {
+        for (const text of formatMembers(this.#state)) this.#add({ text });
+      },
+    };
+    this.#lastAction = this.#lastAction.then(() => this.#reportErrors(() => action(controls)));
+  }
+
+  async #reportErrors(work: () => Promise<void>): Promise<void> {
+    const { signal } = this.#end;
     try {
-      await this.#cluster.toggle(node);
+      if (!signal.aborted) await work();
     } catch (error) {
-      this.#addLine('error', `${name}: ${errorText(error)}`);
+      if (signal.aborted) return;
+      for (const line of showText(errorText(error)).split('\n'))
+        this.#addLine('error', line.trim());
     }
   }
 
-  #onChange(): void {
-    this.#screen?.redraw();
-    // Without a keyboard, stopped agents cannot be restarted, so exit when none are left.
-    const allStopped = this.#hasStarted && this.#cluster.running.length === 0;
-    if (allStopped && this.#io.onKey === undefined) this.#end.abort();
+  #addLine(what: string, text: string): void {
+    if (this.#options.scenario?.hides?.(what)) return;
+    this.#add({ event: { time: new Date().toTimeString().slice(0, 8), what }, text });
   }
 
-  #addLine(what: string, details: string): void {
-    const line = { time: new Date().toTimeString().slice(0, 8), what, details };
+  #add(line: DevLine): void {
     this.#lines = [...this.#lines, line].slice(-LINES_KEPT);
-    if (this.#screen === undefined) printLine(this.#io.stdout, formatLine(line, this.#paint));
-    else this.#screen.redraw();
+    this.#printPlain(formatLine(line, this.#paint));
+    this.#screen?.redraw();
   }
-}
 
-/** Describes an event: its members, or its name and the start of its payload. */
-function detailsOf(event: ClusterEvent): string {
-  if (event.type !== 'user' && event.type !== 'query')
-    return sortedByName(event.members)
-      .map(({ name }) => showValue(name))
-      .join(', ');
-  const { name, text } = event;
-  const shown = 60;
-  return showValue(`${name} ${text.length > shown ? `${text.slice(0, shown)}…` : text}`.trimEnd());
+  #printPlain(text: string): void {
+    if (this.#screen === undefined) printLine(this.#io.stdout, text);
+  }
 }

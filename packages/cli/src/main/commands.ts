@@ -18,7 +18,10 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Opens the cluster dashboard in a browser',
       () => import('../commands/dashboard.js'),
     ],
-    dev: ['Runs a small test cluster in this terminal', () => import('../commands/dev.js')],
+    dev: [
+      'Runs a small test cluster in this terminal',
+      async () => (await import('../commands/dev.js')).devCommand(),
+    ],
     event: ['Sends an event to the cluster', () => import('../commands/event.js')],
     'force-leave': ['Marks a failed member as left', () => import('../commands/force-leave.js')],
     handlers: [

@@ -14,7 +14,7 @@ const BROKEN_PIPE = 128 + 13;
 const EXIT_DELAY_MS = 1_000;
 
 /** Runs the command line of this process and sets its exit code. */
-export async function runProcess(): Promise<void> {
+export async function runProcess(program = main): Promise<void> {
   let mustWrite = true;
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // Node's streams stay usable after an error, so an agent's log resumes once disk space is
@@ -28,7 +28,7 @@ export async function runProcess(): Promise<void> {
   process.stderr.on('error', () => {});
   const args = process.argv.slice(2);
   try {
-    process.exitCode = await main(
+    process.exitCode = await program(
       process.platform === 'win32' ? joinSplitFlags(args) : args,
       processIo(() => {
         mustWrite = false;

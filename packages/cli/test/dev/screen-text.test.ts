@@ -4,9 +4,15 @@ import { fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { type DevState, renderScreen } from '../../src/dev/screen-text.js';
 
+const shared = { source: { type: 'file', path: 'agent.yaml' }, dir: '/tmp/dev' } as const;
+
 const state: DevState = {
+  ...shared,
   nodes: [1, 2, 3].map((number) => ({
+    state: number === 1 ? 'running' : 'stopped',
     spec: {
+      ...shared,
+      home: '',
       name: `dev-${number}`,
       profile: 'local',
       tags: {},
@@ -21,16 +27,16 @@ const state: DevState = {
     fakeMember({ name: 'dev-1', port: 7946, tags: { role: 'web', a: '' } }),
   ],
   lines: Array.from({ length: 30 }, (_, index) => ({
-    time: '12:00:00',
-    what: 'member-join',
-    details: `event ${index + 1}`,
+    event: { time: '12:00:00', what: 'member-join' },
+    text: `event ${index + 1}`,
   })),
   upSeconds: 83.9,
 };
 
 test('the screen shows members, stopped agents, the newest events, commands to try, and the keys', () => {
-  expect(renderScreen(state, {}, { columns: 100, rows: 22 }, noColors)).toEqual([
-    ' Dashboard: http://127.0.0.1:7380 · 0 of 3 agents running · up 1:23',
+  expect(renderScreen(state, { columns: 100, rows: 18 }, noColors)).toEqual([
+    ' Dashboard: http://127.0.0.1:7380 · 1 of 3 agents running · up 1:23',
+    ' Configuration: agent.yaml (the agents restart when you edit it)',
     '',
     ' NAME         STATUS   GOSSIP          RPC             TAGS',
     ' dev-1        alive    127.0.0.1:7946  127.0.0.1:7373  a=,role=web',
@@ -38,21 +44,25 @@ test('the screen shows members, stopped agents, the newest events, commands to t
     ' dev-3        stopped  127.0.0.1:7948  127.0.0.1:7375  ',
     ' mine\\x1b[2J  alive    127.0.0.1:7950  -               ',
     '',
-    ' Events',
     ' 12:00:00  member-join    event 29',
     ' 12:00:00  member-join    event 30',
     '',
-    ' Try in another terminal',
-    ' tserf members                                    list the members',
-    ' tserf event hello world                          broadcast an event',
-    ' tserf leave -rpc-addr=127.0.0.1:7375             make dev-3 leave',
-    ' tserf members -tag role=web                      list the web servers',
-    ' tserf monitor                                    watch the log of dev-1',
-    ' tserf agent -node=mine -bind=127.0.0.1:7949 \\',
-    '   -rpc-addr=127.0.0.1:7376 -join=127.0.0.1:7946  add a member',
+    ' In another terminal, first run:  . /tmp/dev/env',
+    ' tserf members -tag role=web  list the web servers',
+    ' tserf event hello world      broadcast an event',
+    " tserf monitor                watch an agent's log",
     '',
-    ' Press 1-3 to crash or restart an agent, q to quit',
+    ' 1-3 crash/start · r restart · q quit',
   ]);
+});
+
+test('a long error is wrapped, so that its advice is visible', () => {
+  const text = `${'cannot load it '.repeat(10)}(upgrade)`;
+  const lines = [{ event: { time: '12:00:00', what: 'error' }, text }];
+
+  const screen = renderScreen({ ...state, lines }, { columns: 80, rows: 24 }, noColors);
+
+  expect(screen.join()).toContain('(upgrade)');
 });
 
 test.each([
@@ -63,8 +73,8 @@ test.each([
   [200, 60],
   [5, 3],
 ])('it fits a terminal of %i × %i, with and without colors', (columns, rows) => {
-  const plain = renderScreen(state, {}, { columns, rows }, noColors);
-  const colored = renderScreen(state, {}, { columns, rows }, colors);
+  const plain = renderScreen(state, { columns, rows }, noColors);
+  const colored = renderScreen(state, { columns, rows }, colors);
 
   expect(plain.length).toBeLessThanOrEqual(rows);
   for (const line of plain) expect([...line].length).toBeLessThanOrEqual(columns);

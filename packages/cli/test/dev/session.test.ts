@@ -1,8 +1,8 @@
 import { stripVTControlCharacters } from 'node:util';
 import { fakeMember, recordIo, type TerminalOptions } from '@tserf/command/testing';
-import { type ClusterEvent, UserEvent } from '@tserf/core';
 import { expect, test, vi } from 'vitest';
-import type { DevAgentSpec, StartDevAgent } from '../../src/dev/cluster.js';
+import type { StartDevAgent } from '../../src/dev/cluster.js';
+import type { AgentSpec } from '../../src/dev/protocol.js';
 import { DevSession } from '../../src/dev/session.js';
 
 const options = {
@@ -11,43 +11,47 @@ const options = {
   rpcPort: 7373,
   httpPort: 7380,
   profile: 'local',
+  source: { type: 'default' },
+  dir: '/tmp/dev',
 } as const;
 
 interface FakeAgent {
   end(): void;
-  onEvent(event: ClusterEvent): void;
+  onLine(what: string, details: string): void;
 }
 
 /** A cluster without a network, which records what happens to its agents. */
 class FakeCluster {
-  readonly started: DevAgentSpec[] = [];
+  readonly started: (AgentSpec & { join: readonly string[] })[] = [];
   readonly log: string[] = [];
   readonly #running = new Map<string, FakeAgent>();
   failing: string | undefined;
 
-  readonly startAgent: StartDevAgent = async (spec, { onEvent }) => {
-    if (spec.name === this.failing) throw new Error(`bind ${spec.gossipPort}: in use`);
-    this.started.push(spec);
+  readonly startAgent: StartDevAgent = (spec, join, { onLine }) => {
+    this.started.push({ ...spec, join });
     let end = () => {};
     const closed = new Promise<void>((resolve) => {
       end = resolve;
     });
-    this.#running.set(spec.name, { end, onEvent });
+    this.#running.set(spec.name, { end, onLine });
     return {
+      started:
+        spec.name === this.failing
+          ? Promise.reject(new Error(`bind ${spec.gossipPort}: in use`))
+          : Promise.resolve(),
       closed,
       members: () =>
         [1, 2, 3].map((number) => fakeMember({ name: `dev-${number}`, port: 7945 + number })),
-      leave: async () => void this.log.push(`${spec.name} leaves`),
-      shutdown: async () => {
-        this.log.push(`${spec.name} ends`);
+      stop: async (how) => {
+        this.log.push(`${spec.name} ${how}`);
         this.lose(spec.name);
       },
     };
   };
 
   /** Delivers an event to all agents. */
-  send(event: ClusterEvent): void {
-    for (const { onEvent } of this.#running.values()) onEvent(event);
+  send(name: string): void {
+    for (const { onLine } of this.#running.values()) onLine('user', name);
   }
 
   lose(name: string): void {
@@ -65,7 +69,7 @@ class FakeCluster {
 
 const screen = { size: { columns: 100, rows: 30 } };
 
-test('the agents start in order, and each joins the earlier ones', async () => {
+test('the agents join the first one, and leave at the end', async () => {
   const cluster = new FakeCluster();
   const { terminal, code } = cluster.run();
   await vi.waitFor(() => expect(terminal.stdout()).toContain('Events, until Ctrl-C:'));
@@ -78,11 +82,9 @@ test('the agents start in order, and each joins the earlier ones', async () => {
   ).toEqual([
     ['dev-1', 7946, 7373, []],
     ['dev-2', 7947, 7374, ['127.0.0.1:7946']],
-    ['dev-3', 7948, 7375, ['127.0.0.1:7946', '127.0.0.1:7947']],
+    ['dev-3', 7948, 7375, ['127.0.0.1:7946']],
   ]);
-  expect(cluster.log.sort()).toEqual(
-    [1, 2, 3].flatMap((number) => [`dev-${number} ends`, `dev-${number} leaves`]),
-  );
+  expect(cluster.log.sort()).toEqual(['dev-1 leave', 'dev-2 leave', 'dev-3 leave']);
 });
 
 test('a pipe gets plain lines, with commands to try', async () => {
@@ -90,7 +92,7 @@ test('a pipe gets plain lines, with commands to try', async () => {
   const { terminal, code } = cluster.run();
   await vi.waitFor(() => expect(terminal.stdout()).toContain('Events, until Ctrl-C:'));
 
-  cluster.send(new UserEvent({ name: 'deploy', payload: 'v2\x1b[2J' }));
+  cluster.send('deploy v2');
   terminal.signal('SIGTERM');
   await code;
 
@@ -98,8 +100,8 @@ test('a pipe gets plain lines, with commands to try', async () => {
   expect(stripVTControlCharacters(output)).toBe(output);
   expect(output.split('\n')[0]).toBe('Dashboard: http://127.0.0.1:7380');
   expect(output).toContain(' dev-2  alive   127.0.0.1:7947  127.0.0.1:7374');
-  expect(output).toContain('tserf leave -rpc-addr=127.0.0.1:7375 ');
-  expect(output.match(/^\d\d:\d\d:\d\d {2}user {11}deploy v2\\x1b\[2J$/gm)).toHaveLength(1);
+  expect(output).toContain('first run:  . /tmp/dev/env\n');
+  expect(output.match(/^\d\d:\d\d:\d\d {2}user {11}deploy v2$/gm)).toHaveLength(1);
   expect(output.endsWith('The cluster has stopped.\n')).toBe(true);
   expect(terminal.stderr()).toBe('');
 });
@@ -137,9 +139,9 @@ test('a key crashes and restarts an agent, and another agent reports events in t
 
   terminal.press('1');
   await vi.waitFor(() => expect(terminal.stdout()).toContain('2 of 3 agents running'));
-  cluster.send(new UserEvent({ name: 'meanwhile' }));
+  cluster.send('meanwhile');
   expect(terminal.stdout()).toContain('meanwhile');
-  expect(cluster.log).toEqual(['dev-1 ends']);
+  expect(cluster.log).toEqual(['dev-1 shutdown']);
   terminal.press('1');
   await vi.waitFor(() => expect(cluster.started).toHaveLength(4));
   terminal.press('9');
@@ -152,6 +154,25 @@ test('a key crashes and restarts an agent, and another agent reports events in t
   });
 });
 
+test('a restart leaves a crashed agent down, and one that fails can be repeated', async () => {
+  const cluster = new FakeCluster();
+  const { terminal, code } = cluster.run(screen);
+  await vi.waitFor(() => expect(terminal.stdout()).toContain('3 of 3 agents running'));
+  terminal.press('2');
+  cluster.failing = 'dev-1';
+  terminal.press('r');
+  await vi.waitFor(() => expect(terminal.stdout()).toContain('bind 7946: in use'));
+
+  cluster.failing = undefined;
+  cluster.started.length = 0;
+  terminal.press('r');
+  await vi.waitFor(() => expect(terminal.stdout()).toContain('the agents have restarted'));
+  terminal.press('q');
+
+  expect(await code).toBe(0);
+  expect(cluster.started.map(({ name }) => name)).toEqual(['dev-1', 'dev-3']);
+});
+
 test('if an agent cannot start, all are stopped, with the reason on stderr', async () => {
   const cluster = new FakeCluster();
   cluster.failing = 'dev-2';
@@ -160,7 +181,7 @@ test('if an agent cannot start, all are stopped, with the reason on stderr', asy
   expect(await code).toBe(1);
   expect(terminal.stderr()).toBe('Error starting the cluster: bind 7947: in use\n');
   expect(terminal.stdout().endsWith('\x1b[?25h\x1b[?1049l')).toBe(true);
-  expect(cluster.log).toEqual(['dev-1 leaves', 'dev-1 ends']);
+  expect(cluster.log).toEqual(['dev-2 shutdown', 'dev-1 leave', 'dev-3 leave']);
 });
 
 test('without a keyboard, it exits when the last agent stops', async () => {

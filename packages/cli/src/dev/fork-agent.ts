@@ -1,0 +1,61 @@
+import { fork } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { delimiter, dirname, extname } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { MemberRecord } from '@tserf/client';
+import { showValue } from '@tserf/command';
+import { within } from '@tserf/core/internal';
+import type { StartDevAgent } from './cluster.js';
+import { type AgentReport, type AgentRequest, STOP_MS } from './protocol.js';
+import { binDir } from './temp-dir.js';
+
+/** The file is a sibling both in the sources and in the bundle. */
+const program = new URL(`dev-agent${extname(import.meta.url)}`, import.meta.url);
+
+/**
+ * Starts an agent in its own process, because Node.js can't unload a plugin's modules, and so that
+ * each agent has its own home directory.
+ */
+export const forkAgent: StartDevAgent = (spec, join, listener) => {
+  const { home, dir } = spec;
+  mkdirSync(home, { recursive: true });
+  // A version manager's `node` may depend on the real home directory, so scripts get this one.
+  const PATH = [binDir(dir), dirname(process.execPath), process.env['PATH']].join(delimiter);
+  const child = fork(program, {
+    env: { ...process.env, PATH, HOME: home, USERPROFILE: home },
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    // Ctrl-C must reach only this process, which then makes the agents leave.
+    detached: process.platform !== 'win32',
+  });
+  for (const input of [child.stdout, child.stderr])
+    if (input) createInterface({ input }).on('line', (line) => listener.onLog(showValue(line)));
+
+  // Sending fails only if the process has exited, which `closed` reports.
+  const send = (request: AgentRequest) => child.send(request, () => {});
+  const closed = new Promise((resolve) => child.once('exit', resolve).once('error', resolve));
+  let members: readonly MemberRecord[] = [];
+  const started = new Promise<void>((resolve, reject) => {
+    child.on('message', (report: AgentReport) => {
+      if (report.type === 'started') resolve();
+      else if (report.type === 'failed') reject(new Error(report.reason));
+      else if (report.type === 'members') members = report.members;
+      else if (report.type === 'notice') listener.onLine('note', report.details);
+      else if (report.type === 'event') listener.onLine(report.what, report.details);
+    });
+    child.once('error', reject);
+    child.once('disconnect', () => reject(new Error(`${spec.name} exited while starting`)));
+  });
+  send({ type: 'start', spec, join });
+
+  return {
+    started,
+    closed,
+    members: () => members,
+    async stop(how) {
+      send({ type: how });
+      await within(STOP_MS, closed, undefined);
+      child.kill('SIGKILL');
+      await closed;
+    },
+  };
+};

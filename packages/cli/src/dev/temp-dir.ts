@@ -1,0 +1,59 @@
+// Everything that a cluster writes is in one private directory:
+//
+//   dev-1/, …    the agents' home directories
+//   data/        their state
+//   operators    who may sign commands: the user's SSH keys, and a throwaway key
+//   bin/tserf    this installation's command
+//   env          a shell script that prepares another terminal
+import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Io } from '@tserf/command';
+import { shellWord } from '@tserf/core/internal';
+import { findOperators, operatorsFile } from '../init/first-operators.js';
+
+export const TRUST_DOMAIN = 'dev';
+
+export const operatorsPath = (dir: string) => join(dir, 'operators');
+export const binDir = (dir: string) => join(dir, 'bin');
+export const envPath = (dir: string) => join(dir, 'env');
+
+/** The relative path is the same from `src/dev` and from `dist/bundle`. */
+const program = fileURLToPath(new URL('../../bin/tserf.js', import.meta.url));
+
+/** Creates the directory for the duration of `work`. Other terminals will connect to `rpcAddr`. */
+export async function withTempDir<T>(
+  rpcAddr: string,
+  io: Io,
+  work: (dir: string) => Promise<T>,
+): Promise<T> {
+  const { TestOperator } = await import('@tserf/agent/testing');
+  const { operators } = await findOperators([], io);
+  const throwaway = new TestOperator('dev');
+  const [, , ...publicKey] = throwaway.line.split(' ');
+  operators.set(publicKey.join(' '), throwaway.name);
+
+  const dir = await realpath(await mkdtemp(join(tmpdir(), 'tserf-dev-')));
+  try {
+    await writeFile(operatorsPath(dir), operatorsFile(operators), { mode: 0o600 });
+    await mkdir(binDir(dir));
+    const command = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(program)} "$@"\n`;
+    await writeFile(join(binDir(dir), 'tserf'), command, { mode: 0o700 });
+    const lines = [
+      `cd ${shellWord(process.cwd())}`,
+      `export PATH=${shellWord(binDir(dir))}:"$PATH"`,
+      `export TSERF_RPC_ADDR=${rpcAddr}`,
+      `export TSERF_TRUST_DOMAIN=${TRUST_DOMAIN}`,
+      `export TSERF_IDENTITY=${shellWord(throwaway.writeKey(dir))}`,
+    ];
+    await writeFile(envPath(dir), `${lines.join('\n')}\n`);
+    return await work(dir);
+  } finally {
+    await removeTempDir(dir);
+  }
+}
+
+export function removeTempDir(dir: string): Promise<void> {
+  return rm(dir, { recursive: true, force: true, maxRetries: 3 });
+}
