@@ -13,7 +13,6 @@ const needs = {
     programs: ['redis-server', 'redis-cli', 'memcached', 'nutcracker'],
     ownAddresses: true,
   },
-  'config-push': { programs: ['nginx'], ownAddresses: true },
   containers: {
     programs: ['docker', 'docker-registry', 'busybox'],
     ownAddresses: true,

@@ -121,7 +121,7 @@ export function hiddenFaults(): Sample {
   return sample;
 }
 
-/** Builds a cluster of three agents without plugins, like the one that `npm start` runs. */
+/** Builds a cluster of three agents without plugins, like the one that `tserf dev` runs. */
 export function withoutServices(): Sample {
   const sample = sampleCluster();
   const nodes = sample.state.nodes

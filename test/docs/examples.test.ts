@@ -16,8 +16,8 @@ import { killAll, Running } from '../harness/processes.ts';
 
 const examples = readdirSync(join(root, 'examples'))
   .filter((name) => existsSync(join(root, 'examples', name, 'run.mjs')))
-  // This example runs until Ctrl-C, so test/dashboard/http-api.test.ts covers it.
-  .filter((name) => name !== 'dashboard');
+  // These run until Ctrl-C, so test/dashboard/http-api.test.ts and demo.test.ts cover them.
+  .filter((name) => name !== 'dashboard' && name !== 'demo');
 
 let dir: string;
 beforeAll(() => {

@@ -239,7 +239,7 @@ const testedElsewhere = {
   'examples/compose/README.md': 'test/docker/compose.test.ts',
   'examples/swarm/README.md': 'test/docker/swarm.test.ts',
   'examples/kubernetes/README.md': 'test/docker/kubernetes.test.ts',
-  'examples/config-push/README.md': 'test/docs/examples.test.ts',
+  'examples/demo/README.md': 'test/docs/demo.test.ts',
   'examples/containers/README.md': 'test/docs/examples.test.ts',
   'examples/dashboard/README.md': 'test/dashboard/http-api.test.ts',
   'examples/deploy/README.md': 'test/docs/examples.test.ts',

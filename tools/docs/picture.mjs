@@ -1,6 +1,5 @@
-// Renders docs/images/dev.svg from a real `tserf dev` session in which one agent crashes. Requires
-// util-linux's `script` to provide a pseudo-terminal. Run `node tools/docs/picture.mjs` after `npm run
-// build`.
+// Renders docs/images/demo.svg from a real `npm start`, in which a crashed agent misses a deploy.
+// Requires util-linux's `script` to provide a pseudo-terminal. Run `node tools/docs/picture.mjs`.
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import headless from '@xterm/headless';
 import { root } from '../build/setup.mjs';
 
-const columns = 100;
-const rows = 28;
+const columns = 80;
+const rows = 24;
 const cell = { width: 8.4, height: 18 };
 const margin = 16;
 const background = '#1b1f27';
@@ -36,32 +35,43 @@ const palette = [
 const terminal = new headless.Terminal({ cols: columns, rows, allowProposedApi: true });
 const session = spawn(
   'script',
-  ['-qfc', `stty cols ${columns} rows ${rows}; exec node_modules/.bin/tserf dev`, '/dev/null'],
+  ['-qfc', `stty cols ${columns} rows ${rows}; exec npm start`, '/dev/null'],
   {
     cwd: root,
     env: { ...process.env, TERM: 'xterm-256color', COLORTERM: '', NO_COLOR: undefined },
   },
 );
-session.stdout.on('data', (bytes) => terminal.write(bytes));
+let output = '';
+session.stdout.on('data', (bytes) => {
+  output += bytes;
+  terminal.write(bytes);
+});
 
-await sleep(6_000);
-session.stdin.write('3'); // Crash the third agent.
-await sleep(14_000); // Wait for the others to detect it.
+await press('', 'Press 3 to crash');
+await press('p', 'Welcome!');
+await sleep(5_000);
+await press('3d', 'will catch up');
+await sleep(1_000);
 const picture = draw();
 session.stdin.write('\x03');
 await Promise.race([new Promise((resolve) => session.once('exit', resolve)), sleep(5_000)]);
 session.kill();
 
-const file = join(root, 'docs', 'images', 'dev.svg');
+const file = join(root, 'docs', 'images', 'demo.svg');
 mkdirSync(dirname(file), { recursive: true });
 writeFileSync(file, picture);
 console.log(`wrote ${file}`);
+
+async function press(keys, expected) {
+  session.stdin.write(keys);
+  while (!output.includes(expected)) await sleep(100);
+}
 
 function draw() {
   const width = Math.ceil(columns * cell.width + 2 * margin);
   const height = rows * cell.height + 2 * margin;
   const lines = Array.from({ length: rows }, (_, row) => drawLine(row)).filter(Boolean);
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img" aria-label="tserf dev">
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img" aria-label="npm start">
 <rect width="${width}" height="${height}" rx="8" fill="${background}"/>
 <g font-family="ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace" font-size="14" fill="${foreground}" xml:space="preserve">
 ${lines.join('\n')}

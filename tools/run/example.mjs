@@ -1,5 +1,5 @@
 // `npm run example NAME` checks an example's prerequisites, then installs, builds and runs it.
-// Without a name, it lists the examples.
+// Without a name, it lists the examples. `npm start` runs the example `demo`.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -16,7 +16,8 @@ if (names.includes(name)) {
   exitWithNpm();
   await prepare();
   if (!process.features.typescript) await enableTypeScript();
-  process.argv[1] = join(dir, name, 'run.mjs');
+  // The example runs in this process, so that signals reach it directly.
+  process.argv.splice(1, 2, join(dir, name, 'run.mjs'));
   await import(pathToFileURL(process.argv[1]).href);
 } else {
   console.log(`npm run example NAME\n\nExamples: ${names.join(', ')}`);

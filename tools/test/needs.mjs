@@ -85,6 +85,7 @@ export const needs = {
   nginx: () => programs({ nginx: 'nginx-light' }),
   prometheus: () => programs({ prometheus: 'prometheus' }),
   root,
+  script: () => programs({ script: 'bsdutils' }),
   serf: () => files([process.env['SERF_UNDER_TEST'] ?? newestSerf.path], newestSerf.remedy),
   shells: () => programs({ bash: 'bash', zsh: 'zsh', fish: 'fish' }),
   ss: () => programs({ ss: 'iproute2' }),

@@ -1,0 +1,4 @@
+import { runDev } from 'tserf';
+import { pathOf, scenario } from './scenario.ts';
+
+await runDev([`-config-file=${pathOf('agent.yaml')}`], scenario);
