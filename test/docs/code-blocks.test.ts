@@ -6,7 +6,16 @@ import { checkConfigFiles } from '@tserf/agent';
 import type { CommandEntry } from '@tserf/command/experimental';
 import { listCommands } from 'tserf';
 import { afterAll, expect, test } from 'vitest';
-import { type Block, blocksOf, exampleConfigs, pages, root } from '../harness/pages.ts';
+import {
+  type Block,
+  blocksOf,
+  exampleConfigs,
+  fileOf,
+  type PageFile,
+  pages,
+  root,
+  saveFile,
+} from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
 /*
@@ -76,14 +85,17 @@ test('every JSON block is valid JSON', () => {
   for (const { text } of of('json')) expect(() => JSON.parse(text)).not.toThrow();
 });
 
-// test/docs/embedding.test.ts and rpc-page.test.ts run the JavaScript blocks, except for a block
-// that continues an earlier one and so cannot run on its own.
-test('every TypeScript block, and every JavaScript block that is not run, compiles', async () => {
+test('all TypeScript compiles, and has only syntax that Node.js can strip', async () => {
   symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'));
-  const files = of('ts', 'js no-run').map((block) => written(block, 'ts', before(block)));
+  // Each page has its own directory, so that its files can import each other.
+  for (const block of blocks)
+    for (const file of typeScriptOf(block)) saveFile(join(dir, block.page), file);
   const compilerOptions = {
     noEmit: true,
     strict: true,
+    erasableSyntaxOnly: true,
+    verbatimModuleSyntax: true,
+    allowImportingTsExtensions: true,
     skipLibCheck: true,
     target: 'es2023',
     lib: ['es2023', 'esnext.disposable'],
@@ -91,7 +103,7 @@ test('every TypeScript block, and every JavaScript block that is not run, compil
     types: ['node'],
   };
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
+  writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
 
   const compiled = await run(process.execPath, [
     join(root, 'node_modules/typescript/bin/tsc'),
@@ -117,15 +129,28 @@ declare const app: {
 };
 `;
 
-/** Returns the declarations needed by a block that continues an earlier one. */
-function before({ language }: Block): string {
-  return language === 'js no-run' ? declarations : '';
+function typeScriptOf(block: Block): readonly PageFile[] {
+  const path = `line-${block.line}.ts`;
+  switch (block.language) {
+    case 'ts':
+      return [fileOf(block) ?? { path, text: block.text }];
+    // Such a block continues an earlier one.
+    case 'js no-run':
+    case 'ts no-run':
+      return [{ path, text: declarations + block.text }];
+    case 'sh':
+      return [...block.text.matchAll(/^cat > (\S+\.m?ts) <<'(\w+)'\n([\s\S]*?)^\2$/gm)].map(
+        ([, path = '', , text = '']) => ({ path, text }),
+      );
+    default:
+      return [];
+  }
 }
 
 /** Writes the block to a file named after its page and line, so that errors point to the source. */
-function written({ page, line, text }: Block, extension: string, above = ''): string {
+function written({ page, line, text }: Block, extension: string): string {
   const file = join(dir, `${page.replaceAll('/', '-')}-${line}.${extension}`);
-  writeFileSync(file, above + text);
+  writeFileSync(file, text);
   return file;
 }
 

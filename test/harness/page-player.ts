@@ -4,7 +4,7 @@ import { transformSync } from 'esbuild';
 import { expect } from 'vitest';
 import { eventually } from './eventually.ts';
 import { here, Lab, there } from './lab.ts';
-import { type Block, blocksOf, root } from './pages.ts';
+import { type Block, blocksOf, fileOf, root, saveFile, typeScriptEnvironment } from './pages.ts';
 import { pipedShell, type Running } from './processes.ts';
 
 /** Per-block settings. Each key is a substring of exactly one code block on the page. */
@@ -34,7 +34,8 @@ export interface Reading {
 
 /**
  * Follows a page as a reader would. Runs its commands, gives each agent its own terminal, and
- * expects the output shown on the page. Numbers, such as IDs and times, may differ.
+ * expects the output shown on the page. Numbers, such as IDs and times, may differ. A block whose
+ * first line is a comment with a file name is saved under that name, and any other program is run.
  */
 export async function play(reading: Reading, dir: string): Promise<void> {
   const lab = await Lab.start(dir);
@@ -46,7 +47,7 @@ export async function play(reading: Reading, dir: string): Promise<void> {
 }
 
 /** Commands that run in the foreground until they are interrupted. */
-const runsInForeground = /^(tserf (agent|dev|monitor)|node \S+\/main\.js)\b(?!.*&$)/;
+const runsInForeground = /^(tserf (agent|dev|monitor)|node \S+\/main\.[jt]s)\b(?!.*&$)/;
 
 class Player {
   readonly #lab: Lab;
@@ -67,7 +68,10 @@ class Player {
     this.#dir = dir;
     this.#reading = reading;
     this.#blocks = blocksOf(reading.page);
+    // The loader slows down every command, so only the pages that need it get it.
+    const hasTypeScriptFiles = this.#blocks.some(({ text }) => /\w\.m?ts\b/.test(text));
     this.#environment = {
+      ...(hasTypeScriptFiles && typeScriptEnvironment),
       HOME: join(dir, 'home'),
       PATH: [
         join(root, 'node_modules', '.bin'),
@@ -103,7 +107,11 @@ class Player {
   }
 
   async #read(block: Block): Promise<void> {
+    const file = fileOf(block);
+    if (file !== undefined) return saveFile(this.#dir, file);
     switch (block.language) {
+      case 'ts no-run':
+        return;
       case 'sh':
         return this.#run(block);
       case 'js':
@@ -150,7 +158,7 @@ class Player {
 
   /** Starts a foreground command, first interrupting any that has the same node name. */
   async #open(line: string, machine: typeof here | typeof there): Promise<string> {
-    const node = /-node=(\S+)|main\.js (\S+)/.exec(line)?.slice(1).join('') ?? '';
+    const node = /-node=(\S+)|main\.[jt]s (\S+)/.exec(line)?.slice(1).join('') ?? '';
     await this.#interrupt(node);
     const running = this.#lab.start(machine, ['bash', '-c', `exec ${line}`], this.#environment);
     this.#foreground.set(node, running);

@@ -1,8 +1,16 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+
+/** Lets any Node.js run TypeScript files, as versions from 22.18 do by themselves. */
+export const typeScriptEnvironment: Readonly<Record<string, string>> = Reflect.get(
+  process.features,
+  'typescript',
+)
+  ? {}
+  : { NODE_OPTIONS: `--import ${pathToFileURL(join(root, 'tools/run/ts-in-workers.mjs'))}` };
 
 /** A fenced code block of a page. */
 export interface Block {
@@ -55,6 +63,25 @@ export function blocksOf(page: string): readonly Block[] {
       heading: [...prose.matchAll(/^#+ (.*)$/gm)].at(-1)?.[1] ?? '',
     };
   });
+}
+
+/** A file that a page has the reader create. */
+export interface PageFile {
+  /** Relative to the reader's working directory. */
+  readonly path: string;
+  readonly text: string;
+}
+
+/** Returns the file that a block shows, if its first line names one: `// a.ts` or `# a.yaml`. */
+export function fileOf({ language, text }: Block): PageFile | undefined {
+  if (!['ts', 'js', 'yaml'].includes(language)) return undefined;
+  const path = /^(?:\/\/|#) (\w[\w./-]*\.(?:m?[jt]s|yaml))\n/.exec(text)?.[1];
+  return path === undefined ? undefined : { path, text };
+}
+
+export function saveFile(dir: string, { path, text }: PageFile): void {
+  mkdirSync(dirname(join(dir, path)), { recursive: true });
+  writeFileSync(join(dir, path), text);
 }
 
 /** Compose, Swarm and Kubernetes files and app definitions, which their own suites cover. */
