@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag needs/script
 import { join } from 'node:path';
 import headless from '@xterm/headless';
 import { expect, test } from 'vitest';
@@ -33,7 +34,7 @@ test("without a terminal, the demo tells its page's story, keeps running, and le
 });
 
 test('at 80 by 24, each key shows its command and its effect, even with the first node down', {
-  tags: ['nightly', 'needs/script'],
+  tags: ['nightly'],
 }, async () => {
   const { env, flags, expectNothingLeft } = await devSandbox();
   const terminal = new headless.Terminal({ cols: 80, rows: 24, allowProposedApi: true });

@@ -32,8 +32,9 @@ const firstReadings: readonly Reading[] = [
     skip: {
       'npm start': 'installs and builds this repository, which the test setup has done',
       'tserf setup': 'needs a server; tested in test/apps/main-path.test.ts',
+      'tserf docker': 'needs Docker and AWS; tested in test/docker and test/aws',
     },
-    prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
+    prints: { "from '@tserf/core'": /^hello world$/m },
   },
   {
     page: 'docs/guides/getting-started.md',
