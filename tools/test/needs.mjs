@@ -86,7 +86,10 @@ export const needs = {
   prometheus: () => programs({ prometheus: 'prometheus' }),
   root,
   script: () => programs({ script: 'bsdutils' }),
-  serf: () => files([process.env['SERF_UNDER_TEST'] ?? newestSerf.path], newestSerf.remedy),
+  serf: () =>
+    process.env['SERF_UNDER_TEST'] === undefined
+      ? files([newestSerf.path], newestSerf.remedy)
+      : files([process.env['SERF_UNDER_TEST']], 'set SERF_UNDER_TEST to the path of a Serf binary'),
   shells: () => programs({ bash: 'bash', zsh: 'zsh', fish: 'fish' }),
   ss: () => programs({ ss: 'iproute2' }),
   sshd: () => files(['/usr/sbin/sshd'], 'apt-get install openssh-server openssh-client'),

@@ -31,7 +31,9 @@ export function select(args, all, cwd) {
     const wanted = relative(root, resolve(cwd, argument)).replaceAll(sep, '/');
     const found = all.filter(({ path }) => wanted === '' || `${path}/`.startsWith(`${wanted}/`));
     if (found.length === 0)
-      throw new UsageError(`${argument} is neither a test file nor a directory with tests`);
+      throw new UsageError(
+        `${argument} is neither a test file nor a directory with tests (*.test.ts in packages, test or tools)`,
+      );
     return found;
   };
   const isLoaded = (/** @type {(typeof all)[number]} */ file) =>

@@ -87,8 +87,8 @@ test('the quick tests need no third-party software', () => {
   expect(quick.filter(({ tags }) => tags.length > 0).map(({ path }) => path)).toEqual([]);
 });
 
-test('no line has a second module tag, which Vitest would ignore', () => {
-  const wrong = testFiles().filter(({ source }) => /^\/\/ @module-tag [\w/-]+[ ,]/m.test(source));
+test('each module tag is alone on its line and spelled right, or Vitest would ignore it', () => {
+  const wrong = testFiles().filter(({ source }) => /^\/\/ @module(?!-tag [\w/-]+$)/m.test(source));
 
   expect(wrong.map(({ path }) => path)).toEqual([]);
 });

@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RandomSource } from '@tserf/simulator';
+import { remediesFor } from '../../../tools/test/needs.mjs';
 import { killAll } from '../../harness/processes.ts';
 import { harmlessEpisodes, longOutages } from './checks.ts';
 import type { Episode } from './episode.ts';
@@ -33,6 +34,10 @@ if (!Number.isInteger(seed) || !(durationMs > 0))
   throw new Error('--seed and --seconds take numbers');
 
 const layout = layoutNamed(values.layout);
+const [remedy] = remediesFor([
+  `needs/${values.layout === 'one-server' ? 'debian-servers' : values.layout}`,
+]);
+if (remedy !== undefined) throw new Error(`This layout needs more software: ${remedy}`);
 const observer = new Observer(layout.createSite());
 const { timeline } = observer;
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void exit(1));

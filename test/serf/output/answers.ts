@@ -1,5 +1,5 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect } from 'vitest';
 import { serfBinaries } from '../../../tools/test/components.mjs';
@@ -67,11 +67,19 @@ export class SerfAnswers {
   }
 
   #write(): void {
-    const binary = serfBinaries.find(({ path }) => path === serfUnderTest().command);
-    const name = `${this.#subject}-${binary?.id}.json`;
-    const sorted = Object.entries(this.#liveAnswers).sort(([a], [b]) => (a < b ? -1 : 1));
+    const binary = serfBinaries.find(({ path }) => path === resolve(serfUnderTest().command));
+    if (!isLive || binary === undefined)
+      throw new Error(
+        `set SERF_UNDER_TEST to ${serfBinaries.map(({ path }) => path).join(' or ')}`,
+      );
+    const file = join(dir, `${this.#subject}-${binary.id}.json`);
+    // Keep the cases that this run has left out.
+    const earlier: Recording = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
+    const sorted = Object.entries({ ...earlier, ...this.#liveAnswers }).sort(([a], [b]) =>
+      a < b ? -1 : 1,
+    );
     mkdirSync(dir, { recursive: true });
-    writeFileSync(join(dir, name), `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
+    writeFileSync(file, `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
   }
 }
 
