@@ -19,6 +19,7 @@ export type {
 export {
   bool,
   choice,
+  commonFlags,
   duration,
   type Flag,
   type FlagTable,

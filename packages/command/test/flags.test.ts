@@ -4,8 +4,10 @@ import { describe, expect, expectTypeOf, test } from 'vitest';
 import {
   bool,
   choice,
+  commonFlags,
   duration,
   FlagError,
+  type FlagTable,
   integer,
   list,
   parseFlags,
@@ -13,6 +15,7 @@ import {
   text,
 } from '../src/definition/flags.js';
 import { formatHelp } from '../src/definition/help.js';
+import { agentFlags } from '../src/rpc/rpc.js';
 
 const table = {
   format: text('FORMAT', 'x', 'text'),
@@ -221,6 +224,26 @@ test('the help lists the values of a choice, unless its description already does
 
   expect(help).toContain('The position. One of: on, off. Default: off.\n');
   expect(help).toMatch(/"text" or "json"\.$/);
+});
+
+describe('the help', () => {
+  const outline = (flags: FlagTable) =>
+    formatHelp({ usage: 'x', description: 'x' }, flags)
+      .match(/^\S.*:$|(?<=^ {2})-[\w-]+/gm)
+      ?.join(' ');
+
+  test("lists common flags after the command's own", () => {
+    const flags = { ...commonFlags({ zone: text('NAME', 'x') }), force: bool('x'), ...agentFlags };
+
+    expect(outline(flags)).toBe(
+      'Options: -force Common options: -zone -format -rpc-addr -rpc-auth -rpc-timeout',
+    );
+  });
+
+  test('has no empty section, and does not take a flag for a common one by its name', () => {
+    expect(outline({ format: agentFlags.format })).toBe('Common options: -format');
+    expect(outline({ format: text('FORMAT', 'x') })).toBe('Options: -format');
+  });
 });
 
 test('a leading ~ is expanded in paths, and nowhere else', () => {

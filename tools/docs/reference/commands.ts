@@ -6,7 +6,11 @@ import type {
   CommandText,
 } from '../../../packages/command/src/definition/command-types.ts';
 import type { FlagTable } from '../../../packages/command/src/definition/flags.ts';
-import { describeFlag } from '../../../packages/command/src/definition/help.ts';
+import {
+  describeFlag,
+  type NamedFlag,
+  partitionFlags,
+} from '../../../packages/command/src/definition/help.ts';
 import { sortedByName } from '../../../packages/command/src/output/order.ts';
 import { code, paragraphs, prose, splitDefault, table } from './markdown.ts';
 
@@ -37,6 +41,24 @@ export function commandPages(): Promise<{ name: string; text: string }[]> {
       return { name: entry.name, text: `${text}\n` };
     }),
   );
+}
+
+/** Renders the flags that the commands' pages only name. */
+export async function commonFlagTable(): Promise<string> {
+  const flags = await commonFlagsOf(builtIn);
+  const distinct = new Map(flags);
+  const clash = flags.find(([name, flag]) => flag.about !== distinct.get(name)?.about);
+  if (clash !== undefined) throw new Error(`The common flag -${clash[0]} has two descriptions`);
+  return flagTable([...distinct].sort(([a], [b]) => a.localeCompare(b, 'en')));
+}
+
+async function commonFlagsOf(entries: readonly CommandEntry[]): Promise<NamedFlag[]> {
+  const found: NamedFlag[] = [];
+  for (const entry of entries) {
+    const { flags, commands = [] } = await entry.load();
+    found.push(...partitionFlags(flags).common, ...(await commonFlagsOf(commands)));
+  }
+  return found;
 }
 
 async function commandSection(entry: CommandEntry, parents: readonly string[]): Promise<string> {
@@ -76,19 +98,26 @@ function commandTable(commands: readonly CommandEntry[], linkOf: (name: string) 
 }
 
 function usageOf({ usage, description, examples = [] }: CommandText, flags: FlagTable): string {
-  const rows = Object.entries(flags).map(([name, flag]) => {
+  const { own, common } = partitionFlags(flags);
+  const commonNames = common.map(([name]) => code(`-${name}`)).join(', ');
+  const lines = examples.map(([line, meaning]) => `# ${meaning}\n${line}`);
+  return paragraphs(
+    fenced('text', `tserf ${usage}`),
+    descriptionOf(description),
+    own.length > 0 && flagTable(own),
+    common.length > 0 && `[Common flags](README.md#common-flags): ${commonNames}.`,
+    lines.length > 0 && `**Examples**\n\n${fenced('sh', paragraphs(...lines))}`,
+  );
+}
+
+function flagTable(flags: readonly NamedFlag[]): string {
+  const rows = flags.map(([name, flag]) => {
     const { form, about } = describeFlag(name, flag);
     const { description, fallback } = splitDefault(about);
     const value = fallback || defaultOf(flag);
     return [code(form), value ? `${description} Default: ${value}.` : description];
   });
-  const lines = examples.map(([line, meaning]) => `# ${meaning}\n${line}`);
-  return paragraphs(
-    fenced('text', `tserf ${usage}`),
-    descriptionOf(description),
-    rows.length > 0 && table(['Flag', 'Description'], rows),
-    lines.length > 0 && `**Examples**\n\n${fenced('sh', paragraphs(...lines))}`,
-  );
+  return table(['Flag', 'Description'], rows);
 }
 
 /** Returns a flag's default, for flags whose description does not state it. */

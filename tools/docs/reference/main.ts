@@ -1,7 +1,7 @@
 // Generates the reference documentation and the JSON Schema from the sources.
 // Usage: npm run docs:reference [-- --check]     With --check, it writes nothing and fails if a file is out of date.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { commandIndex, commandPages } from './commands.ts';
+import { commandIndex, commandPages, commonFlagTable } from './commands.ts';
 import { configSchema } from './config-schema.ts';
 import { entryPointSections } from './entry-points.ts';
 import { errorSections } from './error-codes.ts';
@@ -15,7 +15,10 @@ const cliDir = 'docs/reference/cli';
 
 const files = new Map([
   ...(await commandPages()).map(({ name, text }) => [`${cliDir}/${name}.md`, text] as const),
-  filled(`${cliDir}/README.md`, { commands: commandIndex() }),
+  filled(`${cliDir}/README.md`, {
+    commands: commandIndex(),
+    'common flags': await commonFlagTable(),
+  }),
   filled('docs/reference/configuration.md', settingSections()),
   filled('docs/reference/plugin-options.md', pluginSections()),
   filled('docs/reference/http.md', routeSections()),

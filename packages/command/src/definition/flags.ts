@@ -36,6 +36,8 @@ export interface Flag<K extends FlagKind, D> {
   readonly about: string;
   /** The possible values. Only `choice` flags reject others. */
   readonly choices?: readonly string[];
+  /** Whether many commands share the flag. The help lists such flags after a command's own. */
+  readonly isCommon?: boolean;
 }
 
 type FlagDeclaration = { [K in FlagKind]: Flag<K, Values[K] | undefined> }[FlagKind];
@@ -112,6 +114,15 @@ export const list = repeated('list', []);
 export const pairs = repeated('pairs', []);
 /** Like `pairs`, but yields an object with one pattern per key. */
 export const patterns = repeated('patterns', {});
+
+/**
+ * Marks flags that mean the same in many commands. The help lists them under "Common options", after
+ * a command's own.
+ */
+export function commonFlags<T extends FlagTable>(flags: T): T {
+  const marked = Object.entries(flags).map(([name, flag]) => [name, { ...flag, isCommon: true }]);
+  return Object.fromEntries(marked);
+}
 
 /** An invalid flag. The message starts like the one from Go's parser. */
 export class FlagError extends Error {

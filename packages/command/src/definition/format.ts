@@ -1,12 +1,12 @@
 import { formatJson, type JsonValue } from '../output/json.js';
 import { printLine } from '../output/output.js';
 import type { CommandContext } from './command-types.js';
-import { choice, type FlagTable } from './flags.js';
+import { choice, commonFlags, type FlagTable } from './flags.js';
 
 /** The `-format=text|json` flag, which selects a command's output format. */
-export const formatFlag = {
+export const formatFlag = commonFlags({
   format: choice('FORMAT', '"text" or "json".', ['text', 'json']),
-} satisfies FlagTable;
+});
 
 /** The part of a command's context that is needed to print results. */
 export type FormatContext = Pick<CommandContext<typeof formatFlag>, 'flags' | 'io'>;

@@ -12,8 +12,9 @@ const INDENT = '  ';
  */
 export function formatHelp(text: CommandText, flags: FlagTable): string {
   const parts = [`Usage: tserf ${text.usage}`, ...formatParagraphs(text.description)];
-  const options = formatFlags(flags);
-  if (options !== '') parts.push(`Options:\n\n${options}`);
+  const { own, common } = partitionFlags(flags);
+  if (own.length > 0) parts.push(`Options:\n\n${formatFlags(own)}`);
+  if (common.length > 0) parts.push(`Common options:\n\n${formatFlags(common)}`);
   if (text.examples) parts.push(`Examples:\n\n${formatExamples(text.examples)}`);
   return parts.join('\n\n');
 }
@@ -72,8 +73,19 @@ export function describeFlag(
   };
 }
 
-function formatFlags(flags: FlagTable): string {
-  const rows = Object.entries(flags).map(([name, flag]) => describeFlag(name, flag));
+export type NamedFlag = readonly [name: string, flag: FlagTable[string]];
+
+/** Separates a command's own flags from those that it shares with many others. */
+export function partitionFlags(flags: FlagTable): { own: NamedFlag[]; common: NamedFlag[] } {
+  const all = Object.entries(flags);
+  return {
+    own: all.filter(([, flag]) => !flag.isCommon),
+    common: all.filter(([, flag]) => flag.isCommon),
+  };
+}
+
+function formatFlags(flags: readonly NamedFlag[]): string {
+  const rows = flags.map(([name, flag]) => describeFlag(name, flag));
   const column = Math.max(0, ...rows.map(({ form }) => form.length)) + 2;
   return rows
     .map(({ form, about }) => {

@@ -5,7 +5,7 @@ import {
   type Step,
 } from '@tserf/core/internal';
 import type { Outcome } from '../definition/command-types.js';
-import { choice, type FlagTable } from '../definition/flags.js';
+import { choice, commonFlags } from '../definition/flags.js';
 import type { FormatContext } from '../definition/format.js';
 import { type Io, onStopSignal } from '../output/io.js';
 import { formatJson, formatJsonLine } from '../output/json.js';
@@ -97,13 +97,13 @@ function printError(format: string, io: Io, error: OperationError): void {
 }
 
 /** The `-progress` flag, for commands with multiple steps. */
-export const progressFlag = {
+export const progressFlag = commonFlags({
   progress: choice(
     'FORM',
     'How to report progress: plain (one line per step), json, none, or auto (a single updating line on a terminal, otherwise plain).',
     ['auto', 'plain', 'json', 'none'],
   ),
-} satisfies FlagTable;
+});
 
 /** Returns a function that reports steps on stderr. `form` is the value of `-progress`. */
 export function stepPrinter({ stderr }: Io, form = 'auto'): (step: Step) => void {

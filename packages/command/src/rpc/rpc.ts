@@ -9,7 +9,13 @@ import type {
   SharedFlagsContext,
   SharedFlagsDefinition,
 } from '../definition/command-types.js';
-import { duration, type FlagTable, type FlagValues, text } from '../definition/flags.js';
+import {
+  commonFlags,
+  duration,
+  type FlagTable,
+  type FlagValues,
+  text,
+} from '../definition/flags.js';
 import { formatFlag } from '../definition/format.js';
 import type { Io } from '../output/io.js';
 import { CommandError, printFailure, printLine, showValue } from '../output/output.js';
@@ -17,7 +23,7 @@ import { isSshAddress } from '../ssh/address.js';
 import { chooseCluster, chosenCluster } from './choose-cluster.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
-const rpcFlags = {
+const rpcFlags = commonFlags({
   'rpc-addr': text(
     'HOST:PORT',
     "The agent's RPC address, socket path, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373, else the cluster of the last tserf setup.",
@@ -30,7 +36,7 @@ const rpcFlags = {
     'DURATION',
     'How long to wait for each reply from the agent; 0 waits indefinitely. Default: $TSERF_RPC_TIMEOUT, else 10s to connect, and no limit for a reply.',
   ),
-} satisfies FlagTable;
+});
 
 /**
  * Serf's connection timeout. Replies have no timeout, because a leave or a join can take longer.

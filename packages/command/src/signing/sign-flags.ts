@@ -1,9 +1,9 @@
-import { type FlagTable, type FlagValues, text } from '../definition/flags.js';
+import { commonFlags, type FlagValues, text } from '../definition/flags.js';
 import type { Io } from '../output/io.js';
 import { chosenCluster } from '../rpc/choose-cluster.js';
 
 /** `-identity` and `-trust-domain`, for commands that sign. */
-export const signerFlags = {
+export const signerFlags = commonFlags({
   identity: text(
     'FILE',
     'The SSH key that signs the command, with its certificate FILE-cert.pub if one is needed. Default: $TSERF_IDENTITY, else the first of your SSH keys that has the required role.',
@@ -12,7 +12,7 @@ export const signerFlags = {
     'NAME',
     'The trust domain to sign the command for. Default: $TSERF_TRUST_DOMAIN, else the trust domain that the agent reports.',
   ),
-} satisfies FlagTable;
+});
 
 /** The part of a command's context that signing needs. */
 export interface SignerContext {

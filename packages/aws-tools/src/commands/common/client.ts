@@ -1,5 +1,5 @@
 import type { Command, CommandContext } from '@tserf/command';
-import { type FlagTable, formatFlag, integer, text } from '@tserf/command';
+import { commonFlags, type FlagTable, formatFlag, integer, text } from '@tserf/command';
 import type { SharedFlagsDefinition } from '@tserf/command/experimental';
 import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
@@ -7,16 +7,20 @@ import { OperationError } from '@tserf/core/internal';
 import type { Aws } from '../../index.js';
 
 /** Flags shared by all commands that call AWS. None of them takes a secret. */
-const awsFlags = {
+const awsFlags = commonFlags({
   region: text(
     'REGION',
-    'The region, such as eu-central-1. Default: $AWS_REGION, $AWS_DEFAULT_REGION, or the region of your profile.',
+    'The AWS region, such as eu-central-1. Default: $AWS_REGION, $AWS_DEFAULT_REGION, or the region of your profile.',
   ),
   profile: text('NAME', 'A profile from your AWS configuration. Default: $AWS_PROFILE.'),
   'endpoint-url': text('URL', 'Override the URL of the AWS API, for example to use an emulator.'),
-  'max-attempts': integer('N', 'Maximum number of attempts for a throttled or failed request.', 5),
+  'max-attempts': integer(
+    'N',
+    'Maximum number of attempts for a throttled or failed AWS request.',
+    5,
+  ),
   ...formatFlag,
-} satisfies FlagTable;
+});
 
 type Tools = typeof import('../../index.js');
 

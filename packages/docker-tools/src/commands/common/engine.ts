@@ -1,19 +1,19 @@
 import { randomUUID } from 'node:crypto';
 import type { Command, CommandContext } from '@tserf/command';
-import { type FlagTable, formatFlag, text } from '@tserf/command';
+import { commonFlags, type FlagTable, formatFlag, text } from '@tserf/command';
 import type { CommandEnvironment, SharedFlagsDefinition } from '@tserf/command/experimental';
 import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError, within } from '@tserf/core/internal';
 
 /** Flags shared by all commands that talk to a Docker Engine. */
-export const engineFlags = {
+export const engineFlags = commonFlags({
   host: text(
     'URL',
     'The Docker Engine, such as tcp://10.0.0.5:2376. Default: $DOCKER_HOST, or the local engine.',
   ),
   ...formatFlag,
-} satisfies FlagTable;
+});
 
 type Tools = typeof import('../../index.js');
 type Engine = Awaited<ReturnType<Tools['connectEngine']>>;
