@@ -176,13 +176,6 @@ const otherReadings: readonly Reading[] = [
     page: 'docs/plugins/deploy.md',
     given: privateVarTmp,
     mayFail: { 'tserf deploy shop 1.1': 'the page deploys a broken release' },
-    skip: {
-      'Dry run of shop': largerCluster,
-      'server.mjs was changed': largerCluster,
-      'restart pending': largerCluster,
-      'GET /cart': largerCluster,
-      'shop was removed': largerCluster,
-    },
   },
 ];
 
@@ -198,6 +191,11 @@ const testedElsewhere = {
   'docs/guides/security.md': 'test/docs/runbooks/runbooks.test.ts',
   'docs/reference/plugin-options.md': 'has no commands in blocks',
   'docs/reference/app-definition.md': 'has no commands in blocks',
+  'docs/reference/app-runtime.md': 'has no blocks',
+  'docs/reference/deploy-rules.md': 'has no blocks',
+  'docs/guides/deploying.md': 'has a diagram only',
+  'docs/guides/operating-apps.md': 'has no commands in blocks',
+  'docs/guides/containers-and-services.md': 'has no commands in blocks',
   'docs/reference/errors.md': 'has no blocks',
   'docs/guides/proxies.md': 'has no blocks',
   'docs/reference/metrics.md': 'has no blocks',

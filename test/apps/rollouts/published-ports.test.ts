@@ -1,6 +1,6 @@
 // @module-tag nightly
 // @module-tag needs/haproxy
-// HAProxy follows the ports of an app. See docs/plugins/deploy.md, "Ports".
+// HAProxy follows the ports of an app. See docs/reference/app-runtime.md, "Ports".
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

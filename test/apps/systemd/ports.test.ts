@@ -1,6 +1,6 @@
 // @module-tag nightly
 // @module-tag needs/debian-servers
-// The port of an app under systemd. See docs/plugins/deploy.md, "Ports".
+// The port of an app under systemd. See docs/reference/app-runtime.md, "Ports".
 
 import { beforeAll, expect, test } from 'vitest';
 import { failureOf } from '../../harness/debian-servers.ts';

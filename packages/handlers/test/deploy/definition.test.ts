@@ -94,15 +94,17 @@ describe('a file', () => {
     expect(new URL(options.health?.http ?? '').host).toBe('127.0.0.1:8100');
   });
 
-  test.for(['reference/app-definition', 'plugins/deploy', 'guides/one-server'])(
-    'in %s.md is valid',
-    async (page) => {
-      const text = readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8');
-      const blocks = text.match(/^# tserf\.yaml\n[^`]*/gm) ?? [];
+  test.for([
+    'reference/app-definition',
+    'plugins/deploy',
+    'guides/one-server',
+    'guides/operating-apps',
+  ])('in %s.md is valid', async (page) => {
+    const text = readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8');
+    const blocks = text.match(/^# tserf\.yaml\n[^`]*/gm) ?? [];
 
-      expect(await Promise.all(blocks.map(parse))).not.toEqual([]);
-    },
-  );
+    expect(await Promise.all(blocks.map(parse))).not.toEqual([]);
+  });
 
   test('sets variables as they are written', async () => {
     const definition = await parse('env: { API: 1.10, ZIP: 01067, DEBUG: False, WORKERS: 4 }');

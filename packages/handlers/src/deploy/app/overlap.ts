@@ -1,4 +1,4 @@
-// See docs/plugins/deploy.md, "Changes without downtime".
+// See docs/reference/app-runtime.md, "Changes without downtime".
 
 import { type AcceptedSpec, type Overlap, type StepContext, StepError } from '@tserf/rollout';
 import type { AppContext } from './app.js';

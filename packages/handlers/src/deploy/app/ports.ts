@@ -1,4 +1,4 @@
-// Which port each app of a node gets. See docs/plugins/deploy.md, "Ports".
+// Which port each app of a node gets. See docs/reference/app-runtime.md, "Ports".
 
 import { createHash } from 'node:crypto';
 import { byCodePoint } from '@tserf/agent/experimental';

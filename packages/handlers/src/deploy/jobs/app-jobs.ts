@@ -1,4 +1,4 @@
-// See docs/plugins/deploy.md, "Jobs".
+// See docs/reference/app-runtime.md, "When and where jobs run".
 
 import { reasonOf, type ScheduledTask, ScheduledTasks } from '@tserf/agent/experimental';
 import { type HandlerContext, nodesWithPlugin, shellWord, TserfError } from '@tserf/agent/plugin';
