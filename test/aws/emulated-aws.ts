@@ -1,6 +1,7 @@
 import { policyCommands, policyFor } from '@tserf/aws-tools';
 import { expect } from 'vitest';
 import { runInProcess } from '../harness/in-process.ts';
+import { expectNoPlaceholders } from '../harness/placeholders.ts';
 import type { Finished } from '../harness/processes.ts';
 import { FaultyAws } from './aws-faults.ts';
 import { type Moto, startMoto } from './moto.ts';
@@ -30,13 +31,14 @@ export class EmulatedAws {
 
   /**
    * Runs a `tserf aws` command, and asserts that it stays within its IAM policy and prints no
-   * secrets.
+   * secrets or placeholders.
    */
   async run(...args: readonly string[]): Promise<Finished> {
     const from = this.proxy.requests.length;
     const finished = await runInProcess(['aws', ...args], process.env);
     this.output += finished.stdout + finished.stderr;
     expect(this.output).not.toContain(this.environment['AWS_SECRET_ACCESS_KEY']);
+    expectNoPlaceholders(finished.stdout, finished.stderr);
 
     const [group = '', word = ''] = args;
     const name = policyCommands.includes(group) ? group : `${group} ${word}`;

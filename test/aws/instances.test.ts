@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { tserf } from '../harness/agents.ts';
-import { type Finished, killAll, Running } from '../harness/processes.ts';
+import { startChecked } from '../harness/placeholders.ts';
+import { type Finished, killAll, type Running } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 import type { FaultyAws } from './aws-faults.ts';
 import { EmulatedAws } from './emulated-aws.ts';
@@ -316,7 +316,7 @@ test('ssh opens a shell on a new instance, and returns its exit code', async () 
 const cli = (...args: readonly string[]): Promise<Finished> => emulator.run(...args);
 
 function start(...args: readonly string[]): Running {
-  return new Running(tserf.command, [...tserf.before, 'aws', ...args]);
+  return startChecked('aws', ...args);
 }
 
 async function living(): Promise<readonly { readonly state: string }[]> {

@@ -7,10 +7,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
-import { cli, docker, start } from '../harness/docker.ts';
+import { docker } from '../harness/docker.ts';
 import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
+import { expectNoPlaceholders } from '../harness/placeholders.ts';
 import { killAll, run } from '../harness/processes.ts';
+import { cli, start } from './cli.ts';
 
 /** The name is unique, because other clusters may share this engine. */
 const name = `clusters-${process.pid}`;
@@ -172,6 +174,7 @@ describe('chaos', () => {
 
     const chaos = [...tserf.before, 'docker', 'cluster', 'chaos', name, 'kill', two];
     const { code, stdout, stderr } = await run('env', ['-C', dir, tserf.command, ...chaos]);
+    expectNoPlaceholders(stdout, stderr);
 
     expect(code, stderr).toBe(0);
     for (const observer of [one, three]) {

@@ -10,11 +10,13 @@ import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { runLabel } from '../../tools/test/docker-leftovers.mjs';
 import { tserf } from '../harness/agents.ts';
-import { cli, docker, inside, membersOf, start } from '../harness/docker.ts';
+import { docker, inside, membersOf } from '../harness/docker.ts';
 import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { play, type Reading } from '../harness/page-player.ts';
+import { expectNoPlaceholders } from '../harness/placeholders.ts';
 import { killAll, run } from '../harness/processes.ts';
+import { cli, start } from './cli.ts';
 
 const generous = { withinMs: 120_000 };
 /** The name is unique, because other clusters may share this engine. */
@@ -195,6 +197,7 @@ test('the map and setup.db match the kernel, and show a restarted container', as
     expect(log).toContain(`Container ID: ${id}`);
   }
   expect(log).toMatch(/ ready +3\/3 alive on all, /);
+  expectNoPlaceholders(file, log);
 
   const check = ['map', name, `-check=${join(dir, 'setup.db')}`];
   expect((await cli(...check)).code).toBe(0);

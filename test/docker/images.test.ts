@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
-import { cli, docker } from '../harness/docker.ts';
+import { docker } from '../harness/docker.ts';
 import {
   buildNodeImage,
   buildSerfImage,
@@ -18,6 +18,7 @@ import {
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
+import { cli } from './cli.ts';
 
 /** Name prefix for everything that these tests create. */
 const prefix = `images-${process.pid}`;

@@ -5,6 +5,7 @@ import { expect } from 'vitest';
 import { eventually } from './eventually.ts';
 import { here, Lab, there } from './lab.ts';
 import { type Block, blocksOf, fileOf, root, saveFile, typeScriptEnvironment } from './pages.ts';
+import { expectNoPlaceholders } from './placeholders.ts';
 import { pipedShell, type Running } from './processes.ts';
 
 /** Per-block settings. Each key is a substring of exactly one code block on the page. */
@@ -154,6 +155,7 @@ class Player {
 
   async #type(text: string, mayFail: boolean): Promise<void> {
     if (text.trim() !== '') this.#output = await this.#terminal.type(text, mayFail);
+    if (/\btserf (docker|aws) /.test(text)) expectNoPlaceholders(this.#output);
   }
 
   /** Starts a foreground command, first interrupting any that has the same node name. */

@@ -18,6 +18,8 @@ export class SetupLog {
   }
 
   step({ name, subject, detail, tookMs }: Step): void {
+    const hasFinished = tookMs !== undefined;
+    if (!hasFinished) return;
     // Rollback steps are buffered, so that they can be logged after the reason for the failure.
     if (name === 'undo') {
       this.#undone.push(subject);

@@ -14,10 +14,12 @@ test('keeps earlier runs, and logs the reason and rollback steps of a failed run
   const file = join(dir, 'setup.log');
   const started = { name: 'start', subject: 'lab-001', detail: '10.1.0.2', tookMs: 7 } as const;
   const first = new SetupLog(file, 'run one');
+  first.step({ name: 'create', subject: 'lab-001', tookMs: undefined });
   first.step({ name: 'create', subject: 'lab-001', detail: '7093858e60e4', tookMs: 5 });
   first.step(started);
   first.ready([{ index: 1, node: 'lab-001', containerId: '', address: '10.1.0.2', veth: 'veth1' }]);
   const second = new SetupLog(file, 'run two');
+  second.step({ name: 'undo', subject: 'lab-001', tookMs: undefined });
   second.step({ name: 'undo', subject: 'lab-001', detail: undefined, tookMs: 5 });
   second.failed('no image', undefined);
 
