@@ -8,6 +8,7 @@ import { optionProblems } from '../config/option-problems.js';
 import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import { rootRefusal } from '../system/root-trust.js';
+import { builtInHint } from './built-in-plugins.js';
 import type { HandlerDefinition } from './define-handler.js';
 import { excludedPlatform } from './platforms.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
@@ -214,9 +215,9 @@ function placeOf(error: unknown, url: string): string {
  * Resolves a plugin's module. Packages are looked up first next to the agent, where
  * `npm install -g` puts them, and then in the configuration file's directory and its ancestors.
  *
- * @throws {PluginError} With installation instructions if it is missing.
+ * @throws {PluginError} If it is missing.
  */
-export function moduleUrl(use: string, dir: string): string {
+export function moduleUrl(use: string, dir: string, kind: 'plugin' | 'provider' = 'plugin'): string {
   if (isFilePath(use)) {
     const file = resolve(dir, use);
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
@@ -231,6 +232,11 @@ export function moduleUrl(use: string, dir: string): string {
       `'${printable(use)}' is neither the name of a package nor a path that starts with ./ or /`,
     );
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
+  const notFound = (reason: string, isPackageMissing: boolean) => {
+    const hint = kind === 'plugin' ? builtInHint(use, dir) : undefined;
+    const message = hint === undefined ? reason : `${reason} (${hint.text})`;
+    return new PluginError([{ message, isNotInstalled: isPackageMissing && !hint?.isCertain }]);
+  };
   for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
     if (from === undefined) continue;
     // Resolving follows links, and would hide who has chosen their targets.
@@ -244,14 +250,11 @@ export function moduleUrl(use: string, dir: string): string {
     }
     // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
-    throw new PluginError(`the package ${name} has no plugin '${use}'`);
+    throw notFound(`the package ${name} has no ${kind} '${use}'`, false);
   }
-  // Don't suggest installing this name, which could belong to an untrusted package.
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
-  throw notInstalled(
-    `'${use}' is not installed (install the package ${name} next to tserf, or in ${dir})`,
-  );
+  throw notFound(`'${use}' is not installed next to tserf or in ${dir}`, true);
 }
 
 /**

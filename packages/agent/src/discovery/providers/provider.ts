@@ -61,9 +61,8 @@ async function defaultOf(provider: string, dir: string): Promise<unknown> {
 /** Resolves a third-party provider in the same way as a plugin. */
 function urlOf(provider: string, dir: string): string {
   try {
-    return moduleUrl(provider, dir);
+    return moduleUrl(provider, dir, 'provider');
   } catch (cause) {
-    // Don't suggest installing a package of this name, which may have nothing to do with tserf.
     const isMissing = cause instanceof PluginError && cause.problems[0]?.isNotInstalled;
     if (!isMissing || !/^\w+$/.test(provider)) throw cause;
     const meant = nearestWord(provider, builtInProviders);

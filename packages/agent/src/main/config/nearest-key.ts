@@ -9,12 +9,21 @@ const keyOfFlag: ReadonlyMap<string, string> = new Map([
   ['leave_on_interrupt', 'skip_leave_on_interrupt'],
 ]);
 
+/** What other tools, or the docs' own prose, call a key. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  handlers: ['plugins', 'plugin'],
+  use: ['plugin', 'package', 'module'],
+  with: ['options', 'config', 'settings'],
+  on: ['event', 'events'],
+  script: ['run', 'command'],
+};
+
 /** Finds the known key that was probably meant; undefined if no key is similar. */
 export function nearestKey(key: string, known: readonly string[]): string | undefined {
   const word = normalize(key);
   const ofFlag = keyOfFlag.get(word)?.split('.')[0];
   if (ofFlag !== undefined && known.includes(ofFlag)) return ofFlag;
-  return nearestWord(word, known);
+  return known.find((each) => synonyms[each]?.includes(word)) ?? nearestWord(word, known);
 }
 
 function normalize(word: string): string {

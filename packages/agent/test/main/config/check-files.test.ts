@@ -375,6 +375,15 @@ describe('for another machine', () => {
     });
   });
 
+  test('the short name of a built-in plugin is an error, but a similar one may be a package', async () => {
+    const report = await check('handlers: [{ use: config_push }, { use: deployer }]');
+
+    expect(report).toMatchObject({
+      problems: [expect.stringContaining('"@tserf/handlers/config-push"')],
+      unchecked: [expect.stringContaining("'deployer' is not installed")],
+    });
+  });
+
   test('a misspelled plugin in an installed package is an error', async () => {
     const report = await check('handlers: [{ use: "zod/deplyo" }]');
 

@@ -187,6 +187,8 @@ describe('handlers:', () => {
       'handlers: [{script: x, on: [user, deploy]}]',
       "'handlers[0].on[1]': unknown event 'deploy' (expected *, ",
     ],
+    ['plugins: []', "'plugins' is not a known key, did you mean 'handlers'?"],
+    ['handlers: [{use: x, options: {}}]', "'handlers[0].options' is not a known key, did you mean 'with'?"],
     [entry('concurrency: 0'), "'handlers[0].concurrency' must be at least 1"],
     [entry('queue: 1.5'), "'handlers[0].queue' must be a whole number, got the number 1.5"],
     [
