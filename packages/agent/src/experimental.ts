@@ -20,6 +20,7 @@ export { type ScheduledTask, ScheduledTasks } from './handlers/schedule/schedule
 
 // Service health.
 
+export { addressAsUrl } from './health/address-as-url.js';
 export { checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export { type Check, checkSchema, checkTargetShape } from './health/check-schema.js';
 export {
@@ -109,6 +110,7 @@ export { timelineEntrySchema, timelineQuery } from './node/timeline-protocol.js'
 // Connections.
 
 export { connectTcp, tlsOptions } from './http-client/client.js';
+export { headerName, headerValue } from './http-client/headers-schema.js';
 export type { AddressRefusal } from './http-client/tcp.js';
 export { escapeCredentials } from './http-client/url-credentials.js';
 

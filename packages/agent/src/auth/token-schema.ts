@@ -3,9 +3,15 @@ import { type Action, isPermission, unknownPermission } from './permissions.js';
 
 /** The `permissions:` of a token or of a script. */
 export const permissionsSchema = z.array(
-  z.string().refine(isPermission, {
-    error: ({ input }) => unknownPermission(String(input)),
-  }) as z.ZodType<Action>,
+  z
+    .string()
+    .refine((text) => !text.includes(','), {
+      error: 'must be one permission (for several, write a list, such as [event:a, tags])',
+      abort: true,
+    })
+    .refine(isPermission, {
+      error: ({ input }) => unknownPermission(String(input)),
+    }) as z.ZodType<Action>,
   { error: 'a list of permissions' },
 );
 

@@ -2,15 +2,25 @@ import * as z from 'zod';
 import { permissionsSchema } from '../auth/token-schema.js';
 import { anyDuration } from '../config/duration-schema.js';
 import { localPath } from '../config/path-schema.js';
-import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
+import {
+  eventForms,
+  keysWithoutEffect,
+  parseEventPattern,
+  patternMistake,
+} from '../node/events/event-pattern.js';
 
 /** Maximum size of a query response sent over a stream. */
 const outputLimitBytes = 16 * 1_024 * 1_024;
 
 const script = z.string().min(1, 'must not be empty');
 
-const pattern = z.string().refine((text) => parseEventPattern(text) !== undefined, {
-  error: ({ input }) => `unknown event '${input}' (expected ${eventForms})`,
+const pattern = z.string().superRefine((text, { addIssue }) => {
+  const mistake = patternMistake(text);
+  if (mistake === undefined && parseEventPattern(text) !== undefined) return;
+  addIssue({
+    code: 'custom',
+    message: mistake ?? `unknown event '${text}' (expected ${eventForms})`,
+  });
 });
 
 const delay = anyDuration.refine((milliseconds) => milliseconds >= 0, 'must not be negative');

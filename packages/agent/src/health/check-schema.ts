@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
 import { localPath } from '../config/path-schema.js';
+import { headerName, headerValue } from '../http-client/headers-schema.js';
 import { httpUrl } from '../http-client/url-credentials.js';
+import { addressAsUrl } from './address-as-url.js';
 import { expectedStatusSchema } from './expected-status.js';
 
 /**
@@ -12,6 +14,15 @@ function expandText(value: unknown): unknown {
   if (typeof value !== 'string') return value;
   if (/^https?:/i.test(value)) return { http: value };
   return /^[a-z][a-z\d+.-]*:\/\/|^tcp:/i.test(value) ? { tcp: value } : { command: value };
+}
+
+function commandProblem(command: string): string | undefined {
+  if (command.trim() === '') return 'is a blank command, which would always pass';
+  const [, scheme] = /^\s*(http|tcp)s?:\/\//i.exec(command) ?? [];
+  if (scheme !== undefined)
+    return `would run a URL as a shell command (put it in '${scheme.toLowerCase()}')`;
+  const url = addressAsUrl(command);
+  return url && `would run an address as a shell command (did you mean ${url}?)`;
 }
 
 /**
@@ -26,14 +37,17 @@ export const checkTargetShape = {
   tcp: z
     .string()
     .max(300)
-    .regex(/^tcp:\/\/.+:\d+$/, 'must be http://…, https://…, tcp://HOST:PORT or a command')
+    .regex(
+      /^tcp:\/\/[^/?#]+:[1-9]\d*$/,
+      'must be http://…, https://…, tcp://HOST:PORT or a command',
+    )
     .refine((text) => URL.canParse(text), 'is not a valid URL')
     .optional()
     .describe(
       'An address of the form `tcp://HOST:PORT`. The check passes if it accepts a connection.',
     ),
   headers: z
-    .record(z.string().max(100), z.string().max(2_048))
+    .record(headerName.max(100), headerValue.max(2_048))
     .default({})
     .describe(
       'Request headers for an `http` check, such as `Host` for a server with several sites. If you set `Host`, the certificate must be valid for that name.',
@@ -127,6 +141,10 @@ export const checkSchema = z
       .superRefine((check, context) => {
         const reject = (option: string, message: string) =>
           context.addIssue({ code: 'custom', path: [option], message });
+        const message = check.command && commandProblem(check.command);
+        if (message) context.addIssue({ code: 'custom', message });
+        if (check.http === undefined && Object.keys(check.headers).length > 0)
+          reject('headers', "applies only to 'http' checks");
         for (const option of httpOptions)
           if (check.http === undefined && check[option] !== undefined)
             reject(option, "applies only to 'http' checks");

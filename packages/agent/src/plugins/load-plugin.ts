@@ -217,7 +217,11 @@ function placeOf(error: unknown, url: string): string {
  *
  * @throws {PluginError} If it is missing.
  */
-export function moduleUrl(use: string, dir: string, kind: 'plugin' | 'provider' = 'plugin'): string {
+export function moduleUrl(
+  use: string,
+  dir: string,
+  kind: 'plugin' | 'provider' = 'plugin',
+): string {
   if (isFilePath(use)) {
     const file = resolve(dir, use);
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);

@@ -2,7 +2,12 @@ import { memberEventTypes } from '@tserf/client/protocol';
 import type { ClusterEvent } from '@tserf/core';
 import { nearestWord } from '@tserf/core/internal';
 import { agentPlugin, maintenancePlugin } from '../node/declared-queries.js';
-import { eventForms, matchesEvent, parseEventPattern } from '../node/events/event-pattern.js';
+import {
+  eventForms,
+  matchesEvent,
+  parseEventPattern,
+  patternMistake,
+} from '../node/events/event-pattern.js';
 import { type ProtocolShape, protocolShape, signedRoles } from './calls.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import { platformsProblem } from './platforms.js';
@@ -91,6 +96,8 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   const reserved = on.find((event) => String(event).startsWith('query:_serf_'));
   if (reserved !== undefined)
     return `'${reserved}' in 'on' is reserved (for queries between plugins, declare a protocol)`;
+  const [mistake] = on.flatMap((event) => patternMistake(String(event)) ?? []);
+  if (mistake !== undefined) return `in 'on', ${mistake}`;
   const unknown = on.find((event) => parseEventPattern(String(event)) === undefined);
   if (unknown === undefined) return unhandledProblem(shapeOf(definition));
   const meant = nearestWord(String(unknown), eventForms.split(/, | or /));

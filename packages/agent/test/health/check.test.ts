@@ -188,6 +188,20 @@ test.each([
   ['ftp://127.0.0.1/', 'must be http'],
   ['tcp://127.0.0.1', 'must be http'],
   ['http://', 'must be http'],
+  ['tcp://a:0', 'must be http'],
+  ['tcp://a/b:80', 'must be http'],
+  ['127.0.0.1:8080', 'did you mean tcp://127.0.0.1:8080?'],
+  ['[::1]:8080', 'did you mean tcp://[::1]:8080?'],
+  [':8080', 'did you mean tcp://127.0.0.1:8080?'],
+  ['8080', 'did you mean tcp://127.0.0.1:8080?'],
+  ['localhost:8080/health?key=secret', 'did you mean http://localhost:8080/health?)'],
+  ['localhost:$PORT/up', 'did you mean http://localhost:PORT/up?'],
+  ['shop.example.com', 'did you mean http://shop.example.com/?'],
+  [{ command: 'https://a/' }, "put it in 'http'"],
+  [' ', 'would always pass'],
+  [{ tcp: 'tcp://a:1', headers: { Host: 'a' } }, "applies only to 'http' checks"],
+  [{ http: 'http://a/', headers: { 'Host:': 'a' } }, 'must be the name of a header'],
+  [{ http: 'http://a/', headers: { Host: 'a\n' } }, 'must not contain a line break'],
   [{ every: '5s' }, "needs exactly one of 'http', 'tcp' or 'command'"],
   [{ http: 'http://a/', tcp: 'tcp://a:1' }, "needs exactly one of 'http', 'tcp' or 'command'"],
   [{ http: 'http://a/', status: '399-200' }, 'must be a status'],
@@ -200,3 +214,10 @@ test.each([
 ])('%j is refused', (check, reason) => {
   expect(() => checkSchema.parse(check)).toThrow(reason);
 });
+
+test.each(['check.sh', 'checks.d/web', './example.com', 'curl localhost:80', ':', 'C:/check.exe'])(
+  '%s is a command',
+  (command) => {
+    expect(checkSchema.parse(command)).toMatchObject({ command });
+  },
+);

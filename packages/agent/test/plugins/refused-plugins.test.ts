@@ -53,6 +53,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
       /'options' must be a schema/,
     ],
     ['export default { name: "x", onUser() {}, on: "user" };', /'on' must be a list of events$/],
+    ['export default { name: "x", onUser() {}, on: ["user:a,user:b"] };', /is read as one event/],
     [
       'export default { name: "x", onUser() {}, on: ["deploy"] };',
       /unknown event 'deploy' in 'on' \(expected \*, user, /,

@@ -13,7 +13,7 @@ const options = z
       .describe('The name of the pool in twemproxy.'),
     listen: z
       .string()
-      .regex(/^[\w.:/[\]-]+$/, 'expected an address such as 127.0.0.1:22121')
+      .regex(/^(\/[\w.:/[\]-]+|[\w.:[\]-]+:\d+)$/, 'expected an address such as 127.0.0.1:22121')
       .default('127.0.0.1:22121')
       .describe('The address that twemproxy listens on: `HOST:PORT` or the path of a socket.'),
     redis: z
@@ -22,6 +22,10 @@ const options = z
       .describe('Set to `true` for Redis servers, or `false` for memcached.'),
     settings: z
       .record(z.string().regex(/^\w+$/), z.union([z.string(), z.int(), z.boolean()]))
+      .refine(
+        (settings) => !('servers' in settings),
+        "must not have 'servers', which the plugin writes",
+      )
       .default({})
       .describe(
         'Additional twemproxy settings, such as `{ timeout: 400 }`. `hash` is `murmur` unless you set it here.',
@@ -50,6 +54,10 @@ const options = z
   .superRefine(checkBackEndOptions)
   .refine(({ file, json }) => file !== undefined || json !== undefined, {
     error: "needs 'file', 'json' or both",
+  })
+  .refine(({ file, json }) => file === undefined || file !== json, {
+    path: ['json'],
+    error: "must not be the same as 'file'",
   });
 
 type Options = z.output<typeof options>;

@@ -15,9 +15,13 @@ export type Destination =
  */
 const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
 
+export function isPushable(path: string): boolean {
+  return safePath.test(path) && posix.normalize(path) === path;
+}
+
 /** @throws {TserfError} If a file cannot be pushed to this path. */
 export function checkPath(path: string): void {
-  if (safePath.test(path) && posix.normalize(path) === path) return;
+  if (isPushable(path)) return;
   throw new TserfError(
     'INVALID',
     `'${path}' is not an absolute path containing only letters, digits and the characters . _ - @ % + = : ,`,

@@ -1,12 +1,21 @@
 import { serviceNamePattern } from '@tserf/agent/experimental';
 import { duration, localPath, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
+import { isPushable } from './destination.js';
 
 export const ruleSchema = z
   .strictObject({
     path: z
       .string()
-      .startsWith('/', 'must be an absolute path')
+      .startsWith('/', { error: 'must be an absolute path', abort: true })
+      .refine((path) => !path.endsWith('/'), {
+        error: 'matches no file (for the files of a directory, add * or **)',
+        abort: true,
+      })
+      .refine(
+        (path) => isPushable(path.replaceAll('*', 'x')),
+        'matches no file that can be pushed: it must be a normalized path of letters, digits, the wildcards * and **, and . _ - @ % + = : ,',
+      )
       .describe(
         'An absolute path. `*` matches any characters except a slash, and `**` matches any characters.',
       ),

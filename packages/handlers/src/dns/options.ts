@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { serviceNamePattern } from '@tserf/agent/experimental';
 import { durationOrZero, z } from '@tserf/agent/plugin';
+import { tagName } from '../shared/tag-name.js';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;
@@ -97,9 +98,7 @@ export const options = z
       .describe(
         "The reverse zones of the cluster's networks, such as `[0.10.in-addr.arpa]` for 10.0.0.0/16. The server returns `NXDOMAIN` for addresses in these zones that belong to no member. Without this option, it answers only for the addresses of members.",
       ),
-    port_tag: z
-      .string()
-      .min(1)
+    port_tag: tagName('put the port in a tag of each member, and name that tag here')
       .default('port')
       .describe(
         "The tag that holds the port of a member's service, for the `SRV` records of its role. Without the tag, the port that the member publishes for that service is used.",

@@ -32,6 +32,10 @@ const options = z
       .strictObject({
         socket: localPath()
           .min(1)
+          .refine(
+            (path) => !/^(unix[@:]|\w+:\/\/|[^/]*:\d+$)/.test(path),
+            'must be the path of a Unix socket, such as /run/haproxy/admin.sock',
+          )
           .describe('The path of the stats socket, which needs `level admin`.'),
         backend: name.describe('The name of the backend.'),
         state: localPath()

@@ -12,6 +12,7 @@ const network = z.string().refine((text) => {
 
 export const optionsSchema = z.strictObject({
   disk: localPath()
+    .min(1, 'must not be empty')
     .default('/')
     .describe('Any path on the file system whose usage this node reports.'),
   checks: z

@@ -46,6 +46,20 @@ export function parseEventPattern(element: string): EventPattern | undefined {
   return undefined;
 }
 
+/**
+ * Explains why an element of `on` would not match what its author means. Because a name may contain
+ * any character, `parseEventPattern` accepts most of these.
+ */
+export function patternMistake(element: string): string | undefined {
+  const shown = `'${printable(element)}'`;
+  if (/,|\s(user:|query:|member-)/.test(element))
+    return `${shown} is read as one event (for several, write a list, such as [user:a, query:b])`;
+  const { event, name = '' } = parseEventPattern(element) ?? {};
+  if (name.includes('*'))
+    return `${shown} has a wildcard, but names must match exactly (for all names, write ${event})`;
+  return name === name.trim() ? undefined : `${shown} has a space before or after the name`;
+}
+
 /** The part of an event that a pattern is compared with. */
 export interface NamedEvent {
   readonly type: MemberEventType | 'user' | 'query';

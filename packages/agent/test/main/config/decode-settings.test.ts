@@ -188,7 +188,25 @@ describe('handlers:', () => {
       "'handlers[0].on[1]': unknown event 'deploy' (expected *, ",
     ],
     ['plugins: []', "'plugins' is not a known key, did you mean 'handlers'?"],
-    ['handlers: [{use: x, options: {}}]', "'handlers[0].options' is not a known key, did you mean 'with'?"],
+    [
+      'handlers: [{use: x, options: {}}]',
+      "'handlers[0].options' is not a known key, did you mean 'with'?",
+    ],
+    [
+      'handlers: [{script: x, on: "user:a,query:b"}]',
+      "'handlers[0].on': 'user:a,query:b' is read as one event (for several, write a list, such as [user:a, query:b])",
+    ],
+    [
+      'handlers: [{script: x, on: "user:a user:b"}]',
+      "'handlers[0].on': 'user:a user:b' is read as one event",
+    ],
+    [
+      'handlers: [{script: x, on: "member-join, user"}]',
+      "'handlers[0].on': 'member-join, user' is read as one event",
+    ],
+    ['handlers: [{script: x, on: "user:*"}]', "'handlers[0].on': 'user:*' has a wildcard"],
+    ['handlers: [{script: x, on: "user: a"}]', "'handlers[0].on': 'user: a' has a space"],
+    [entry('permissions: ["event:a,tags"]'), "'handlers[0].permissions[0]' must be one permission"],
     [entry('concurrency: 0'), "'handlers[0].concurrency' must be at least 1"],
     [entry('queue: 1.5'), "'handlers[0].queue' must be a whole number, got the number 1.5"],
     [

@@ -1,6 +1,6 @@
 // The options that travel with a release, in its `tserf.yaml`. See docs/reference/app-definition.md.
 
-import { formatGoDuration, parseOptionsFile } from '@tserf/agent/experimental';
+import { addressAsUrl, formatGoDuration, parseOptionsFile } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { healthPathOf, withPort } from './health-path.js';
 import { checkSchedules } from './job-schedules.js';
@@ -52,11 +52,25 @@ const hourMs = 60 * minuteMs;
 
 const onlyForNodes = "is not allowed here: set it in the app's entry in the nodes' configuration";
 
-const definitionSchema = z.strictObject(layerShape).superRefine((layer, context) => {
-  const forbidden = [...forbiddenIn(layer), ...excessiveWaitsIn(layer)];
-  for (const problem of forbidden.length > 0 ? forbidden : layerProblems(layer))
-    context.addIssue({ code: 'custom', ...problem });
-});
+const pathOrCommand = 'must be a path, such as /up, or a command';
+
+/** Refuses an address before the check's own schema suggests a URL, which is not allowed here. */
+const healthSchema = z
+  .unknown()
+  .refine((check) => typeof check !== 'string' || addressAsUrl(check) === undefined, {
+    error: pathOrCommand,
+    abort: true,
+  })
+  .pipe(layerShape.health)
+  .exactOptional();
+
+const definitionSchema = z
+  .strictObject({ ...layerShape, health: healthSchema })
+  .superRefine((layer, context) => {
+    const forbidden = [...forbiddenIn(layer), ...excessiveWaitsIn(layer)];
+    for (const problem of forbidden.length > 0 ? forbidden : layerProblems(layer))
+      context.addIssue({ code: 'custom', ...problem });
+  });
 
 /** A valid definition as it was written, which is the form in which it is recorded. */
 export const writtenDefinitionSchema = z
@@ -213,7 +227,7 @@ function* forbiddenIn(layer: Layer): Generator<OptionProblem> {
   if (health === undefined) return;
   // The agent itself makes the request, and would read the file in `ca`.
   if (health.command === undefined && healthPathOf(health) === undefined)
-    yield { path: ['health'], message: 'must be a path, such as /up, or a command' };
+    yield { path: ['health'], message: pathOrCommand };
   if (health.ca !== undefined) yield { path: ['health', 'ca'], message: onlyForNodes };
   if (health.every < minCheckIntervalMs)
     yield { path: ['health', 'every'], message: 'must be at least 1s' };

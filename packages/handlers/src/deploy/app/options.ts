@@ -128,6 +128,10 @@ const appFieldsSchema = z.strictObject({
   image: z
     .string()
     .regex(/^[a-z0-9][a-z0-9._:/-]*$/, 'must be the name of an image')
+    .refine(
+      (name) => !name.split('/').includes(''),
+      'must be a name such as ghcr.io/acme/shop, not a URL',
+    )
     .refine((name) => !/:[^/]*$/.test(name), 'must not have a tag: the version is the tag')
     .optional()
     .describe(

@@ -1,3 +1,4 @@
+import { headerName, headerValue } from '@tserf/agent/experimental';
 import { httpUrl, z } from '@tserf/agent/plugin';
 import type { IncidentChange } from './channel.js';
 import type { Form } from './message.js';
@@ -71,7 +72,9 @@ export const webhooks = {
     .describe('Sends messages through a Telegram bot.'),
   ntfy: z
     .strictObject({
-      topic: word.describe('The name of the topic. Anyone who knows it can read the messages.'),
+      topic: word
+        .refine((text) => !text.includes('/'), "must be only the name; a URL belongs in 'server'")
+        .describe('The name of the topic. Anyone who knows it can read the messages.'),
       token: word.optional().describe('An access token.'),
       server: server('https://ntfy.sh').describe('The URL of the ntfy server.'),
     })
@@ -124,7 +127,7 @@ export const webhooks = {
           'The request body: a string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`.',
         ),
       headers: z
-        .record(z.string(), z.string())
+        .record(headerName, headerValue)
         .default({})
         .describe('Additional request headers, such as `Authorization`.'),
     })

@@ -7,6 +7,7 @@ import {
 } from '@tserf/agent/experimental';
 import { publishedPorts, TserfError, z } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
+import { tagName } from '../tag-name.js';
 
 /** One server in a pool: a cluster member and its service port. */
 export interface BackEnd {
@@ -38,14 +39,12 @@ export const backEndOptions = {
       'The service behind the pool: the name of a `deploy` app or an `uptime` check. A member leaves the pool while this service is down or drained. If unset, a member leaves while the check named after the role in `select` is failing, or while any of its services is drained.',
     ),
   port: z
-    .union([z.int().min(1).max(65_535), z.string().min(1)])
+    .union([z.int().min(1).max(65_535), tagName('write a port as a plain number, without quotes')])
     .optional()
     .describe(
       'The port of the service, or the name of the tag that holds it. By default, each server gets requests on the port that it publishes for `service`.',
     ),
-  weight: z
-    .string()
-    .min(1)
+  weight: tagName('put the weight in a tag of each member, and name that tag here')
     .optional()
     .describe(
       "The name of the tag that holds a server's weight, from 0 to 256. A server without the tag has weight 1, and one with weight 0 gets no requests.",
