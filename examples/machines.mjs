@@ -19,14 +19,15 @@ const programs = [
   process.env.PATH,
   '/usr/sbin',
 ].join(delimiter);
+let tserf = join(root, 'node_modules/.bin/tserf');
 
 /**
  * These machines have no systemd, so `tserf unit VERB NAME` runs the machine's own command
  * `unit-VERB NAME`.
  */
-const tserfWithoutSystemd = `#!/bin/sh
+const tserfWithoutSystemd = () => `#!/bin/sh
 [ "$1" != unit ] || exec "unit-$2" "$3"
-exec '${join(root, 'node_modules/.bin/tserf')}' "$@"
+exec '${tserf}' "$@"
 `;
 
 const network = await claimNetwork();
@@ -43,6 +44,19 @@ process.on('exit', () => {
 });
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
+/**
+ * Installs the example's own package next to tserf, for the machines that are created afterward.
+ * They get a copy of the CLI, so that the package adds no command to the clone's.
+ */
+export function installExample(name) {
+  const cli = join(disks, 'node_modules/tserf');
+  for (const part of ['package.json', 'bin', 'dist'])
+    fs.cpSync(join(root, 'packages/cli', part), join(cli, part), { recursive: true });
+  fs.symlinkSync(join(root, 'node_modules'), join(cli, 'node_modules'));
+  fs.symlinkSync(example, join(disks, 'node_modules', name));
+  tserf = join(cli, 'bin/tserf.js');
+}
+
 export class Machine {
   #programs = new Set();
   /** The address used in the example's files, such as 10.0.0.5. */
@@ -53,7 +67,7 @@ export class Machine {
     this.disk = join(disks, name);
     for (const dir of ['bin', 'srv']) fs.mkdirSync(join(this.disk, dir), { recursive: true });
     fs.symlinkSync(join(root, 'node_modules'), join(this.disk, 'srv/node_modules'));
-    fs.writeFileSync(join(this.disk, 'bin/tserf'), tserfWithoutSystemd, { mode: 0o755 });
+    fs.writeFileSync(join(this.disk, 'bin/tserf'), tserfWithoutSystemd(), { mode: 0o755 });
     this.#nominalAddress = address;
     this.address = network.host(address);
     this.environment = {

@@ -1,5 +1,6 @@
-import { Machine, until } from '../machines.mjs';
+import { installExample, Machine, until } from '../machines.mjs';
 
+installExample('tserf-example-feature-flags');
 const web1 = new Machine('web-1', '10.0.0.11');
 const servers = [web1, new Machine('web-2', '10.0.0.12'), new Machine('web-3', '10.0.0.13')];
 

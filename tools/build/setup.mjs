@@ -48,6 +48,8 @@ export function isInstalled(dir) {
   if (!existsSync(record)) return false;
   const installed = JSON.parse(readFileSync(record, 'utf8')).packages;
   const wanted = JSON.parse(readFileSync(join(dir, 'package-lock.json'), 'utf8')).packages;
+  // The link to a former workspace would still add its commands to tserf.
+  if (Object.entries(installed).some(([path, { link }]) => link && !wanted[path])) return false;
   return Object.entries(wanted)
     .filter(([path]) => path.startsWith('node_modules/'))
     .every(([path, { version, optional }]) =>

@@ -26,9 +26,8 @@ test('a package can join a built-in group, introduce its own, or name none', () 
   ]);
 });
 
-test('every built-in command has a group', () => {
-  const last = groupCommands(listCommands()).at(-1);
+test('every built-in command has a group, and the clone has no other commands', () => {
+  const other = groupCommands(listCommands()).find(({ heading }) => heading === 'Other commands');
 
-  // In this repository, the example package with `flag` is installed beside the CLI.
-  expect(last).toMatchObject({ heading: 'Other commands', commands: [{ name: 'flag' }] });
+  expect(other).toBeUndefined();
 });

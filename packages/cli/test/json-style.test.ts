@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Agent, handlerConfig, startAgent } from '@tserf/agent';
@@ -74,8 +74,7 @@ test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line)
 });
 
 test('every command with -format is covered', async () => {
-  const builtIn = listCommands().filter(({ name }) => isBuiltIn(name));
-  const names = await withFormatFlag(builtIn);
+  const names = await withFormatFlag(listCommands());
 
   const isCovered = (name: string) =>
     asInSerf.includes(name) ||
@@ -88,10 +87,6 @@ test('every command with -format is covered', async () => {
 test('a key in camelCase is found at any depth', () => {
   expect(nonSnakeCaseKeys({ for_ms: 1, nodes: [{ beganMs: 2 }] })).toEqual(['nodes.0.beganMs']);
 });
-
-/** The examples in this workspace add commands that are not built in. */
-const isBuiltIn = (name: string) =>
-  existsSync(new URL(`../../../docs/reference/cli/${name}.md`, import.meta.url));
 
 async function withFormatFlag(entries: readonly CommandEntry[]): Promise<string[]> {
   const names: string[] = [];
