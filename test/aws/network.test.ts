@@ -52,6 +52,7 @@ describe("a cluster's security group", () => {
     expect((await cli('sg', 'audit', '-fail-on=info', '-fix')).stdout).toMatch(
       /no interface uses this group\n\nNo rule change would fix this\.\n$/,
     );
+    expect((await cli('sg', 'audit', '-fix')).stdout).toMatch(/are below -fail-on=high\.\n$/);
     expect((await cli('sg', 'rm', 'lab')).stderr).toMatch(/Add -yes to confirm/);
     expect((await cli('sg', 'rm', 'lab', '-yes')).stdout).toMatch(/^Removed .*"lab"/);
     expect((await cli('sg', 'show', 'lab')).code).toBe(4);

@@ -36,6 +36,8 @@ export async function finishAudit(
     blocks.push([flags.apply ? 'Changed:' : 'Suggested changes:', ...changes].join('\n'));
   } else if (fix !== undefined && exitCode !== 0) {
     blocks.push('No rule change would fix this.');
+  } else if (fix !== undefined && audit.findings.length > 0) {
+    blocks.push(`Nothing to fix, because all findings are below -fail-on=${limit}.`);
   }
   const findings = audit.findings.map(({ severity, text, subjects }) => ({
     severity,
