@@ -162,7 +162,9 @@ test("an HTTP check sends the URL's credentials and query string", async () => {
 test.each([{ a: 'b\r\nFLUSHALL' }, { 'FLUSHALL\r\na': 'b' }])(
   'the header %j is not sent',
   async (headers) => {
-    expect((await run({ http: 'http://127.0.0.1:1', headers })).problem).toMatch(/header/i);
+    const check = { ...checkSchema.parse('http://127.0.0.1:1'), headers };
+
+    await expect(runCheck(check, { signal })).rejects.toThrow(/header/i);
   },
 );
 

@@ -231,16 +231,22 @@ test('a test message shows which channels work', async () => {
   expect(actions).toEqual(['trigger', 'resolve']);
 });
 
-test.each([
-  ['an invalid header', { url: 'http://x', headers: { authorization: 'Bearer\nS3CRET' } }],
-  ['a password in the address', { url: 'http://me:S3CRET@127.0.0.1:1/' }],
-])('%s is reported as a problem without revealing secrets', async (_, webhook) => {
+test('an invalid header is refused without revealing its value', async () => {
+  const webhook = { url: 'http://x', headers: { authorization: 'Bearer\nS3CRET' } };
+
+  await expect(TestHandler.start(notify, { options: { webhook } })).rejects.toThrow(
+    /^webhook.headers.authorization: must not contain a line break or another control character$/,
+  );
+});
+
+test('a failure is reported without revealing the password in the address', async () => {
+  const webhook = { url: 'http://me:S3CRET@127.0.0.1:1/' };
   const handler = await TestHandler.start(notify, { options: { webhook } });
 
   const answer = JSON.stringify(await handler.call(protocol.requests.test, {}));
   await handler.stop();
 
-  expect(answer).toMatch(/invalid character|connection refused/);
+  expect(answer).toMatch(/connection refused/);
   expect(answer).not.toContain('S3CRET');
 });
 
