@@ -11,6 +11,8 @@ import { expectedStatusSchema } from './expected-status.js';
  * URL, not as a command.
  */
 function expandText(value: unknown): unknown {
+  // A bare port gets the same advice with and without quotes.
+  if (typeof value === 'number' && addressAsUrl(String(value))) return { command: String(value) };
   if (typeof value !== 'string') return value;
   if (/^https?:/i.test(value)) return { http: value };
   return /^[a-z][a-z\d+.-]*:\/\/|^tcp:/i.test(value) ? { tcp: value } : { command: value };

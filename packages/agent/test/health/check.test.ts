@@ -195,7 +195,7 @@ test.each([
   ['127.0.0.1:8080', 'did you mean tcp://127.0.0.1:8080?'],
   ['[::1]:8080', 'did you mean tcp://[::1]:8080?'],
   [':8080', 'did you mean tcp://127.0.0.1:8080?'],
-  ['8080', 'did you mean tcp://127.0.0.1:8080?'],
+  [8080, 'did you mean tcp://127.0.0.1:8080?'],
   ['localhost:8080/health?key=secret', 'did you mean http://localhost:8080/health?)'],
   ['localhost:$PORT/up', 'did you mean http://localhost:PORT/up?'],
   ['shop.example.com', 'did you mean http://shop.example.com/?'],

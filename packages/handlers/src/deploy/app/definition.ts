@@ -57,7 +57,7 @@ const pathOrCommand = 'must be a path, such as /up, or a command';
 /** Refuses an address before the check's own schema suggests a URL, which is not allowed here. */
 const healthSchema = z
   .unknown()
-  .refine((check) => typeof check !== 'string' || addressAsUrl(check) === undefined, {
+  .refine((check) => typeof check === 'object' || addressAsUrl(String(check)) === undefined, {
     error: pathOrCommand,
     abort: true,
   })
