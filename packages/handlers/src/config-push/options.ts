@@ -1,6 +1,7 @@
 import { serviceNamePattern } from '@tserf/agent/experimental';
-import { duration, localPath, z } from '@tserf/agent/plugin';
+import { duration, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
+import { absolutePath } from '../shared/absolute-path.js';
 import { isPushable } from './destination.js';
 
 export const ruleSchema = z
@@ -64,8 +65,7 @@ export const options = z.strictObject({
     .superRefine(reportShadowed)
     .default([])
     .describe('The files that this node accepts. The first entry that matches a path applies.'),
-  root: localPath()
-    .startsWith('/', 'must be an absolute path')
+  root: absolutePath
     .default('/')
     .describe(
       "The directory that paths are resolved against, for an agent in a container that has the host's files mounted elsewhere.",

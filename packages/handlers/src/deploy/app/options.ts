@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
-import { duration, localPath, z } from '@tserf/agent/plugin';
+import { duration, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
+import { absolutePath } from '../../shared/absolute-path.js';
 import { healthPathOf, healthSchema } from './health-path.js';
 import { checkSchedules, jobCronPattern, jobLimit } from './job-schedules.js';
 import { appNameSchema, processNameSchema, webProcess } from './names.js';
@@ -119,8 +120,7 @@ const appFieldsSchema = z.strictObject({
     .describe(
       "Commands that run on a schedule, by name, on one of the app's nodes. Only for apps that tserf runs.",
     ),
-  dir: localPath()
-    .regex(/^\//, 'must be an absolute path')
+  dir: absolutePath
     .optional()
     .describe(
       "The directory of an app that you run yourself. It contains `releases/VERSION` for each release, `current` (a link to the active release) and `shared`. It must be owned by the agent's user.",
