@@ -7,7 +7,7 @@
  * import assert from 'node:assert/strict';
  * import { test } from 'node:test';
  * import { TestHandler } from '@tserf/agent/testing';
- * import counter from './counter.js';
+ * import counter from './counter.ts';
  *
  * test('starts counting at the configured number', async (t) => {
  *   const handler = await TestHandler.start(counter, { options: { first: 5 } });
@@ -27,4 +27,5 @@ export { testMember } from './test-member.js';
 export type { TestNode } from './test-node.js';
 export { type CommandFields, type Signing, TestOperator } from './test-operator.js';
 export type { SentRequest, TestResponders } from './test-peers.js';
+export type { TestInventoryNode } from './test-status.js';
 export { waitFor } from './wait-for.js';

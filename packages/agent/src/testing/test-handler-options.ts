@@ -4,11 +4,11 @@ import { handlerConfig } from '../handlers/handler-config.js';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { checkOptions } from '../plugins/load-plugin.js';
 import { definitionProblem, shapeOf } from '../plugins/plugin-shape.js';
-import type { StatusFacts } from '../status/facts.js';
 import { refuseUnknownKeys } from './option-keys.js';
 import type { SentQuery } from './sent-queries.js';
 import type { TestOperator } from './test-operator.js';
 import type { TestResponders } from './test-peers.js';
+import type { TestInventoryNode } from './test-status.js';
 
 export interface TestHandlerOptions<Input> {
   /** The plugin's `with:` options. */
@@ -25,10 +25,11 @@ export interface TestHandlerOptions<Input> {
   /** The other members. */
   readonly members?: readonly SerfMember[];
   /**
-   * Returns facts for `context.status()`, such as `inventory` and `records`. By default, the status
-   * is based only on the members, with a grace period of 5 minutes.
+   * Returns the nodes that differ from the default in `context.inventory()` and `context.status()`.
+   * By default, every member that hasn't left runs the plugin, and only this node has services and
+   * warnings, which are those that the plugin reports.
    */
-  readonly status?: () => Partial<StatusFacts>;
+  readonly inventory?: () => readonly TestInventoryNode[];
   /** The operators that this node trusts. If omitted, the node has no `operators` setting. */
   readonly operators?: readonly TestOperator[];
   /**
@@ -63,7 +64,7 @@ export async function checkTestOptions(
     'node',
     'tags',
     'members',
-    'status',
+    'inventory',
     'operators',
     'reply',
     'answer',

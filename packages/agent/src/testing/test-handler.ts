@@ -154,12 +154,17 @@ export class TestHandler {
     });
     this.#pools = services.pools;
     const leases = nodeLeases(services);
-    this.#queries = new TestQueries(node, given, (plugin) => {
+    this.#queries = new TestQueries(node, this.#members, given, (plugin) => {
       if (plugin === leaseProtocol.plugin) return builtInTarget(leaseProtocol, leases);
       if (plugin !== name) return undefined;
       const runner = this.#runner;
       return { protocol: runner.shape.protocol, answer: (call) => runner.answer(call) };
     });
+    const inventory = () => [
+      ...allMembers().filter(({ status }) => status !== 'left'),
+      { name: node, services: services.list(), warnings: this.warnings },
+      ...(given.inventory?.() ?? []),
+    ];
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
       self: () => this.member(node),
       members: allMembers,
@@ -172,7 +177,7 @@ export class TestHandler {
       query: (name, payload, options) => this.#queries.send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
-      ...testStatus(allMembers, given.status),
+      ...testStatus(allMembers, inventory, [name]),
       setTag,
       services,
       leases,

@@ -1,4 +1,10 @@
-import { type Payload, type Query, QueryEvent, type QueryOptions } from '@tserf/core';
+import {
+  type Payload,
+  type Query,
+  QueryEvent,
+  type QueryOptions,
+  type SerfMember,
+} from '@tserf/core';
 import { leaseProtocol } from '../leases/protocol.js';
 import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
@@ -17,12 +23,19 @@ export class TestQueries {
   readonly declared: SentQuery[] = [];
   readonly ordinary: { readonly name: string; readonly payload: Payload }[] = [];
   readonly #node: string;
+  readonly #members: ReadonlyMap<string, SerfMember>;
   readonly #answers: Answers;
   readonly #findTarget: FindTarget;
 
   /** @param findTarget Finds the target for a plugin's declared queries on this node. */
-  constructor(node: string, answers: Answers, findTarget: FindTarget) {
+  constructor(
+    node: string,
+    members: ReadonlyMap<string, SerfMember>,
+    answers: Answers,
+    findTarget: FindTarget,
+  ) {
     this.#node = node;
+    this.#members = members;
     this.#answers = answers;
     this.#findTarget = findTarget;
   }
@@ -32,10 +45,10 @@ export class TestQueries {
     const sent = readSentQuery(name, payload, options);
     if (sent === undefined) {
       this.ordinary.push({ name, payload });
-      return answeredQuery(name, this.#answers.answer?.(name, payload) ?? {});
+      return answeredQuery(name, this.#reached(this.#answers.answer?.(name, payload), options));
     }
     this.declared.push(sent);
-    const replies = encodeReplies(this.#answers.reply?.(sent) ?? {});
+    const replies = encodeReplies(this.#reached(this.#answers.reply?.(sent), options));
     const from = this.#node;
     const isOwn =
       sent.plugin === leaseProtocol.plugin
@@ -59,5 +72,17 @@ export class TestQueries {
       this.#findTarget,
     );
     return reply;
+  }
+
+  /** Drops the responses of members that the query doesn't name, or that are down. */
+  #reached<T>(
+    responses: Readonly<Record<string, T>> | undefined,
+    { filterNodes = [] }: QueryOptions,
+  ): Record<string, T> {
+    const entries = Object.entries(responses ?? {}).filter(([name]) => {
+      const status = this.#members.get(name)?.status ?? 'alive';
+      return status === 'alive' && (filterNodes.length === 0 || filterNodes.includes(name));
+    });
+    return Object.fromEntries(entries);
   }
 }

@@ -1,14 +1,14 @@
 // @module-tag ci
 // Jobs under systemd are tested in test/apps/systemd.
 
-import { abortable, type NodeRecord, pause } from '@tserf/agent/experimental';
+import { abortable, pause } from '@tserf/agent/experimental';
 import {
   defineHandler,
   type HandlerContext,
   type StateFile,
   type StateFormat,
 } from '@tserf/agent/plugin';
-import { TestHandler, testMember } from '@tserf/agent/testing';
+import { TestHandler, type TestInventoryNode, testMember } from '@tserf/agent/testing';
 import type { Rollouts } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parseDefinition, writtenDefinitionSchema } from '../../src/deploy/app/definition.js';
@@ -37,7 +37,7 @@ class Server {
   isInMaintenance = false;
   handler: TestHandler | undefined;
   scheduled: AppJobs | undefined;
-  stoppedMs: number | undefined;
+  isStopped = false;
   /** The command of each run, and the second at which it started. */
   readonly runs: [string, number][] = [];
   readonly name: string;
@@ -55,11 +55,11 @@ class Server {
       this.scheduled = await AppJobs.open({ ...context, stateFile: this.#stateFile }, parts);
       this.scheduled.start();
     };
-    this.stoppedMs = undefined;
+    this.isStopped = false;
     this.handler = await TestHandler.start(defineHandler({ name: 'deploy', setup }), {
       node: this.name,
       members: this.#all.flatMap(({ name }) => (name === this.name ? [] : testMember({ name }))),
-      status: () => statusOf(this.#all),
+      inventory: () => this.#all.map(inventoryOf),
       responders: {
         'deploy-jobs.schedule': async ({ name, payload }, member) => {
           const { handler, jobs = {} } = this.#all.find((each) => each.name === member) ?? {};
@@ -74,7 +74,7 @@ class Server {
   async stop(): Promise<void> {
     await this.handler?.stop();
     this.handler = undefined;
-    this.stoppedMs = Date.now();
+    this.isStopped = true;
   }
 
   async runJob({ name, signal }: JobRun): Promise<void> {
@@ -97,22 +97,10 @@ class Server {
   };
 }
 
-function statusOf(servers: readonly Server[]) {
-  const maintenance = { type: 'maintenance', by: 'ada', atMs: 0, untilMs: 2 * startMs } as const;
-  return {
-    members: servers.map(({ name, stoppedMs }) =>
-      testMember({ name, status: stoppedMs ? 'left' : 'alive' }),
-    ),
-    inventory: servers.map(({ name, service, condition, standing, stoppedMs }) => ({
-      node: name,
-      plugins: ['deploy'],
-      services: [{ name: service, condition, isBehind: standing === 'behind' }],
-      absence: stoppedMs ? ({ cause: 'stopped', sinceMs: stoppedMs } as const) : undefined,
-    })),
-    records: servers.flatMap(({ name, isInMaintenance }): NodeRecord[] =>
-      isInMaintenance ? [{ ...maintenance, node: name }] : [],
-    ),
-  };
+function inventoryOf(server: Server): TestInventoryNode {
+  const { name, service, condition, standing, isStopped, isInMaintenance } = server;
+  const services = [{ name: service, condition, isBehind: standing === 'behind' }];
+  return { name, services, isAlive: !isStopped, hasShutDown: isStopped, isInMaintenance };
 }
 
 /** Starts servers, and returns them in the order in which they take the job `report`. */

@@ -273,7 +273,7 @@ test('a warning is sent with its message, and is an incident of lower severity',
   const handler = await TestHandler.start(notify, {
     options: { pagerduty: { key: 'KEY', server: origin }, group_wait: '1ms' },
     members,
-    status: () => ({ inventory: [{ node: 'web-1', services: [], warnings }] }),
+    inventory: () => [{ name: 'web-1', warnings }],
   });
 
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);

@@ -47,13 +47,12 @@ async function start(
   const members = Object.entries(nodes).map(([name, tags], index) =>
     testMember({ name, tags, address: `10.0.0.${index + 1}` }),
   );
-  const status = () => ({
-    inventory: Object.entries(apps).map(([node, name]) => ({
-      node,
-      services: [{ name, condition: 'ready', version: '1' } as const],
-    })),
-  });
-  const handler = await TestHandler.start(plugin, { options, members, status });
+  const inventory = () =>
+    Object.entries(apps).map(([name, app]) => ({
+      name,
+      services: [{ name: app, condition: 'ready', version: '1' } as const],
+    }));
+  const handler = await TestHandler.start(plugin, { options, members, inventory });
   onTestFinished(() => handler.stop());
   await vi.advanceTimersByTimeAsync(300);
   return handler;
