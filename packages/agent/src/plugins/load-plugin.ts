@@ -13,6 +13,7 @@ import type { HandlerDefinition } from './define-handler.js';
 import { excludedPlatform } from './platforms.js';
 import { definitionProblem, type PluginShape } from './plugin-shape.js';
 import { forbidExit } from './process-guard.js';
+import { typeScriptRemedy } from './typescript-remedy.js';
 
 /** The plugin that an entry of `handlers:` uses. */
 export interface PluginConfig {
@@ -168,12 +169,6 @@ async function importPlugin(use: string, url: string): Promise<HandlerDefinition
   return definition;
 }
 
-const typeScriptRemedies: Readonly<Record<string, string>> = {
-  ERR_UNKNOWN_FILE_EXTENSION: 'running TypeScript requires Node.js 22.18 or later',
-  ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING:
-    'a package must contain JavaScript: compile it with tsc before you publish it',
-};
-
 /**
  * Imports a module's default export.
  *
@@ -186,8 +181,7 @@ export async function importDefault(use: string, url: string): Promise<unknown> 
     module = await within(loadLimitMs, import(url), undefined);
   } catch (cause) {
     const reason = `${reasonOf(cause)}${placeOf(cause, url)}`;
-    const isTypeScript = /\.[cm]?ts\b/.test(reason);
-    const remedy = isTypeScript ? typeScriptRemedies[errorCode(cause) ?? ''] : undefined;
+    const remedy = typeScriptRemedy(cause, fileURLToPath(url));
     const message = `cannot load '${use}': ${reason}${remedy ? ` (${remedy})` : ''}`;
     throw new PluginError(message, { cause });
   }

@@ -26,7 +26,11 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['export default { onUser() {} };', /^invalid plugin '\.\/bad\.mjs': 'name' is missing$/],
     [
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNKNOWN_FILE_EXTENSION" });',
-      / \(running TypeScript requires Node\.js 22\.18 or later\)$/,
+      / \(TypeScript needs Node\.js 22\.18 or later, .*: npx esbuild .*bad\.built\.mjs.?\)$/,
+    ],
+    [
+      'throw Object.assign(new Error("no /y.js from /x.ts"), { code: "ERR_MODULE_NOT_FOUND", url: "y" });',
+      / \(import a file by its real name, /,
     ],
     [
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING" });',

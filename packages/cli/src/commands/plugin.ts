@@ -28,17 +28,14 @@ const newCommand = (catalog: Catalog) =>
   defineCommand({
     usage: 'plugin new [options] name',
     description:
-      'Creates a directory with a working plugin package and its tests, and prints the next steps. The name may be a path. Existing files are never replaced.',
+      'Creates a directory with a working plugin package in TypeScript and its Vitest tests, and prints the next steps. The name may be a path. Existing files are never replaced.',
     flags: {
       command: bool('Also generate a "tserf NAME" command.', false),
-      typescript: bool('Write TypeScript instead of JavaScript.', false),
+      javascript: bool('Write JavaScript instead of TypeScript.', false),
     },
     examples: [
       ['tserf plugin new greeter', 'Create the package in ./greeter.'],
-      [
-        'tserf plugin new -command -typescript plugins/backup',
-        'Create a TypeScript package with its own command.',
-      ],
+      ['tserf plugin new -command plugins/backup', 'Create a package with its own command.'],
     ],
     async run({ flags, args: [dir = ''], io }) {
       const refuse = (problem: string) => {
@@ -57,7 +54,7 @@ const newCommand = (catalog: Catalog) =>
       const scaffold: Scaffold = {
         name,
         hasCommand: flags.command,
-        isTypeScript: flags.typescript,
+        isTypeScript: !flags.javascript,
         ...ownPackages(),
       };
       const files = pluginPackage(scaffold);
@@ -74,12 +71,16 @@ const newCommand = (catalog: Catalog) =>
     },
   });
 
+const buildNote = 'Run "npm run build" after each change. Node.js 22.18 and later need no build.';
+
 function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): string {
   const path = isAbsolute(dir) ? join(dir) : `.${sep}${join(dir)}`;
-  const module = [path, ...(isTypeScript ? ['dist'] : []), 'index.js'].join(sep);
+  const needsBuild = isTypeScript && !Reflect.get(process.features, 'typescript');
+  const source = isTypeScript ? 'index.ts' : 'index.js';
+  const module = [path, needsBuild ? join('dist', 'index.js') : source].join(sep);
   const lines = [
     '',
-    isTypeScript ? 'Build it and run its tests:' : 'Run its tests:',
+    needsBuild ? 'Build it and run its tests:' : 'Install its types and run its tests:',
     '',
     `  (cd ${shellPath(path)} && npm install && npm test)`,
     '',
@@ -87,6 +88,7 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
     '',
     `  tserf dev -use=${shellPath(module)}`,
     '',
+    ...(needsBuild ? [buildNote, ''] : []),
     'Or add it to the configuration of an agent, and start or reload the agent:',
     '',
     '  handlers:',
@@ -113,6 +115,8 @@ function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
   const isOnNpm = !isClone && publishedRelease() !== undefined;
   return {
     version,
-    sourceOf: (name) => (isOnNpm ? `^${version}` : `file:${dirname(manifestOf(name))}`),
+    // Both npm and pnpm link a bare path. With `file:`, pnpm would ask the registry for the
+    // package's own tserf dependencies.
+    sourceOf: (name) => (isOnNpm ? `^${version}` : dirname(manifestOf(name))),
   };
 }

@@ -17,13 +17,15 @@ export function pluginPackage(scaffold: Scaffold): ReadonlyMap<string, string> {
   const files = new Map([
     ['package.json', `${JSON.stringify(manifest(scaffold), undefined, 2)}\n`],
     [`protocol.${extension}`, protocolText(name)],
-    [`index.${extension}`, pluginText(name)],
-    [`index.test.${extension}`, pluginTestText()],
+    [`index.${extension}`, pluginText(name, extension)],
+    [`index.test.${extension}`, pluginTestText(extension)],
   ]);
   if (hasCommand) {
-    files.set(`commands.${extension}`, commandText(name));
-    files.set(`commands.test.${extension}`, commandTestText());
+    files.set(`commands.${extension}`, commandText(name, extension));
+    files.set(`commands.test.${extension}`, commandTestText(extension));
   }
+  files.set(`vitest.config.${extension}`, vitestConfigText(extension));
+  files.set('.gitignore', 'node_modules/\ndist/\n');
   if (isTypeScript) files.set('tsconfig.json', tsconfig);
   return files;
 }
@@ -39,11 +41,10 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     version: '0.1.0',
     type: 'module',
     exports: { '.': `${out}/index.js`, ...(hasCommand && { './commands': `${out}/commands.js` }) },
-    files: [isTypeScript ? 'dist' : '*.js', '!**/*.test.*'],
+    files: [isTypeScript ? 'dist' : '*.js', '!**/*.test.*', '!**/vitest.config.*'],
     ...(hasCommand && { tserf: { commands: { [name]: command } } }),
-    scripts: isTypeScript
-      ? { build: 'tsc', prepack: 'tsc', test: 'tsc && cd dist && node --test' }
-      : { test: 'node --test' },
+    // Node.js doesn't strip types in `node_modules`, so the package is compiled for installation.
+    scripts: { ...(isTypeScript && { build: 'tsc', prepare: 'tsc' }), test: 'vitest run' },
     // Optional, so that npm doesn't install a second agent with the plugin. The running tserf
     // provides these packages.
     peerDependencies: forPeers(() => `^${version}`),
@@ -51,6 +52,7 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     devDependencies: {
       ...forPeers(sourceOf),
       ...(isTypeScript && { '@types/node': '>=20.19', typescript: '>=5.8' }),
+      vitest: '^4.1.0',
     },
   };
 }
@@ -68,9 +70,9 @@ export const protocol = defineProtocol({
 `;
 }
 
-function pluginText(name: string): string {
+function pluginText(name: string, extension: string): string {
   return `import { defineHandler, z } from '@tserf/agent/plugin';
-import { protocol } from './protocol.js';
+import { protocol } from './protocol.${extension}';
 
 export default defineHandler({
   name: '${name}',
@@ -101,26 +103,25 @@ export default defineHandler({
 `;
 }
 
-function pluginTestText(): string {
-  return `import assert from 'node:assert/strict';
-import test from 'node:test';
-import { TestHandler, testMember } from '@tserf/agent/testing';
-import plugin from './index.js';
+function pluginTestText(extension: string): string {
+  return `import { TestHandler, testMember } from '@tserf/agent/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import plugin from './index.${extension}';
 
-test('greets members that join', async (t) => {
+test('greets members that join', async () => {
   const handler = await TestHandler.start(plugin, { options: { greeting: 'Hi' } });
-  t.after(() => handler.stop());
+  onTestFinished(() => handler.stop());
 
   await handler.join(testMember({ name: 'web-1' }));
 
-  assert.deepEqual(handler.log, ['INFO Hi, web-1!']);
+  expect(handler.log).toEqual(['INFO Hi, web-1!']);
 });
 `;
 }
 
-function commandText(name: string): string {
+function commandText(name: string, extension: string): string {
   return `import { askTargets, defineAgentCommand, signerFlags, summarizeTargets, toFlag } from '@tserf/command';
-import { protocol } from './protocol.js';
+import { protocol } from './protocol.${extension}';
 
 export const command = defineAgentCommand({
   usage: '${name} [options]',
@@ -137,23 +138,32 @@ export const command = defineAgentCommand({
 `;
 }
 
-function commandTestText(): string {
-  return `import assert from 'node:assert/strict';
-import test from 'node:test';
-import { TestCluster } from '@tserf/agent/testing';
+function commandTestText(extension: string): string {
+  return `import { TestCluster } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
-import { command } from './commands.js';
-import plugin from './index.js';
+import { expect, onTestFinished, test } from 'vitest';
+import { command } from './commands.${extension}';
+import plugin from './index.${extension}';
 
-test('prints the count of each node', async (t) => {
+test('prints the count of each node', async () => {
   // Real agents, in this process.
   const cluster = await TestCluster.start(plugin, { nodes: ['web-1', 'web-2'] });
-  t.after(() => cluster.stop());
+  onTestFinished(() => cluster.stop());
 
   const { code, stdout } = await invokeCommand(command, [], { env: cluster.node('web-1').env() });
 
-  assert.match(stdout, /^web-1: greeted \\d\\nweb-2: greeted \\d\\n$/);
-  assert.equal(code, 0);
+  expect(stdout).toMatch(/^web-1: greeted \\d\\nweb-2: greeted \\d\\n$/);
+  expect(code).toBe(0);
+});
+`;
+}
+
+/** Without its own configuration, Vitest would use that of a surrounding project. */
+function vitestConfigText(extension: string): string {
+  return `import { defineConfig } from 'vitest/config';
+
+export default defineConfig({
+  test: { include: ['**/*.test.${extension}'], testTimeout: 30_000 },
 });
 `;
 }
@@ -165,6 +175,10 @@ const tsconfig = `{
     "types": ["node"],
     "strict": true,
     "skipLibCheck": true,
+    // These three let Node.js run the source without a build.
+    "erasableSyntaxOnly": true,
+    "verbatimModuleSyntax": true,
+    "rewriteRelativeImportExtensions": true,
     "rootDir": ".",
     "outDir": "dist"
   }

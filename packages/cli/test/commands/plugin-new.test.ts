@@ -1,5 +1,5 @@
 // @module-tag ci
-import { execFile } from 'node:child_process';
+// test/packaging/scaffold.test.ts follows the steps that the command prints.
 import {
   mkdtempSync,
   readdirSync,
@@ -11,7 +11,6 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { readDeclarations } from '../../src/discovery/manifest.js';
 import { run } from '../support/terminal.js';
@@ -26,28 +25,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true }));
 
-function runTests(...files: readonly string[]) {
-  const args = ['--conditions=@tserf/source', ...process.execArgv, '--test', ...files];
-  return promisify(execFile)(process.execPath, args, { cwd: dir });
-}
-
-test('it creates a plugin that an agent accepts, with a test that can pass and fail', async () => {
-  const { code, stdout, stderr } = await run(['plugin', 'new', dir]);
+test('with -javascript, it creates a plugin that any Node.js loads', async () => {
+  const { code, stdout, stderr } = await run(['plugin', 'new', '-javascript', dir]);
 
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   const config = join(home, 'agent.yaml');
   writeFileSync(config, / {2}handlers:.*/s.exec(stdout)?.[0] ?? 'no configuration');
   expect(await run(['config', 'check', config])).toMatchObject({ code: 0 });
-  await runTests('index.test.js');
-
-  // A failing test must also exit, even though the plugin keeps the process alive.
-  const module = join(dir, 'index.js');
-  const source = readFileSync(module, 'utf8')
-    .replace('options.greeting', '0')
-    .replace('let greeted = 0', 'let greeted = 0; const timer = setInterval(() => {}, 1_000)')
-    .replace('stop() {}', 'stop: () => clearInterval(timer)');
-  writeFileSync(module, source);
-  await expect(runTests('index.test.js')).rejects.toMatchObject({ code: 1 });
 });
 
 test('with -command, the package declares a command, and installs no second agent', async () => {
@@ -60,21 +44,22 @@ test('with -command, the package declares a command, and installs no second agen
   expect(manifest).not.toHaveProperty('dependencies');
   for (const peer of Object.keys(manifest.peerDependencies))
     expect(manifest.peerDependenciesMeta[peer]).toEqual({ optional: true });
-  await runTests('commands.test.js');
 });
 
 test('it never overwrites files', async () => {
-  await run(['plugin', 'new', dir, '-typescript']);
+  await run(['plugin', 'new', dir]);
 
-  const second = await run(['plugin', 'new', dir]);
+  const second = await run(['plugin', 'new', '-javascript', dir]);
 
   expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${dir} already exists\n` });
   expect(readdirSync(dir)).toEqual([
+    '.gitignore',
     'index.test.ts',
     'index.ts',
     'package.json',
     'protocol.ts',
     'tsconfig.json',
+    'vitest.config.ts',
   ]);
 });
 

@@ -1,0 +1,81 @@
+// @module-tag nightly
+// @module-tag needs/newest-node
+// Follows the steps that `tserf plugin new` prints, outside the repository.
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { newestNodePath } from '../../tools/test/components.mjs';
+import { root } from '../harness/pages.ts';
+import { run } from '../harness/processes.ts';
+
+let home: string;
+beforeEach(() => {
+  home = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-scaffold-')));
+});
+afterEach(() => rmSync(home, { recursive: true, force: true }));
+
+/** Resolves to the output of a script that must succeed. */
+async function shell(script: string, node = process.execPath): Promise<string> {
+  const { code, stdout, stderr } = await run('bash', ['-ec', `cd '${home}'\n${script}`], {
+    PATH: [dirname(node), join(root, 'node_modules/.bin'), process.env['PATH']].join(':'),
+    NO_COLOR: '1',
+    // Any request for a tserf package fails.
+    'npm_config_@tserf:registry': 'http://127.0.0.1:1',
+    npm_config_prefix: join(home, 'prefix'),
+    npm_config_prefer_offline: 'true',
+    npm_config_audit: 'false',
+    npm_config_yes: 'true',
+  });
+  expect(code, stdout + stderr).toBe(0);
+  return stdout + stderr;
+}
+
+function savePrintedConfig(steps: string): void {
+  writeFileSync(join(home, 'agent.yaml'), / {2}handlers:\n.*\n.*/.exec(steps)?.[0] ?? 'none');
+}
+
+test.each([
+  ['ts', '-command'],
+  ['js', '-command -javascript'],
+])('the printed steps work for %s, and its test can fail', async (extension, flags) => {
+  writeFileSync(join(home, 'vitest.config.js'), 'throw new Error("the surrounding project");');
+  const steps = await shell(`tserf plugin new ${flags} greeter`);
+  savePrintedConfig(steps);
+
+  const npmLines = steps.match(/^ {2}.*npm .*/gm) ?? [];
+  expect(await shell(npmLines.join('\n'))).toMatch(/Tests +2 passed/);
+  await shell('tserf config check agent.yaml');
+  const packed = await shell('npm pack --dry-run ./greeter');
+  expect(packed.match(/[\w.]+\.[jt]s$/gm)).toEqual(['commands.js', 'index.js', 'protocol.js']);
+
+  const source = join(home, `greeter/index.${extension}`);
+  writeFileSync(source, readFileSync(source, 'utf8').replace('options.greeting', '0'));
+  expect(await shell('cd greeter; ! npm test index')).toMatch(/Tests +1 failed/);
+});
+
+test('a Node.js that strips types loads the source, with nothing installed or built', async () => {
+  const steps = await shell('tserf plugin new greeter', newestNodePath);
+  savePrintedConfig(steps);
+
+  expect(steps).toContain('use: ./greeter/index.ts');
+  await shell('tserf config check agent.yaml', newestNodePath);
+
+  writeFileSync(join(home, 'greeter/package.json'), '{ "type": "commonjs" }');
+  expect(await shell('! tserf config check agent.yaml', newestNodePath)).toContain('to .mts');
+});
+
+test('any other Node.js names a command that makes the plugin load', async () => {
+  const options = Reflect.get(process.features, 'typescript')
+    ? '--no-experimental-strip-types'
+    : '';
+  const check = (file: string) => `echo 'handlers: [{ use: ${file} }]' > agent.yaml
+    NODE_OPTIONS=${options} tserf config check agent.yaml`;
+  await shell('tserf plugin new greeter');
+
+  const error = await shell(`${check('./greeter/index.ts')} || true`);
+  const [, command = '', output = ''] = /(npx esbuild .* --outfile=(\S+))\)/.exec(error) ?? [];
+
+  expect(error).toContain('TypeScript needs Node.js 22.18 or later');
+  await shell(`${command}\n${check(output)}`);
+});
