@@ -8,7 +8,7 @@ import {
   toJson,
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
-import { kind, protocol } from './protocol.js';
+import { kind, protocol } from './protocol.ts';
 
 const kill = defineAgentCommand({
   usage: 'flag kill [options] flag',

@@ -1,8 +1,8 @@
 import { serviceNamePattern } from '@tserf/agent/experimental';
 import { TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, healthOf, serviceShape } from '@tserf/rollout';
-import { flagName, kind, protocol } from './protocol.js';
-import { FlagStore } from './store.js';
+import { flagName, kind, protocol } from './protocol.ts';
+import { FlagStore } from './store.ts';
 
 const options = z.strictObject({
   /** The directory from which apps read the flags. */
@@ -24,11 +24,7 @@ export default defineRolloutPlugin({
     // uptime` show why.
     context.services.watch('flag-store', () => store().verify(), { everyMs: 1_000 });
 
-    /**
-     * @param {string} flag
-     * @param {number | undefined} percent
-     */
-    async function set(flag, percent) {
+    async function set(flag: string, percent: number | undefined): Promise<void> {
       await store().write(flag, percent);
       context.gauge('flag_percent', percent, { flag });
     }
