@@ -34,7 +34,6 @@ const of = (...languages: readonly string[]) =>
 /** Tutorials, and the command that each one defines itself. */
 const ownCommands: Readonly<Record<string, string>> = {
   'docs/guides/writing-commands.md': 'backup',
-  'docs/guides/writing-plugins.md': 'backup',
   'packages/rollout/README.md': 'cert',
 };
 

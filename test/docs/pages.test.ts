@@ -90,11 +90,18 @@ const otherReadings: readonly Reading[] = [
       '{% assign': 'a template, not a command',
     },
   },
-  { page: 'docs/guides/writing-plugins.md' },
+  {
+    page: 'docs/guides/writing-plugins.md',
+    // The wrapper answers its own query, and passes on the others.
+    before: {
+      '// hello.mjs': `tserf query platform | grep ': linux'; tserf query load json | grep ': [[{]'`,
+    },
+  },
+  { page: 'docs/guides/plugin-background.md' },
+  { page: 'docs/guides/plugin-calls.md' },
   { page: 'docs/guides/testing-plugins.md' },
   {
     page: 'docs/guides/publishing-plugins.md',
-    skip: { peerDependenciesMeta: 'shows a file, not the output of a command' },
   },
   { page: 'packages/handlers/README.md' },
   {
@@ -196,6 +203,7 @@ const testedElsewhere = {
   'docs/guides/deploying.md': 'has a diagram only',
   'docs/guides/operating-apps.md': 'has no commands in blocks',
   'docs/guides/containers-and-services.md': 'has no commands in blocks',
+  'docs/reference/plugin-api.md': 'has no blocks',
   'docs/reference/errors.md': 'has no blocks',
   'docs/guides/proxies.md': 'has no blocks',
   'docs/reference/metrics.md': 'has no blocks',

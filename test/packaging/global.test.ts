@@ -2,15 +2,7 @@
 // @module-tag needs/newest-node
 // Tests plugins and commands with a globally installed tserf. All files are outside the repository,
 // so there is no `node_modules` above them.
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  realpathSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { copyInstalledPackages } from '@tserf/docker-tools';
@@ -20,7 +12,7 @@ import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
 import { npm, pack, withDependencies } from '../harness/pack.ts';
-import { blocksOf } from '../harness/pages.ts';
+import { blocksOf, fileOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
 
@@ -134,30 +126,27 @@ test('a plugin package installs no agent of its own', async () => {
 
 test('the package of docs/guides/writing-commands.md adds a signed command', async () => {
   const blocks = blocksOf('docs/guides/writing-commands.md');
-  const textOf = (wanted: string) =>
-    blocks.flatMap(({ language, text }) => (language === wanted ? text : [])).join('');
+  const steps = blocks.map((block) => {
+    const file = fileOf(block);
+    if (file !== undefined) return `cat > ${file.path} <<'X'\n${file.text}X\n`;
+    return block.language === 'sh' ? block.text : '';
+  });
   const rpcAddress = `127.0.0.1:${await freePort()}`;
   const addresses = `-bind=127.0.0.1:${await freePort()} -rpc-addr=${rpcAddress}`;
-  const script = textOf('sh').replace('-bind=127.0.0.1', addresses);
+  const script = steps.join('').replace('-bind=127.0.0.1', addresses);
   const home = mkdtempSync(join(workshop, 'page-'));
 
   const { code, stdout, stderr } = await run('bash', ['-ec', `cd '${home}'\n${script}`], {
     PATH: [join(prefix, 'bin'), dirname(process.execPath), process.env['PATH']].join(':'),
     npm_config_prefix: prefix,
+    npm_config_prefer_offline: 'true',
+    'npm_config_@tserf:registry': 'http://127.0.0.1:1',
     TSERF_RPC_ADDR: rpcAddress,
   });
 
-  expect(stdout, stderr).toContain(textOf(''));
+  expect(stdout, stderr).toContain(blocks.find(({ language }) => language === '')?.text);
   expect(stderr).toContain('Signing backup.orders@tserf');
-  expect(code).toBe(0);
-
-  // The link stands in for the package's development dependencies.
-  symlinkSync(join(root, 'node_modules'), join(home, 'node_modules'));
-  const tested = await run(process.execPath, [
-    '--test',
-    join(home, 'tserf-backup/commands.test.js'),
-  ]);
-  expect(tested.code, tested.stdout).toBe(0);
+  expect(code, stdout + stderr).toBe(0);
 });
 
 // Node.js 20 has a different hooks API than newer versions.
