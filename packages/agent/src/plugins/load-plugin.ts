@@ -220,7 +220,8 @@ export function moduleUrl(
     const file = resolve(dir, use);
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
     if (statSync(file).isDirectory()) {
-      const example = `${use.replace(/[\\/]$/, '')}/index.js`;
+      const index = existsSync(resolve(file, 'index.ts')) ? 'index.ts' : 'index.js';
+      const example = `${use.replace(/[\\/]$/, '')}/${index}`;
       throw new PluginError(`'${use}' is a directory (specify a module in it, such as ${example})`);
     }
     return pathToFileURL(file).href;
