@@ -1,5 +1,8 @@
-import { createHash, createPublicKey, type JsonWebKey, verify } from 'node:crypto';
+import { createHash, createPublicKey, verify } from 'node:crypto';
 import { SshFormatError, SshReader, sshStrings } from './reader.js';
+
+/** RFC 7517. Versions of `@types/node` differ in where they declare this type. */
+type JsonWebKey = Readonly<Record<string, string>>;
 
 /** An OpenSSH public key, optionally with a certificate. */
 export interface SshKey {
