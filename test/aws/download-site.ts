@@ -1,36 +1,34 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, dirname, join } from 'node:path';
-import { root } from '../harness/pages.ts';
+import { pack, published } from '../../tools/release/npm-packages.mjs';
 
 /**
  * Serves what a new machine downloads: Node.js and this repository's packed packages. It also acts
  * as an npm registry that has no tserf packages and redirects everything else to the real registry.
  */
 export class DownloadSite {
-  readonly packageUrls: string[] = [];
+  readonly packageUrls: readonly string[];
   readonly #server: Server;
 
   /** Starts the site, keeping its files in `dir`. */
   static async start(dir: string): Promise<DownloadSite> {
     packNode(dir);
+    const sources = published.map((each) => each.dir);
+    const tarballs = await pack(sources, dir);
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    return new DownloadSite(dir, server);
+    return new DownloadSite(dir, server, [...tarballs.values()]);
   }
 
-  private constructor(dir: string, server: Server) {
+  private constructor(dir: string, server: Server, tarballs: readonly string[]) {
     this.#server = server;
     const registry = execFileSync('npm', ['config', 'get', 'registry'], {
       encoding: 'utf8',
     }).trim();
-    for (const name of readdirSync(join(root, 'packages'))) {
-      const args = ['pack', join(root, 'packages', name), '--silent', `--pack-destination=${dir}`];
-      const file = execFileSync('npm', args, { encoding: 'utf8' }).trim();
-      this.packageUrls.push(`${this.url}/files/${file}`);
-    }
+    this.packageUrls = tarballs.map((path) => `${this.url}/files/${basename(path)}`);
     server.on('request', ({ url = '' }, response) => {
       if (url.startsWith('/files/')) response.end(readFileSync(join(dir, basename(url))));
       else if (/^\/@?tserf/.test(url)) response.writeHead(404).end();

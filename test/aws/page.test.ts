@@ -41,14 +41,9 @@ test('docs/guides/aws.md works as printed', async () => {
         'ssh lab-002': 'nobody is behind the addresses; tested in test/aws/instances.test.ts',
         '7946  alive': 'its output',
         'pip install': 'done by the test',
-        'npm pack': 'needs a clone; tested in test/aws/user-data.test.ts',
+        'npm run pack': 'needs a clone; tested in test/aws/user-data.test.ts',
       },
     },
     mkdtempSync(join(dir, 'reader-')),
   );
-});
-
-test('the example of packages/aws-tools/README.md runs', async () => {
-  const page = 'packages/aws-tools/README.md';
-  await play({ page, given: startMoto }, mkdtempSync(join(dir, 'reader-')));
 });

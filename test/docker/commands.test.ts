@@ -362,7 +362,6 @@ const readings: readonly Reading[] = [
       ].map((words) => [words, 'the page is played in a network of its own; tested elsewhere']),
     ),
   },
-  { page: 'packages/docker-tools/README.md' },
 ];
 
 // The tests above cover the same commands.

@@ -150,11 +150,6 @@ const otherReadings: readonly Reading[] = [
   { page: 'docs/reference/cli/README.md', skip: { 'tserf completion': otherShells } },
   {
     page: 'packages/agent/README.md',
-    before: {
-      "Error decoding 'web.yaml'": `
-        printf 'nodename: web-1\nbind: 7946\n' > web.yaml
-        tserf agent -config-file=web.yaml || true`,
-    },
     prints: { runAgent: /Log data will now stream in/ },
   },
   {
@@ -218,7 +213,7 @@ const testedElsewhere = {
   'docs/plugins/load-balancer.md': 'test/plugins/load-balancer.test.ts',
   'docs/plugins/notify.md': 'test/docs/haproxy.test.ts',
   'docs/plugins/uptime.md': 'test/plugins/uptime.test.ts',
-  'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging/install.test.ts',
+  'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging/pack.test.ts',
   'docs/guides/service.md': 'test/servers/service.test.ts',
   'docs/guides/upgrading.md': 'test/servers/upgrade.test.ts',
   'docs/reference/platforms.md': 'needs other systems',
@@ -228,9 +223,9 @@ const testedElsewhere = {
   'docs/guides/recipes.md': 'test/docs/recipes.test.ts',
   'docs/guides/laptop-and-ci.md': 'test/agent/ssh.test.ts',
   'docs/guides/aws.md': 'test/aws/page.test.ts',
-  'packages/aws-tools/README.md': 'test/aws/page.test.ts',
+  'packages/aws-tools/README.md': 'test/packaging/pack.test.ts',
   'docs/guides/docker.md': 'test/docker/commands.test.ts',
-  'packages/docker-tools/README.md': 'test/docker/commands.test.ts',
+  'packages/docker-tools/README.md': 'test/packaging/pack.test.ts',
   'docs/guides/writing-commands.md': 'test/packaging/global.test.ts',
   'packages/rollout/README.md': 'test/packaging/install.test.ts',
   'packages/signing/README.md': 'test/packaging/install.test.ts',

@@ -8,10 +8,10 @@ import { dirname, join } from 'node:path';
 import { copyInstalledPackages } from '@tserf/docker-tools';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
+import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';
 import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
-import { npm, pack, withDependencies } from '../harness/pack.ts';
 import { blocksOf, fileOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
@@ -104,7 +104,7 @@ const loneFiles = { 'plugin.mjs': plugin, 'job.mjs': job };
 
 beforeAll(async () => {
   const dirs = [
-    ...withDependencies('tserf').map(({ dir }) => join(root, 'packages', dir)),
+    ...withDependencies('tserf').map(({ dir }) => dir),
     writeFiles(join(workshop, 'greet'), packageFiles('greet', '>=0.1.0')),
     writeFiles(join(workshop, 'future'), packageFiles('future', '^99.0.0')),
   ];

@@ -1,47 +1,38 @@
 // @module-tag nightly
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { npm, pack, published, withDependencies } from '../../tools/release/npm-packages.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
-import { pack, published, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
-import { type Finished, killAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
+import { Project } from './project.ts';
 
 /** Packs every published package and installs it into an empty directory. */
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const tool = (path: string) => join(root, 'node_modules', ...path.split('/'));
 
-/** Strict settings, which also check the type declarations of the packages. */
-const compilerOptions = {
-  strict: true,
-  skipLibCheck: false,
-  target: 'es2023',
-  lib: ['es2023', 'esnext.disposable'],
-  module: 'nodenext',
-  types: ['node'],
-  typeRoots: [tool('@types')],
-};
-
 /** A published build links to the pages in the repository. */
 const withRelativeLinks = (text: string) => text.replace(/https:\S+\/docs\//, 'docs/');
 
+const projects = new Map<string, Project>();
 let workshop = '';
 let tarballs = new Map<string, string>();
 
 beforeAll(async () => {
   workshop = mkdtempSync(join(tmpdir(), 'tserf-packages-'));
-  const dirs = published.map(({ dir }) => join(root, 'packages', dir));
+  const dirs = published.map(({ dir }) => dir);
   tarballs = await pack(dirs, workshop);
 });
 
 afterAll(() => rmSync(workshop, { recursive: true, force: true }));
 afterEach(killAll);
 
-describe.each(published)('$name', ({ dir, name }) => {
+describe.each(published)('$name', ({ name }) => {
   test('passes publint and attw', async () => {
     const tarball = tarballs.get(name) as string;
 
@@ -55,30 +46,21 @@ describe.each(published)('$name', ({ dir, name }) => {
     ]);
     expect(attw.code, attw.stdout + attw.stderr).toBe(0);
   });
-
-  // The tests below need these three installations anyway.
-  const tags = ['tserf', '@tserf/core', '@tserf/client'].includes(name) ? [] : ['nightly'];
-
-  test('installs into an empty directory, where the first example in its README runs', {
-    tags,
-  }, async () => {
-    const home = await install(name);
-
-    const example = firstExample(readFileSync(join(root, 'packages', dir, 'README.md'), 'utf8'));
-    // The client's example needs an agent at the default address.
-    const agent =
-      name === '@tserf/client'
-        ? await Agent.start(tserf, { node: 'example', rpcPort: 7373 })
-        : undefined;
-    const ran =
-      example.language === 'sh'
-        ? await runShell(home, example.code)
-        : await runTyped(home, example.code);
-    await agent?.kill();
-
-    expect(ran.code, ran.stdout + ran.stderr).toBe(0);
-  });
 });
+
+/** pack.test.ts runs the examples of these. */
+const mainPackages = ['agent', 'aws-tools', 'cli', 'core', 'docker-tools', 'handlers'];
+
+test.each(published.filter(({ dir }) => !mainPackages.includes(basename(dir))))(
+  '$name installs into an empty directory, where the first example in its README runs',
+  async ({ name, dir }) => {
+    const project = await install(name);
+    // The client's example needs an agent at the default address.
+    if (name === '@tserf/client') await Agent.start(tserf, { node: 'example', rpcPort: 7373 });
+
+    await project.runExample(`packages/${basename(dir)}/README.md`);
+  },
+);
 
 test.each([
   ['aws', ['ls'], 'tag_key=cluster tag_value=web'],
@@ -86,7 +68,7 @@ test.each([
 ])(
   'tserf ships without the tools for %s, and explains how to install them',
   async (name, args, keys) => {
-    const home = await install('tserf');
+    const { dir: home } = await install('tserf');
     const tools = `@tserf/${name}-tools`;
 
     const program = join(home, 'node_modules', '.bin', 'tserf');
@@ -112,7 +94,7 @@ test.each([
 ])(
   'a CommonJS project with TypeScript 5 finds the types of %s, and runs',
   async (name, exported) => {
-    const home = await install(name);
+    const { dir: home } = await install(name);
     const source = join(home, 'legacy.cts');
     writeFileSync(
       source,
@@ -136,7 +118,7 @@ test.each([
   ['@tserf/core', 'Cluster'],
   ['@tserf/client', 'Client'],
 ])('`require` and `import` of %s return the same classes', async (name, exported) => {
-  const program = join(await install(name), 'both.cjs');
+  const program = join((await install(name)).dir, 'both.cjs');
   const comparison = `loaded.${exported} === require('${name}').${exported}`;
   writeFileSync(program, `import('${name}').then((loaded) => console.log(${comparison}));`);
 
@@ -147,7 +129,7 @@ test.each([
 test.each(['@tserf/core', '@tserf/client'])(
   '%s has the same exports for a loader that cannot `require` an ES module',
   async (name) => {
-    const program = join(await install(name), 'exports.cjs');
+    const program = join((await install(name)).dir, 'exports.cjs');
     writeFileSync(program, `console.log(Object.keys(require('${name}')).sort());`);
 
     const usual = await run(process.execPath, [program]);
@@ -158,7 +140,7 @@ test.each(['@tserf/core', '@tserf/client'])(
 );
 
 test('an installed agent serves the dashboard', async () => {
-  const program = join(await install('tserf'), 'node_modules', '.bin', 'tserf');
+  const program = join((await install('tserf')).dir, 'node_modules', '.bin', 'tserf');
   const address = `127.0.0.1:${await freePort()}`;
   const file = join(workshop, 'dashboard.yaml');
   writeFileSync(file, `http_addr: ${address}`);
@@ -172,7 +154,7 @@ test('an installed agent serves the dashboard', async () => {
 });
 
 test('an agent-only installation has few third-party packages', async () => {
-  const home = await install('tserf');
+  const { dir: home } = await install('tserf');
 
   const lock = readFileSync(join(home, 'node_modules', '.package-lock.json'), 'utf8');
   const names = Object.keys(JSON.parse(lock).packages);
@@ -183,52 +165,13 @@ test('an agent-only installation has few third-party packages', async () => {
   expect(others.length).toBeLessThanOrEqual(42);
 });
 
-/** Installs a package into its own directory, once, and returns that directory. */
-async function install(name: string): Promise<string> {
-  const home = join(workshop, `home-${name.replace('/', '-')}`);
-  if (existsSync(home)) return home;
-  mkdirSync(home);
-  writeFileSync(join(home, 'package.json'), '{ "private": true, "type": "module" }\n');
-  const installed = await run('npm', [
-    'install',
-    '--no-audit',
-    '--no-fund',
-    `--prefix=${home}`,
-    ...withDependencies(name).map((each) => tarballs.get(each.name) as string),
-  ]);
-  expect(installed.code, installed.stdout + installed.stderr).toBe(0);
-  return home;
-}
-
-function firstExample(readme: string): { language: string; code: string } {
-  const found = /^```(ts|sh)\n([\s\S]*?)^```/m.exec(readme);
-  if (!found) throw new Error('the README has no example in a ts or sh block');
-  return { language: found[1] as string, code: found[2] as string };
-}
-
-/** Compiles the example against the installed types, then runs it. */
-async function runTyped(home: string, code: string): Promise<Finished> {
-  writeFileSync(join(home, 'example.ts'), code);
-  writeFileSync(
-    join(home, 'tsconfig.json'),
-    JSON.stringify({ compilerOptions, files: ['example.ts'] }),
-  );
-  const compiled = await run(process.execPath, [tool('typescript/bin/tsc'), '-p', home]);
-  if (compiled.code !== 0) return compiled;
-  // Readers may also paste the example into a JavaScript file, so check for syntax that Node.js 20
-  // lacks. Compiling the example would hide such syntax.
-  expect(code).not.toMatch(/^\s*(await )?using /m);
-  // Otherwise, the AWS SDK would contact the instance metadata service when it finds no
-  // credentials.
-  const environment = { AWS_EC2_METADATA_DISABLED: 'true' };
-  return run(process.execPath, [join(home, 'example.js')], environment);
-}
-
-function runShell(home: string, code: string): Promise<Finished> {
-  const path = [
-    join(home, 'node_modules', '.bin'),
-    dirname(process.execPath),
-    process.env['PATH'],
-  ].join(':');
-  return run('bash', ['-ec', `cd '${home}'\n${code}`], { PATH: path });
+/** Installs a package into its own project, once. */
+async function install(name: string): Promise<Project> {
+  const existing = projects.get(name);
+  if (existing !== undefined) return existing;
+  const project = new Project(workshop);
+  const files = withDependencies(name).map((each) => tarballs.get(each.name) as string);
+  await npm('install', `--prefix=${project.dir}`, ...files);
+  projects.set(name, project);
+  return project;
 }

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
+import { npm, pack } from '../../tools/release/npm-packages.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
-import { npm, pack } from '../harness/pack.ts';
 import { killAll, run } from '../harness/processes.ts';
 
 /** Installs the packed libraries into a CommonJS project that is set up as NestJS does it. */

@@ -15,9 +15,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { root } from '../../tools/build/setup.mjs';
+import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { npm, pack, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll, run } from '../harness/processes.ts';
 
@@ -74,7 +74,7 @@ function startAgent(node: string, settings: object): Promise<Agent> {
 }
 
 beforeAll(async () => {
-  const dirs = withDependencies('tserf').map(({ dir }) => join(root, 'packages', dir));
+  const dirs = withDependencies('tserf').map(({ dir }) => dir);
   const tarballs = await pack([...dirs, join(root, 'examples/feature-flags')], workshop);
   const prefix = `--prefix=${join(workshop, 'prefix')}`;
   await npm('install', '--global', '--prefer-offline', prefix, ...tarballs.values());

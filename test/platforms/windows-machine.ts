@@ -12,10 +12,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, win32 } from 'node:path';
-import { root } from '../../tools/build/setup.mjs';
+import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';
 import { windowsNodePath } from '../../tools/test/components.mjs';
 import { eventually } from '../harness/eventually.ts';
-import { npm, pack, withDependencies } from '../harness/pack.ts';
 import type { Finished } from '../harness/processes.ts';
 
 export const isWine = process.platform !== 'win32';
@@ -88,7 +87,7 @@ export class WindowsMachine {
   };
 
   async start(): Promise<void> {
-    const dirs = withDependencies('tserf').map(({ dir }) => join(root, 'packages', dir));
+    const dirs = withDependencies('tserf').map(({ dir }) => dir);
     const [tarballs] = await Promise.all([pack(dirs, this.#temp), isWine && this.#bootWine()]);
     this.write('package.json', '{}');
     await npm('install', '--prefer-offline', `--prefix=${this.#project}`, ...tarballs.values());
