@@ -2,18 +2,18 @@ import { Machine, until } from '../machines.mjs';
 
 const shop = new Machine('shop', '10.0.0.5');
 shop.copy('package.json');
-shop.copy('shop.js');
-const log = shop.start('node shop.js 10.0.0.5');
+shop.copy('shop.ts');
+const log = shop.start('node shop.ts 10.0.0.5');
 await show('The shop needs prices:', "Error: no service 'prices' is up");
 
 const [prices1, prices2] = [1, 2].map((number) => {
   const machine = new Machine(`prices-${number}`, `10.0.0.1${number}`);
   machine.copy('package.json');
-  machine.copy('prices.js');
+  machine.copy('prices.ts');
   return machine;
 });
-prices1.start('node prices.js prices-1 10.0.0.11');
-prices2.start('node prices.js prices-2 10.0.0.12');
+prices1.start('node prices.ts prices-1 10.0.0.11');
+prices2.start('node prices.ts prices-2 10.0.0.12');
 await show('Two services start:', '2.50 says prices-1', '2.50 says prices-2');
 
 prices1.crash();

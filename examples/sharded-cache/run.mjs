@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-const program = fileURLToPath(new URL('server.js', import.meta.url));
+const program = fileURLToPath(new URL('server.ts', import.meta.url));
 const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
 const children = [];
 process.on('exit', () => {

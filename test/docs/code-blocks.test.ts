@@ -118,9 +118,7 @@ const declarations = `import { Cluster } from '@tserf/core';
 declare const cluster: Cluster, stale: Cluster, newKey: string;
 /** Fastify or Express. */
 declare const app: {
-  cluster: Cluster;
   log: Console;
-  decorate(name: string, value: unknown): void;
   addHook(name: string, run: () => Promise<void>): void;
   get(path: string, handler: (request: unknown, response: { json(value: unknown): void }) => unknown): void;
   listen(port: unknown): { close(): void };
@@ -134,7 +132,6 @@ function typeScriptOf(block: Block): readonly PageFile[] {
     case 'ts':
       return [fileOf(block) ?? { path, text: block.text }];
     // Such a block continues an earlier one.
-    case 'js no-run':
     case 'ts no-run':
       return [{ path, text: declarations + block.text }];
     case 'sh':

@@ -1,13 +1,12 @@
 // @module-tag ci
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+// @module-tag needs/newest-node
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { tserf } from '../harness/agents.ts';
+import { newestNodePath } from '../../tools/test/components.mjs';
+import { blocksOf, root } from '../harness/pages.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
-
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 let home = '';
 beforeAll(() => {
@@ -17,18 +16,7 @@ beforeAll(() => {
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 afterEach(killAll);
 
-/** The programs in docs/guides/embedding.md, each with the heading above it. */
-const programs = [
-  ...readFileSync(join(root, 'docs/guides/embedding.md'), 'utf8').matchAll(
-    /^##+ (.*)$|^```js\n([\s\S]*?)^```$/gm,
-  ),
-].reduce<{ heading: string; found: { heading: string; code: string }[] }>(
-  ({ heading, found }, [, title, code]) =>
-    code === undefined
-      ? { heading: title ?? heading, found }
-      : { heading, found: [...found, { heading, code }] },
-  { heading: '', found: [] },
-).found;
+const programs = blocksOf('docs/guides/embedding.md').filter(({ language }) => language === 'ts');
 
 test('docs/guides/embedding.md has at least six programs', () => {
   expect(programs.length).toBeGreaterThanOrEqual(6);
@@ -50,11 +38,11 @@ const printed: Readonly<Record<string, RegExp>> = {
   'Encryption and key rotation': /^1 1$/m,
 };
 
-test.each(programs)('the program under "$heading" runs as printed', async ({ heading, code }) => {
-  const file = join(home, 'try.mjs');
-  writeFileSync(file, code);
+test.each(programs)('the program under "$heading" runs as printed', async ({ heading, text }) => {
+  const file = join(home, 'try.mts');
+  writeFileSync(file, text);
 
-  const finished = await run(tserf.command, [file]);
+  const finished = await run(newestNodePath, [file]);
 
   expect(finished.code, finished.stderr).toBe(0);
   expect(finished.stderr).toBe('');
@@ -62,10 +50,10 @@ test.each(programs)('the program under "$heading" runs as printed', async ({ hea
 });
 
 test('two services of the embedding example exchange events and queries, and one sees the other leave', async () => {
-  const main = join(root, 'examples/embed/main.js');
-  const first = new Running(tserf.command, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
+  const main = join(root, 'examples/embed/main.ts');
+  const first = new Running(newestNodePath, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
   const [, address = ''] = await first.printed(/api-1 listens on (\S+)/);
-  const second = new Running(tserf.command, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
+  const second = new Running(newestNodePath, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
 
   await first.printed(/member-join api-2/);
   second.child.stdin?.write('hello\n');

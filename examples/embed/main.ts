@@ -1,4 +1,4 @@
-// A service that joins a cluster. Usage: node main.js NAME ADDRESS [ADDRESS OF ANOTHER MEMBER]
+// A service that joins a cluster. Usage: node main.ts NAME ADDRESS [ADDRESS OF ANOTHER MEMBER]
 import { loadavg } from 'node:os';
 import { createInterface } from 'node:readline';
 import { Cluster } from '@tserf/core';

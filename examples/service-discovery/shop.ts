@@ -1,4 +1,4 @@
-// A service that calls another one. Usage: node shop.js [ADDRESS OF THIS MACHINE]
+// A service that calls another one. Usage: node shop.ts [ADDRESS OF THIS MACHINE]
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 
@@ -11,11 +11,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) {
   });
 }
 
-/**
- * Returns the URL of a random live instance of a service, which spreads the load.
- * @param {string} role
- */
-function find(role) {
+/** Returns the URL of a random live instance of a service, which spreads the load. */
+function find(role: string): string {
   const services = cluster.members.filter(
     ({ status, tags }) => status === 'alive' && tags.role === role,
   );

@@ -1,4 +1,4 @@
-import { RequestError } from '@tserf/core';
+import { type Cluster, RequestError } from '@tserf/core';
 import { LRUCache } from 'lru-cache';
 
 /** The members with these tags share the cache. */
@@ -13,20 +13,23 @@ const replicas = 2;
  */
 const timeoutMs = 1_000;
 
+interface Lookup<Value> {
+  readonly value: Value;
+  readonly hit: boolean;
+}
+
 /**
- * A read-through cache in which each key is kept by one member.
+ * A read-through cache in which each key is kept by one member. Values travel as JSON.
  *
- * @param {import('@tserf/core').Cluster} cluster
- * @param {(key: string) => Promise<unknown>} load Reads a value from the source of truth.
+ * @param load Reads a value from the source of truth.
  */
-export function shardedCache(cluster, load) {
+export function shardedCache<Value>(cluster: Cluster, load: (key: string) => Promise<Value>) {
   // Store promises, so that concurrent misses share one load and an invalidation also discards a
   // load in progress. The TTL bounds how long a value stays stale on a member that missed an
   // invalidation.
-  /** @type {LRUCache<string, Promise<unknown>>} */
-  const entries = new LRUCache({ max: 10_000, ttl: 60_000 });
+  const entries = new LRUCache<string, Promise<Value>>({ max: 10_000, ttl: 60_000 });
 
-  cluster.onRequest('cache.get', async ({ text: key }) => {
+  cluster.onRequest('cache.get', async ({ text: key }): Promise<Lookup<Value>> => {
     const cached = entries.get(key);
     if (cached !== undefined) return { value: await cached, hit: true };
     const loading = load(key);
@@ -46,12 +49,11 @@ export function shardedCache(cluster, load) {
   });
 
   return {
-    /** @param {string} key */
-    async get(key) {
+    async get(key: string): Promise<Lookup<Value> & { from: string }> {
       for (const { name } of cluster.ownersOf(key, { tags, replicas })) {
         try {
           const response = await cluster.request(name, 'cache.get', key, { timeoutMs });
-          return { ...Object(response.json()), from: name };
+          return { ...(response.json() as Lookup<Value>), from: name };
         } catch (error) {
           if (!isDown(error)) throw error;
         }
@@ -59,11 +61,8 @@ export function shardedCache(cluster, load) {
       return { value: await load(key), hit: false, from: cluster.name };
     },
 
-    /**
-     * Call this after a write. Resolves once no reachable member has the old value.
-     * @param {string} key
-     */
-    async invalidate(key) {
+    /** Call this after a write. Resolves once no reachable member has the old value. */
+    async invalidate(key: string): Promise<void> {
       const requests = cluster.ownersOf(key, { tags, replicas }).map(async ({ name }) => {
         try {
           await cluster.request(name, 'cache.delete', key);
@@ -79,10 +78,7 @@ export function shardedCache(cluster, load) {
   };
 }
 
-/**
- * A `REMOTE_ERROR` means that `load` failed, which would also happen on another member.
- * @param {unknown} error
- */
-function isDown(error) {
+/** A `REMOTE_ERROR` means that `load` failed, which would also happen on another member. */
+function isDown(error: unknown): boolean {
   return error instanceof RequestError && error.code !== 'REMOTE_ERROR';
 }

@@ -16,8 +16,7 @@ const cluster = await Cluster.start({
 });
 cluster.onQuery('hello', () => `hello from ${cluster.local.name}`);
 
-/** @type {'joining' | 'ready' | 'leaving'} */
-let state = 'joining';
+let state: 'joining' | 'ready' | 'leaving' = 'joining';
 
 const server = createServer(({ url }, response) => {
   if (url === '/healthz') return response.end('ok\n');

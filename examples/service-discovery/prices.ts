@@ -1,4 +1,4 @@
-// A service that other services discover. Usage: node prices.js NAME [ADDRESS OF THIS MACHINE]
+// A service that other services discover. Usage: node prices.ts NAME [ADDRESS OF THIS MACHINE]
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';

@@ -1,9 +1,9 @@
-// node server.js --name cache-1 --port 3001 --gossip 127.0.0.1:7951 [--join 127.0.0.1:7952]
+// node server.ts --name cache-1 --port 3001 --gossip 127.0.0.1:7951 [--join 127.0.0.1:7952]
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { Cluster } from '@tserf/core';
 import Fastify from 'fastify';
-import { shardedCache, tags } from './cache.js';
+import { shardedCache, tags } from './cache.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -17,13 +17,11 @@ const { values: flags } = parseArgs({
 // The directory `prices` stands in for your database.
 await mkdir('prices', { recursive: true });
 const database = {
-  /** @param {string} product */
-  read: (product) =>
+  read: (product: string) =>
     readFile(`prices/${product}`, 'utf8').catch((error) => {
       if (error.code !== 'ENOENT') throw error;
     }),
-  /** @param {string} product @param {string} price */
-  async write(product, price) {
+  async write(product: string, price: string) {
     const draft = `prices/.${crypto.randomUUID()}`;
     await writeFile(draft, price);
     await rename(draft, `prices/${product}`);
@@ -41,13 +39,14 @@ const cluster = await Cluster.start({
 const cache = shardedCache(cluster, database.read);
 await cluster.join(flags.join);
 
+type Route = { Params: { product: string } };
 const route = '/prices/:product(^[a-z]+$)';
-app.get(route, async ({ params }, reply) => {
-  const { value, hit, from } = await cache.get(Object(params).product);
+app.get<Route>(route, async ({ params }, reply) => {
+  const { value, hit, from } = await cache.get(params.product);
   return reply.code(value === undefined ? 404 : 200).send({ price: value, hit, from });
 });
-app.put(route, async ({ params, body }, reply) => {
-  const { product } = Object(params);
+app.put<Route>(route, async ({ params, body }, reply) => {
+  const { product } = params;
   await database.write(product, String(body));
   await cache.invalidate(product);
   return reply.code(204).send();
