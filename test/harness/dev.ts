@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -6,11 +6,12 @@ import { eventually } from './eventually.ts';
 import { freePorts } from './ports.ts';
 import { killAll, processesWith, run } from './processes.ts';
 
-/** Prepares a run of `tserf dev` for a user without SSH keys, whose directories are all in one. */
+/** Prepares a run of `tserf dev` for a user without OpenSSH, whose directories are all in one. */
 export async function devSandbox() {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
   const home = join(dir, 'home');
   mkdirSync(home);
+  writeFileSync(join(dir, 'ssh-keygen'), '#!/bin/sh\nexit 127', { mode: 0o755 });
   const hasNoProcesses = () =>
     eventually(() => expect(processesWith(home)).toEqual([]), { withinMs: 30_000 });
   onTestFinished(async () => {
@@ -20,6 +21,7 @@ export async function devSandbox() {
   });
   const port = await freePorts(7);
   const env = {
+    PATH: `${dir}:${process.env['PATH']}`,
     HOME: home,
     TMPDIR: home,
     XDG_STATE_HOME: home,

@@ -27,8 +27,9 @@ export {
 } from './commands/signed-command.js';
 export { payloadHash, unwrapPayload, wrapPayload } from './commands/signed-payload.js';
 export { newTickets, ticketRefusal } from './commands/tickets.js';
+export { Ed25519Key } from './ssh/ed25519-key.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
-export { describePrivateKey } from './ssh/private-key.js';
+export { parsePrivateKey } from './ssh/private-key.js';
 export { sshStrings } from './ssh/reader.js';
 export { readSignature, signatureWithKey } from './ssh/signature.js';
 export { roleProblems } from './trust/role-problems.js';

@@ -8,6 +8,7 @@ import {
   type AuditRecord,
   commandJson,
   commandLifetimeMs,
+  Ed25519Key,
   joinSignedText,
   parseAuditRecord,
   payloadHash,
@@ -16,7 +17,6 @@ import {
   type Subject,
   wrapPayload,
 } from '@tserf/signing';
-import { TestKey } from './test-key.js';
 
 /** The `trust_domain` setting of all test nodes. */
 export const trustDomain = 'test';
@@ -56,7 +56,7 @@ export class TestOperator {
   readonly name: string;
   /** The operator's line in an operators file. */
   readonly line: string;
-  readonly #key = new TestKey();
+  readonly #key = Ed25519Key.generate();
 
   /**
    * @param options.roles As in an operators file: `ACTION.RESOURCE@tserf`, with `*` as a wildcard.

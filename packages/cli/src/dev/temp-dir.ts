@@ -2,7 +2,8 @@
 //
 //   dev-1/, …    the agents' home directories
 //   data/        their state
-//   operators    who may sign commands: the user's SSH keys, and a throwaway key
+//   key          a throwaway SSH key
+//   operators    who may sign commands: that key, and the user's own
 //   bin/tserf    this installation's command
 //   env          a shell script that prepares another terminal
 import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
@@ -11,6 +12,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Io } from '@tserf/command';
 import { shellWord } from '@tserf/core/internal';
+import { Ed25519Key } from '@tserf/signing';
 import { findOperators, operatorsFile } from '../init/first-operators.js';
 
 export const TRUST_DOMAIN = 'dev';
@@ -28,15 +30,14 @@ export async function withTempDir<T>(
   io: Io,
   work: (dir: string) => Promise<T>,
 ): Promise<T> {
-  const { TestOperator } = await import('@tserf/agent/testing');
   const { operators } = await findOperators([], io);
-  const throwaway = new TestOperator('dev');
-  const [, , ...publicKey] = throwaway.line.split(' ');
-  operators.set(publicKey.join(' '), throwaway.name);
+  const throwaway = Ed25519Key.generate();
+  operators.set(throwaway.line, 'dev');
 
   const dir = await realpath(await mkdtemp(join(tmpdir(), 'tserf-dev-')));
   try {
     await writeFile(operatorsPath(dir), operatorsFile(operators), { mode: 0o600 });
+    await writeFile(join(dir, 'key'), throwaway.privateFile(), { mode: 0o600 });
     await mkdir(binDir(dir));
     const command = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(program)} "$@"\n`;
     await writeFile(join(binDir(dir), 'tserf'), command, { mode: 0o700 });
@@ -45,7 +46,7 @@ export async function withTempDir<T>(
       `export PATH=${shellWord(binDir(dir))}:"$PATH"`,
       `export TSERF_RPC_ADDR=${rpcAddr}`,
       `export TSERF_TRUST_DOMAIN=${TRUST_DOMAIN}`,
-      `export TSERF_IDENTITY=${shellWord(throwaway.writeKey(dir))}`,
+      `export TSERF_IDENTITY=${shellWord(join(dir, 'key'))}`,
     ];
     await writeFile(envPath(dir), `${lines.join('\n')}\n`);
     return await work(dir);

@@ -1,7 +1,7 @@
 import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
-import { describePrivateKey } from '@tserf/signing';
+import { Ed25519Key, parsePrivateKey } from '@tserf/signing';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 import { runOpenSsh, withPrivateDir } from './openssh.js';
@@ -74,18 +74,20 @@ export async function publicKeyOf(
   env: Io['env'],
 ): Promise<string | undefined> {
   const beside = await readPublicKey(`${key.path}.pub`);
-  const described = describePrivateKey(key.text);
+  const described = parsePrivateKey(key.text);
   if (described === undefined) {
     if (beside !== undefined || key.text.includes('ENCRYPTED')) return beside;
     return derivePublicKey(key, env);
   }
   if (beside !== undefined && withoutComment(beside) === described.line) return beside;
-  // ssh-keygen also extracts the comment, which `tserf init` uses as the operator's name.
+  // The private part has the comment, which `tserf init` uses as the operator's name.
   return described.isEncrypted ? described.line : derivePublicKey(key, env);
 }
 
 /** Prompts for the passphrase if the key has one. */
-export function derivePublicKey(key: PrivateKeyFile, env: Io['env']): Promise<string> {
+export async function derivePublicKey(key: PrivateKeyFile, env: Io['env']): Promise<string> {
+  const plain = Ed25519Key.read(key.text);
+  if (plain !== undefined) return `${plain.line} ${plain.comment}`.trim();
   return withPrivateDir(async (dir) => {
     const path = key.isIntact && key.problem === undefined ? key.path : await copyTo(dir, key);
     return (await runOpenSsh('ssh-keygen', ['-y', '-f', path], { env, mayPrompt: true })).trim();
@@ -98,10 +100,9 @@ export async function pathForSigning(
   line: string,
   dir: string,
 ): Promise<string> {
-  if (key.problem !== undefined) throw new CommandError(key.problem);
   // ssh-keygen prefers the `.pub` file next to the key, and requires it for formats other than its
   // own.
-  const seen = (await readPublicKey(`${key.path}.pub`)) ?? describePrivateKey(key.text)?.line;
+  const seen = (await readPublicKey(`${key.path}.pub`)) ?? parsePrivateKey(key.text)?.line;
   if (key.isIntact && withoutComment(seen ?? '') === withoutComment(line)) return key.path;
   const path = await copyTo(dir, key);
   await writeFile(`${path}.pub`, `${line}\n`);

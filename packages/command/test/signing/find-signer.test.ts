@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type OperatorsReport, parseTrust, verifyCommand } from '@tserf/signing';
+import { Ed25519Key, type OperatorsReport, parseTrust, verifyCommand } from '@tserf/signing';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { RpcClient } from '../../src/connection/rpc-client.js';
 import { signCommand } from '../../src/signing/signer.js';
@@ -53,10 +53,14 @@ async function startAgent(...keys: string[]): Promise<void> {
 }
 
 /** Signs a command, and resolves to the name under which nodes accept it. */
-async function signer({ identity = '', passphrase = '' } = {}): Promise<string | undefined> {
+async function signer({
+  identity = '',
+  passphrase = '',
+  PATH = process.env['PATH'] ?? '',
+} = {}): Promise<string | undefined> {
   write('askpass', `#!/bin/sh\necho ${passphrase}\n`, 0o700);
   const env = {
-    PATH: process.env['PATH'] ?? '',
+    PATH,
     HOME: home,
     SSH_ASKPASS: join(home, 'askpass'),
     SSH_ASKPASS_REQUIRE: 'force',
@@ -158,6 +162,18 @@ test('prompts for a passphrase, and tries the next key if it is incorrect', asyn
   makeKey('.ssh/work');
   allow('bob', read('.ssh/work.pub'));
   expect(await signer()).toBe('bob');
+});
+
+test('an Ed25519 key without a passphrase signs without OpenSSH, and exactly as it would', async () => {
+  makeKey('key');
+  allow('ada', read('key.pub'));
+  rmSync(join(home, 'key.pub'));
+  write('message', 'hello');
+  keygen('-Y', 'sign', '-f', 'key', '-n', 'exec@tserf', 'message');
+
+  expect(await signer({ identity: 'key', PATH: home })).toBe('ada');
+  const signature = Ed25519Key.read(read('key'))?.sign('hello', 'exec@tserf');
+  expect(signature?.toString('base64')).toBe(read('message.sig').replace(/^-----.*|\n/gm, ''));
 });
 
 test('refuses a key that other users can read, as ssh does', async () => {

@@ -4,15 +4,17 @@ const armor = /-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/;
 const magic = Buffer.from('openssh-key-v1\0');
 
 /**
- * Reads the unencrypted part of a private key in OpenSSH's own format (PROTOCOL.key).
+ * Reads a private key in OpenSSH's own format (PROTOCOL.key).
  *
- * @returns The public key as a `.pub` line without a comment, and whether the private key is
+ * @returns The public key as a `.pub` line without a comment, the private part, and whether that is
  *   encrypted. Undefined for other formats.
  * @throws {SshFormatError} If the key is corrupt.
  */
-export function describePrivateKey(
+export function parsePrivateKey(
   text: string,
-): { readonly line: string; readonly isEncrypted: boolean } | undefined {
+):
+  | { readonly line: string; readonly privatePart: Buffer; readonly isEncrypted: boolean }
+  | undefined {
   const [, encoded] = armor.exec(text) ?? [];
   if (encoded === undefined) return undefined;
   const reader = new SshReader(Buffer.from(encoded, 'base64'));
@@ -24,5 +26,5 @@ export function describePrivateKey(
   reader.uint32(); // number of keys
   const key = reader.string();
   const line = `${new SshReader(key).text()} ${key.toString('base64')}`;
-  return { line, isEncrypted: cipher !== 'none' };
+  return { line, privatePart: reader.string(), isEncrypted: cipher !== 'none' };
 }
