@@ -24,7 +24,7 @@ export class Project {
   async follow(instructions: string, manager: 'npm' | 'pnpm'): Promise<readonly string[]> {
     const [copy, npmInstall, overrides = '', pnpmAdd] = instructions
       .split('\n\n')
-      .filter((paragraph) => paragraph.startsWith('  '));
+      .filter((paragraph) => /^( |overrides:)/.test(paragraph));
     if (manager === 'pnpm') writeFileSync(join(this.dir, 'pnpm-workspace.yaml'), overrides);
 
     const registry = (await npm('config', 'get', 'registry')).trim();

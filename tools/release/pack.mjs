@@ -22,8 +22,12 @@ console.log(instructions(await pack(dirs, destination)));
  */
 function instructions(tarballs) {
   const overrides = [...tarballs].map(
-    ([name, path]) => `    "${name}": file:vendor/${basename(path)}`,
+    ([name, path]) => `  "${name}": file:vendor/${basename(path)}`,
   );
+  const settings = ['overrides:', ...overrides];
+  // Recent versions of pnpm fail until told whether to run these scripts, which tserf doesn't need.
+  if (tarballs.has('@tserf/docker-tools'))
+    settings.push('allowBuilds: { cpu-features: false, protobufjs: false, ssh2: false }');
   return `
 Packed ${[...tarballs.keys()].join(', ')}.
 
@@ -38,8 +42,7 @@ With npm, run:
 
 With pnpm, add this to pnpm-workspace.yaml, which you may have to create:
 
-  overrides:
-${overrides.join('\n')}
+${settings.join('\n')}
 
 and run:
 
