@@ -3,6 +3,7 @@
 // @module-tag needs/build-tools
 // @module-tag needs/docker
 // @module-tag needs/moto
+// @module-tag needs/namespaces
 // Follows the instructions of `npm run pack` in empty projects.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,11 +28,11 @@ const uses: Readonly<Record<string, (project: Project) => Promise<void>>> = {
     expect(await project.runExample('packages/core/README.md')).toContain('api-1 alive');
   },
   async 'agent handlers'(project) {
-    expect(await project.runExample('packages/agent/README.md')).toContain('web-1: hello, Ada');
-    expect(await project.runExample('packages/handlers/README.md')).toMatch(/web-1: .* used/);
+    expect(await runAgents(project, 'agent')).toContain('web-1: hello, Ada');
+    expect(await runAgents(project, 'handlers')).toMatch(/web-1: .* used/);
   },
   async cli(project) {
-    const output = await project.runExample('packages/cli/README.md', { HOME: project.dir });
+    const output = await runAgents(project, 'cli');
 
     expect(output).toMatch(/'web-2': .* used/);
   },
@@ -49,11 +50,19 @@ const uses: Readonly<Record<string, (project: Project) => Promise<void>>> = {
     const moto = await startMoto();
     onTestFinished(() => moto.stop());
 
-    const output = await project.runExample('packages/aws-tools/README.md', moto.environment);
+    const output = await project.runExample('packages/aws-tools/README.md', {
+      environment: moto.environment,
+    });
 
     expect(output).toMatch(/my-test-003 has \d+\./);
   },
 };
+
+const runAgents = (project: Project, name: string) =>
+  project.runExample(`packages/${name}/README.md`, {
+    environment: { HOME: project.dir },
+    isIsolated: true,
+  });
 
 const pack = (...names: readonly string[]) =>
   run('npm', ['run', `--prefix=${root}`, 'pack', '--', ...names]);

@@ -10,6 +10,12 @@ import { pnpmPath } from '../../tools/test/components.mjs';
 import { blocksOf, fileOf, root, saveFile, typeScriptEnvironment } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
+interface RunOptions {
+  readonly environment?: NodeJS.ProcessEnv;
+  /** Runs in a private network, where the default ports are free. */
+  readonly isIsolated?: boolean;
+}
+
 /** A user's project, outside the repository. */
 export class Project {
   readonly dir: string;
@@ -36,9 +42,11 @@ export class Project {
     });
     await once(proxy.listen(0, '127.0.0.1'), 'listening');
     try {
-      await this.shell(`${copy}\n${manager === 'npm' ? npmInstall : pnpmAdd}`, {
-        npm_config_registry: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
-        npm_config_audit: 'false',
+      await this.#shell(`${copy}\n${manager === 'npm' ? npmInstall : pnpmAdd}`, {
+        environment: {
+          npm_config_registry: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+          npm_config_audit: 'false',
+        },
       });
     } finally {
       proxy.close();
@@ -47,20 +55,18 @@ export class Project {
   }
 
   /** Runs the first example in a README, beside the files that it shows, and returns its output. */
-  async runExample(page: string, environment: NodeJS.ProcessEnv = {}): Promise<string> {
+  async runExample(page: string, options: RunOptions = {}): Promise<string> {
     const blocks = blocksOf(page).filter(({ language }) => ['ts', 'sh'].includes(language));
     const files = blocks.flatMap((block) => fileOf(block) ?? []);
     for (const file of files) saveFile(this.dir, file);
     const example = blocks.find((block) => fileOf(block) === undefined);
     if (example === undefined) throw new Error(`${page} has no example in a ts or sh block`);
-    if (example.language === 'sh') return this.shell(example.text, environment);
+    if (example.language === 'sh') return this.#shell(example.text, options);
     // Stripping the types leaves this syntax, which Node.js 22 lacks. Compiling would hide it.
     expect(example.text).not.toMatch(/^\s*(await )?using /m);
     await this.#compile(example.text, root);
-    return this.shell('node program.js', {
-      ...(files.length > 0 && typeScriptEnvironment),
-      ...environment,
-    });
+    const environment = { ...(files.length > 0 && typeScriptEnvironment), ...options.environment };
+    return this.#shell('node program.js', { ...options, environment });
   }
 
   /** Compiles every installed entry point with the `@types/node` of the project in `typesDir`. */
@@ -76,16 +82,17 @@ export class Project {
   }
 
   /** Runs a script that must succeed, and returns its output. */
-  async shell(script: string, environment: NodeJS.ProcessEnv = {}): Promise<string> {
+  async #shell(script: string, options: RunOptions = {}): Promise<string> {
     const dirs = [
       join(this.dir, 'node_modules/.bin'),
       dirname(process.execPath),
       dirname(pnpmPath),
     ];
-    const { code, stdout, stderr } = await run('bash', ['-ec', `cd '${this.dir}'\n${script}`], {
-      ...environment,
-      PATH: [...dirs, process.env['PATH']].join(':'),
-    });
+    const environment = { ...options.environment, PATH: [...dirs, process.env['PATH']].join(':') };
+    const commands = `cd '${this.dir}'\n${script}`;
+    const { code, stdout, stderr } = options.isIsolated
+      ? await run('unshare', ['-Urn', 'bash', '-ec', `ip link set lo up; ${commands}`], environment)
+      : await run('bash', ['-ec', commands], environment);
     expect(code, stdout + stderr).toBe(0);
     return stdout;
   }
@@ -103,6 +110,6 @@ export class Project {
     const config = { compilerOptions, files: ['program.ts'] };
     writeFileSync(join(this.dir, 'program.ts'), source);
     writeFileSync(join(this.dir, 'tsconfig.json'), JSON.stringify(config));
-    await this.shell(`node '${join(root, 'node_modules/typescript/bin/tsc')}'`);
+    await this.#shell(`node '${join(root, 'node_modules/typescript/bin/tsc')}'`);
   }
 }
