@@ -76,7 +76,9 @@ test('every YAML block is a valid agent configuration', async () => {
       // Every app that has hooks or runs in a container gets a note about the agent's privileges.
       .filter((text) => !text.startsWith('note: '));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
-    expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
+    // On Node.js 20, `npm start` gives the demo's plugin a loader.
+    const problems = report?.problems.filter((text) => !text.includes('TypeScript needs Node.js'));
+    expect([problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
 });
 
