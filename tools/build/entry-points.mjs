@@ -1,7 +1,7 @@
 // Lists the entry points of the published packages. See docs/reference/stability.md.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from './setup.mjs';
+import { packageDirNames, root } from './setup.mjs';
 
 /**
  * @typedef {object} EntryPoint
@@ -17,7 +17,7 @@ import { root } from './setup.mjs';
  * @returns {EntryPoint[]}
  */
 export function entryPoints() {
-  return readdirSync(join(root, 'packages')).flatMap((name) => {
+  return packageDirNames().flatMap((name) => {
     const dir = join(root, 'packages', name);
     const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
     return (

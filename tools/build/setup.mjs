@@ -2,7 +2,7 @@
 // only Node.js built-ins, because it runs before anything is installed.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -23,6 +23,12 @@ export function testTempDir() {
 export async function prepare() {
   install(root);
   await build();
+}
+
+/** Lists the directories in `packages`, without stray files such as macOS's `.DS_Store`. */
+export function packageDirNames() {
+  const dir = join(root, 'packages');
+  return readdirSync(dir).filter((name) => existsSync(join(dir, name, 'package.json')));
 }
 
 /** Installs the dependencies of the project in `dir`, unless they are up to date. */

@@ -1,13 +1,13 @@
 // Lists and packs the packages that tserf publishes on npm. Uses only Node.js built-ins, because it
 // loads before anything is installed.
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { root } from '../build/setup.mjs';
+import { packageDirNames, root } from '../build/setup.mjs';
 
 /** @type {readonly { name: string, dir: string, dependencies: readonly string[] }[]} */
-export const published = readdirSync(join(root, 'packages')).map((entry) => {
+export const published = packageDirNames().map((entry) => {
   const dir = join(root, 'packages', entry);
   const { name, dependencies = {} } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
   return { name, dir, dependencies: Object.keys(dependencies) };

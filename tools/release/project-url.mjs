@@ -1,15 +1,15 @@
 // `repository` in the root package.json is the source of truth for the project's URL. The package
 // manifests, the installer and the core contain copies, which `node tools/release/project-url.mjs` updates.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../build/setup.mjs';
+import { packageDirNames, root } from '../build/setup.mjs';
 
 const read = (file) => readFileSync(join(root, file), 'utf8');
 
 export const projectUrl = JSON.parse(read('package.json')).repository;
 
 const copies = [
-  ...readdirSync(join(root, 'packages')).map((name) => ({
+  ...packageDirNames().map((name) => ({
     file: `packages/${name}/package.json`,
     pattern: /(?<="url": "git\+).*(?=\.git")/,
   })),
