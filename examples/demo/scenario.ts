@@ -89,8 +89,9 @@ function push(dev: DevControls): Promise<void> {
 async function tserf(dev: DevControls, command: string): Promise<void> {
   // Until a crash has been detected, a rollout would wait for that node and then report it.
   await until(dev, 'the cluster knows who is alive', () =>
-    dev.nodes.every((node) => isAlive(dev, node) === (node.state === 'running')),
+    dev.nodes.every((node) => isSettled(dev, node)),
   );
+  if (dev.members().length === 0) throw new Error('no agent is running: press 1 to start one');
   const line = dev.commandLine(command);
   dev.print(`$ ${line}`);
   const child = spawn('sh', ['-c', `${dev.shellSetup} && exec ${line} 2>&1`], {
@@ -103,8 +104,10 @@ async function tserf(dev: DevControls, command: string): Promise<void> {
   isRunningCommand = false;
 }
 
-function isAlive(dev: DevControls, { spec }: DevNode): boolean {
-  return dev.members().some(({ name, status }) => name === spec.name && status === 'alive');
+function isSettled(dev: DevControls, { spec, state }: DevNode): boolean {
+  if (state === 'starting' || state === 'stopping') return false;
+  const member = dev.members().find(({ name }) => name === spec.name);
+  return (member?.status === 'alive') === (state === 'running');
 }
 
 async function until(dev: DevControls, what: string, isDone: () => boolean): Promise<void> {

@@ -9,6 +9,8 @@ import { Running, run } from '../harness/processes.ts';
 const tserfDev = [join(root, 'packages/cli/bin/tserf.js'), 'dev'];
 
 const plugin = `import { word } from './word.mjs';
+  import { spawn } from 'node:child_process';
+  spawn('sleep', ['300']);
   export default { name: 'say', setup: ({ log }) => (log.info(word), { onUser() {} }) };`;
 
 test('the agents follow changes to the files that a plugin imports, even after a broken one', async () => {
@@ -33,13 +35,12 @@ test('the agents follow changes to the files that a plugin imports, even after a
   await expectNothingLeft();
 });
 
-test("a server's configuration lends only its handlers and tags, and even SIGKILL leaves nothing", async () => {
+test('a configuration lends only its handlers and tags, and even SIGKILL leaves nothing', async () => {
   const { dir, env, flags, expectNothingLeft } = await devSandbox();
   const file = join(dir, 'agent.yaml');
   const settings = {
     node_name: 'web-1',
     tags: { role: 'shop' },
-    retry_join: ['127.0.0.1:1'],
     data_dir: env.HOME,
     handlers: [{ use: '@tserf/handlers/config-push', with: { unsigned: true } }],
   };
@@ -49,9 +50,7 @@ test("a server's configuration lends only its handlers and tags, and even SIGKIL
 
   await dev.printed(/dev-1 +alive .* role=shop/);
 
-  expect(dev.stdout).toContain(
-    `ignores these settings of ${file}: node_name, retry_join, data_dir\n`,
-  );
+  expect(dev.stdout).toContain(`ignores these settings of ${file}: node_name, data_dir\n`);
   await dev.kill();
   await expectNothingLeft();
 });
@@ -64,5 +63,24 @@ test('an invalid option is reported with the flag that sets it', async () => {
 
   expect(stderr).toMatch(/'-with\.cheks'.*did you mean 'checks'/);
   expect(code).toBe(1);
+  await expectNothingLeft();
+});
+
+test("a real server's configuration is refused", async () => {
+  const { dir, env, flags } = await devSandbox();
+  writeFileSync(join(dir, 'agent.yaml'), 'retry_join: [127.0.0.1:1]');
+
+  const args = [...tserfDev, ...flags, `-config-file=${dir}`];
+  const { code, stderr } = await run(process.execPath, args, env);
+
+  expect(stderr).toContain("belongs to a real cluster (it sets 'retry_join')");
+  expect(code).toBe(1);
+});
+
+test('a closed pipe leaves nothing', async () => {
+  const { env, flags, expectNothingLeft } = await devSandbox();
+
+  await run('sh', ['-c', '"$0" "$@" | true', process.execPath, ...tserfDev, ...flags], env);
+
   await expectNothingLeft();
 });

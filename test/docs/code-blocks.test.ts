@@ -34,6 +34,7 @@ const of = (...languages: readonly string[]) =>
 /** Tutorials, and the command that each one defines itself. */
 const ownCommands: Readonly<Record<string, string>> = {
   'docs/guides/writing-commands.md': 'backup',
+  'examples/feature-flags/README.md': 'flag',
   'packages/rollout/README.md': 'cert',
 };
 

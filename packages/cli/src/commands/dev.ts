@@ -15,8 +15,8 @@ export const devCommand = (scenario?: DevScenario) =>
     usage: 'dev [options]',
     description: [
       'Runs a small cluster and shows its members and events live, both in this terminal and in the dashboard. The cluster consists of real agents that listen on 127.0.0.1, so you can connect to them from other terminals and from your application.',
-      'Each agent has its own temporary home directory, so a path such as ~/site differs between them. They accept commands that are signed with your SSH keys, or with a throwaway key that the screen explains how to use.',
-      'The agents restart when you change the configuration file, a plugin, or a file that it imports. Press r to restart them yourself, and 1 to 9 to crash or start one. Ctrl-C stops them and deletes their files.',
+      'Each agent has its own temporary home directory, so a path such as ~/site differs between them. It is no sandbox: handlers really change any other path or service. The agents accept commands that are signed with your SSH keys, or with a throwaway key that the screen explains how to use.',
+      'The agents restart when you change the configuration file, a plugin, or a file that it imports. Press r to restart them yourself, and 1 to 9 to crash or start one. Ctrl-C stops them and deletes their directories.',
     ],
     flags: {
       nodes: integer('N', `Number of agents, 1 to ${MAX_NODES}.`, 3),

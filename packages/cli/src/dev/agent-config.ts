@@ -15,7 +15,7 @@ type Settings = SettingsLayer['settings'];
 
 /**
  * The settings that are taken from a configuration file. Others would make the agents share a name,
- * a port or a file, or join a real cluster.
+ * a port or a file.
  */
 const USED_SETTINGS: ReadonlySet<string> = new Set<keyof Settings>([
   'handlers',
@@ -28,6 +28,15 @@ const USED_SETTINGS: ReadonlySet<string> = new Set<keyof Settings>([
   'query_response_size_limit',
   'query_response_stream_limit',
 ]);
+
+/** A file with one of these is a real server's, whose handlers would change that server's files. */
+const SERVER_SETTINGS: readonly (keyof Settings)[] = [
+  'start_join',
+  'retry_join',
+  'discover',
+  'encrypt_key',
+  'keyring_file',
+];
 
 /** It responds to queries, so the dashboard has some to suggest. */
 const UPTIME = { name: 'uptime', use: '@tserf/handlers/uptime' };
@@ -78,9 +87,15 @@ async function layersOf(source: HandlerSource, notice: (line: string) => void) {
     case 'file': {
       const layers = await readGivenLayers({ configPaths: [source.path] }, 'run');
       const keys = new Set(layers.flatMap(({ settings }) => Object.keys(settings)));
+      const telling = SERVER_SETTINGS.find((key) => keys.has(key));
+      if (telling !== undefined)
+        throw new Error(
+          `${source.path} belongs to a real cluster (it sets '${telling}'), and its handlers would change real files and services. Copy the handlers that you want to try to another file, with paths under ~`,
+        );
       const ignored = [...keys].filter((key) => !USED_SETTINGS.has(key));
       if (ignored.length > 0)
         notice(`tserf dev ignores these settings of ${source.path}: ${ignored.join(', ')}`);
+      notice('only ~ is temporary: other paths and services are real');
       return layers.map(withUsedSettings);
     }
   }

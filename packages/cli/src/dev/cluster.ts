@@ -54,6 +54,7 @@ export class DevCluster {
   readonly #startAgent: StartDevAgent;
   readonly #listener: ClusterListener;
   #lastChange: Promise<unknown> = Promise.resolve();
+  #queuedRestart: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(options: DevOptions, startAgent: StartDevAgent, listener: ClusterListener) {
@@ -87,11 +88,13 @@ export class DevCluster {
 
   /** Restarts all agents, except those that the user has stopped. */
   restart(): Promise<void> {
-    return this.#change(async () => {
+    this.#queuedRestart ??= this.#change(async () => {
+      this.#queuedRestart = undefined;
       const nodes = this.nodes.filter(({ state }) => state !== 'stopped');
       await Promise.all(nodes.map((node) => this.#stop(node, 'shutdown')));
       await this.#startAll(nodes);
     });
+    return this.#queuedRestart;
   }
 
   /** Crashes a running agent, or starts a stopped one. */

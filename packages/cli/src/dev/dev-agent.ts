@@ -52,8 +52,11 @@ async function run(spec: AgentSpec, join: readonly string[]): Promise<void> {
 async function stop(): Promise<void> {
   await within(STOP_MS, Promise.allSettled([agent?.shutdown()]), undefined);
   // Without the channel, `tserf dev` has been killed and can't clean up.
-  if (!process.connected && dir !== undefined) await Promise.allSettled([removeTempDir(dir)]);
-  exit();
+  try {
+    if (!process.connected && dir !== undefined) removeTempDir(dir);
+  } finally {
+    exit();
+  }
 }
 
 function report(message: AgentReport): Promise<unknown> {

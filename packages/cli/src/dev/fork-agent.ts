@@ -4,13 +4,16 @@ import { delimiter, dirname, extname } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { MemberRecord } from '@tserf/client';
 import { showValue } from '@tserf/command';
-import { within } from '@tserf/core/internal';
+import { errorCode, within } from '@tserf/core/internal';
 import type { StartDevAgent } from './cluster.js';
 import { type AgentReport, type AgentRequest, STOP_MS } from './protocol.js';
 import { binDir } from './temp-dir.js';
 
 /** The file is a sibling both in the sources and in the bundle. */
 const program = new URL(`dev-agent${extname(import.meta.url)}`, import.meta.url);
+
+/** Generous, because it only has to catch a plugin that hangs. */
+const START_MS = 60_000;
 
 /**
  * Starts an agent in its own process, because Node.js can't unload a plugin's modules, and so that
@@ -33,6 +36,7 @@ export const forkAgent: StartDevAgent = (spec, join, listener) => {
   // Sending fails only if the process has exited, which `closed` reports.
   const send = (request: AgentRequest) => child.send(request, () => {});
   const closed = new Promise((resolve) => child.once('exit', resolve).once('error', resolve));
+  child.once('exit', () => killGroup(child.pid));
   let members: readonly MemberRecord[] = [];
   const started = new Promise<void>((resolve, reject) => {
     child.on('message', (report: AgentReport) => {
@@ -43,6 +47,8 @@ export const forkAgent: StartDevAgent = (spec, join, listener) => {
       else if (report.type === 'event') listener.onLine(report.what, report.details);
     });
     child.once('error', reject);
+    const timedOut = new Error(`${spec.name} has not started in a minute. Does a plugin hang?`);
+    setTimeout(reject, START_MS, timedOut).unref();
     child.once('disconnect', () => reject(new Error(`${spec.name} exited while starting`)));
   });
   send({ type: 'start', spec, join });
@@ -59,3 +65,14 @@ export const forkAgent: StartDevAgent = (spec, join, listener) => {
     },
   };
 };
+
+/** Kills the processes that an agent's plugins have left running. */
+function killGroup(pid: number | undefined): void {
+  if (pid === undefined || process.platform === 'win32') return;
+  try {
+    process.kill(-pid, 'SIGKILL');
+  } catch (error) {
+    // macOS returns EPERM for a group of zombies.
+    if (errorCode(error) !== 'ESRCH' && errorCode(error) !== 'EPERM') throw error;
+  }
+}

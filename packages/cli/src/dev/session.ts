@@ -26,11 +26,8 @@ interface SessionOptions extends DevOptions {
 
 const QUIT_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
 
-/**
- * npm may forward a duplicate SIGINT. A second Ctrl-C after this delay kills the process
- * immediately.
- */
-const REPEATED_SIGNAL_MS = 500;
+/** The screen is drawn at most this often, however fast a plugin logs. */
+const FRAME_MS = 30;
 
 /** Enough for the tallest terminal. */
 const LINES_KEPT = 200;
@@ -47,6 +44,7 @@ export class DevSession {
   readonly #startedAtMs = performance.now();
   readonly #end = new AbortController();
   #lines: DevLine[] = [];
+  #nextFrame: NodeJS.Timeout | undefined;
   #hasStarted = false;
   /** The scenario's actions run in the order in which their keys were pressed. */
   #lastAction: Promise<unknown> = Promise.resolve();
@@ -122,23 +120,18 @@ export class DevSession {
   #restart(): Promise<void> {
     return this.#reportErrors(async () => {
       await this.#cluster.restart();
-      if (this.#cluster.running.length > 0) this.#addLine('note', 'the agents have restarted');
+      const isUp = this.#cluster.running.length > 0;
+      this.#addLine('note', isUp ? 'the agents have restarted' : 'no agent is running');
     });
   }
 
   /** Listens for signals and keys. Returns a function that removes the listeners. */
   #listen(): () => void {
-    const ignoreSignals = onStopSignal(this.#io, () => end());
+    const ignoreSignals = onStopSignal(this.#io, () => this.#end.abort());
     const ignoreKeys = this.#io.onKey?.((key) => {
-      if (QUIT_KEYS.has(key)) end();
+      if (QUIT_KEYS.has(key)) this.#end.abort();
       else if (this.#hasStarted) this.#onKey(key);
     });
-    const end = () => {
-      this.#end.abort();
-      // From here on, Ctrl-C raises a signal again, which kills the process immediately.
-      ignoreKeys?.();
-      setTimeout(ignoreSignals, REPEATED_SIGNAL_MS).unref();
-    };
     return () => {
       ignoreKeys?.();
       ignoreSignals();
@@ -190,7 +183,10 @@ export class DevSession {
   #add(line: DevLine): void {
     this.#lines = [...this.#lines, line].slice(-LINES_KEPT);
     this.#printPlain(formatLine(line, this.#paint));
-    this.#screen?.redraw();
+    this.#nextFrame ??= setTimeout(() => {
+      this.#nextFrame = undefined;
+      this.#screen?.redraw();
+    }, FRAME_MS);
   }
 
   #printPlain(text: string): void {

@@ -6,7 +6,8 @@
 //   operators    who may sign commands: that key, and the user's own
 //   bin/tserf    this installation's command
 //   env          a shell script that prepares another terminal
-import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
+import { rmSync } from 'node:fs';
+import { mkdir, mkdtemp, realpath, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -35,6 +36,9 @@ export async function withTempDir<T>(
   operators.set(throwaway.line, 'dev');
 
   const dir = await realpath(await mkdtemp(join(tmpdir(), 'tserf-dev-')));
+  // The process exits at once if its output is closed.
+  const remove = () => removeTempDir(dir);
+  process.once('exit', remove);
   try {
     await writeFile(operatorsPath(dir), operatorsFile(operators), { mode: 0o600 });
     await writeFile(join(dir, 'key'), throwaway.privateFile(), { mode: 0o600 });
@@ -47,14 +51,17 @@ export async function withTempDir<T>(
       `export TSERF_RPC_ADDR=${rpcAddr}`,
       `export TSERF_TRUST_DOMAIN=${TRUST_DOMAIN}`,
       `export TSERF_IDENTITY=${shellWord(join(dir, 'key'))}`,
+      // Each run has new keys for secrets, which must not be pinned in the user's own file.
+      `export TSERF_RECIPIENTS=${shellWord(join(dir, 'recipients'))}`,
     ];
     await writeFile(envPath(dir), `${lines.join('\n')}\n`);
     return await work(dir);
   } finally {
-    await removeTempDir(dir);
+    process.off('exit', remove);
+    remove();
   }
 }
 
-export function removeTempDir(dir: string): Promise<void> {
-  return rm(dir, { recursive: true, force: true, maxRetries: 3 });
+export function removeTempDir(dir: string): void {
+  rmSync(dir, { recursive: true, force: true, maxRetries: 3 });
 }

@@ -15,6 +15,8 @@ const SIBLINGS = [
   /(?:import\.meta\.dirname|__dirname),\s*['"`]([^'"`\n]+)['"`]/g,
 ];
 
+const CODE = /\.[cm]?[jt]s$/;
+
 /** The files that the agents run, as they were at one moment. */
 export class SourceFiles {
   readonly #versions = new Map<string, string>();
@@ -66,12 +68,17 @@ export class SourceFiles {
   #add(path: string): void {
     if (this.#versions.has(path)) return;
     this.#versions.set(path, versionOf(path));
-    const text = /\.[cm]?[jt]s$/.test(path) ? textOf(path) : '';
+    const text = CODE.test(path) ? textOf(path) : '';
     for (const [, specifier = ''] of text.matchAll(IMPORTS))
       this.#addImport(specifier, dirname(path));
     for (const [, name = ''] of SIBLINGS.flatMap((pattern) => [...text.matchAll(pattern)]))
-      this.#add(resolve(dirname(path), name));
+      if (CODE.test(name) || isOnlyRead(name, text)) this.#add(resolve(dirname(path), name));
   }
+}
+
+/** Watching a file that the plugin writes would restart the agents forever. */
+function isOnlyRead(name: string, code: string): boolean {
+  return code.split('\n').every((line) => !line.includes(name) || line.includes('readFile'));
 }
 
 /** Unlike the modification time, the change time also covers permissions and restored files. */

@@ -139,8 +139,10 @@ test('a key crashes and restarts an agent, and another agent reports events in t
 
   terminal.press('1');
   await vi.waitFor(() => expect(terminal.stdout()).toContain('2 of 3 agents running'));
-  cluster.send('meanwhile');
-  expect(terminal.stdout()).toContain('meanwhile');
+  const { length } = terminal.stdout();
+  for (let count = 0; count < 1_000; count += 1) cluster.send('meanwhile');
+  expect(terminal.stdout(), 'a burst is drawn once').toHaveLength(length);
+  await vi.waitFor(() => expect(terminal.stdout()).toContain('meanwhile'));
   expect(cluster.log).toEqual(['dev-1 shutdown']);
   terminal.press('1');
   await vi.waitFor(() => expect(cluster.started).toHaveLength(4));

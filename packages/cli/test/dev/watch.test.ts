@@ -13,8 +13,10 @@ const project = {
     import { appendFile } from 'node:fs/promises';
     export * from "../lib/text.ts";
     await import('./lazy.cjs');
-    new URL('template.txt', import.meta.url);
-    join(import.meta.dirname, 'table.csv');
+    readFile(new URL('template.txt', import.meta.url));
+    readFile(new URL('state.json', import.meta.url));
+    writeFile(new URL('state.json', import.meta.url));
+    join(import.meta.dirname, 'job.ts');
     appendFile('./events.log');`,
   'lib/text.ts': "import '../src/index.ts'; import './deep.ts'; a syntax error",
   'lib/deep.ts': '',
@@ -31,8 +33,9 @@ test.each([
   ['lib/deep.ts', true],
   ['src/data.json', true],
   ['src/template.txt', true],
-  ['src/table.csv', true],
+  ['src/job.ts', true],
   ['alias.js', true],
+  ['src/state.json', false],
   ['src/events.log', false],
   ['src/index.test.ts', false],
   ['node_modules/library/index.js', false],
