@@ -1,9 +1,10 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { syncBuiltinESMExports } from 'node:module';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RpcError } from '@tserf/client';
 import { recordIo } from '@tserf/command/testing';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { command as deploy } from '../../src/deploy/commands/index.js';
 import { fileSetOf } from '../shared/files.js';
 import { agentWith, node, progress, readyTurn, rollout, succeeded } from './fake-coordinator.js';
@@ -26,6 +27,19 @@ const behind = {
   sinceMs: 0,
   isPreemptible: false,
 };
+
+test('a user without an entry in /etc/passwd can deploy', async () => {
+  const userInfo = vi.spyOn(os, 'userInfo').mockImplementation(() => {
+    throw new Error('uv_os_get_passwd returned ENOENT');
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    userInfo.mockRestore();
+    syncBuiltinESMExports();
+  });
+
+  expect(await run([...shop, dir], agentWith({}))).toMatchObject({ code: 0 });
+});
 
 test('a deploy sends the missing files, the targets and the plan', async () => {
   const agent = agentWith({ missing: [{ batches: [[0], [1, 2]] }, { batches: [] }] });

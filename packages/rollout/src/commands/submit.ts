@@ -226,8 +226,17 @@ function report({ io }: SignerContext, text: string): void {
 
 /** Identifies the user running the command, such as `ada@laptop`. */
 function whoami(): string {
-  const { SUDO_USER: user = userInfo().username } = process.env;
+  const { SUDO_USER: user = userName() } = process.env;
   return `${user}@${hostname()}`;
+}
+
+function userName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    // In a container, the user may have no entry in /etc/passwd.
+    return String(process.getuid?.());
+  }
 }
 
 function targetsText(to: Patterns): string {
