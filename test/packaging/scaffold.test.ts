@@ -61,6 +61,9 @@ test('a Node.js that strips types loads the source, with nothing installed or bu
   expect(steps).toContain('use: ./greeter/index.ts');
   await shell('tserf config check agent.yaml', newestNodePath);
 
+  writeFileSync(join(home, 'greeter/protocol.ts'), '\nexport const protocol = ;');
+  expect(await shell('! tserf config check agent.yaml', newestNodePath)).toContain('protocol.ts:2');
+
   writeFileSync(join(home, 'greeter/package.json'), '{ "type": "commonjs" }');
   expect(await shell('! tserf config check agent.yaml', newestNodePath)).toContain('to .mts');
 });

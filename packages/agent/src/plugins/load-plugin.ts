@@ -195,14 +195,20 @@ function isObject(value: unknown): value is HandlerDefinition {
 }
 
 /**
- * Describes the line at which a module failed. Node.js does not expose the line of a syntax error.
+ * Describes the line at which a module failed. Node.js exposes that of a syntax error only for
+ * TypeScript, as the first line of the stack.
  */
 function placeOf(error: unknown, url: string): string {
   if (!(error instanceof Error)) return '';
+  if (errorCode(error)?.endsWith('_TYPESCRIPT_SYNTAX'))
+    return ` (${printable(String(error.stack).split('\n', 1).join())})`;
   const file = fileURLToPath(url);
   const place = placeIn(error, file);
   if (place !== undefined) return ` (line ${Number.parseInt(place, 10)})`;
-  return error instanceof SyntaxError ? ` (see node --check ${file})` : '';
+  const isJavaScript = /\.[cm]?js$/.test(file);
+  return error instanceof SyntaxError && isJavaScript
+    ? ` (run node --check on ${file} and the files that it imports)`
+    : '';
 }
 
 /**

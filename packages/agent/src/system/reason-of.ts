@@ -26,12 +26,12 @@ export function withPlace(thrown: unknown, file: string): unknown {
 
 /** Returns the line and column in `file` at which an error was thrown, such as `3:17`. */
 export function placeIn({ stack }: Error, file: string): string | undefined {
-  // ES module frames use URLs, and the URL of a reloaded module has a version suffix.
+  // ES module frames use URLs.
   const frames = String(stack)
     .replaceAll(pathToFileURL(file).href, () => file)
     .split(file)
     .slice(1);
-  return frames.map((frame) => /^(?:\?[\d.]+)?:(\d+:\d+)/.exec(frame)?.[1]).find(Boolean);
+  return frames.map((frame) => /^:(\d+:\d+)/.exec(frame)?.[1]).find(Boolean);
 }
 
 /** Returns the first lines of the stack trace, for the log. */

@@ -16,9 +16,13 @@ export const command = defineAgentCommand({
     });
     const notes = [...warnings, ...errors];
     if (needRestart.length > 0) notes.push(`Restart required to apply: ${needRestart.join(', ')}`);
+    const unchanged =
+      notes.length > 0
+        ? 'Nothing has changed'
+        : 'No setting has changed (new plugin code needs a restart)';
     const restartCode = needRestart.length > 0 ? 2 : 0;
     return {
-      text: applied.length > 0 ? showText(applied.join('\n')) : 'Nothing has changed',
+      text: applied.length > 0 ? showText(applied.join('\n')) : unchanged,
       json: { applied, need_restart: needRestart, warnings, errors },
       note: showText(notes.join('\n')),
       exitCode: errors.length > 0 ? 1 : restartCode,

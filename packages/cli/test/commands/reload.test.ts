@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { run } from '../support/terminal.js';
 
 test.each([
-  [{}, 0, 'Nothing has changed\n', ''],
+  [{}, 0, 'No setting has changed (new plugin code needs a restart)\n', ''],
   [{ applied: ['tags: role=db'], warnings: ['hint'] }, 0, 'tags: role=db\n', 'hint\n'],
   [{ needRestart: ['bind'] }, 2, 'Nothing has changed\n', 'Restart required to apply: bind\n'],
   [{ errors: ['unknown key'] }, 1, 'Nothing has changed\n', 'unknown key\n'],
