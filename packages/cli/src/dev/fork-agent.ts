@@ -4,7 +4,7 @@ import { delimiter, dirname, extname } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { MemberRecord } from '@tserf/client';
 import { showValue } from '@tserf/command';
-import { errorCode, within } from '@tserf/core/internal';
+import { after, errorCode, within } from '@tserf/core/internal';
 import type { StartDevAgent } from './cluster.js';
 import { type AgentReport, type AgentRequest, STOP_MS } from './protocol.js';
 import { binDir } from './temp-dir.js';
@@ -48,7 +48,8 @@ export const forkAgent: StartDevAgent = (spec, join, listener) => {
     });
     child.once('error', reject);
     const timedOut = new Error(`${spec.name} has not started in a minute. Does a plugin hang?`);
-    setTimeout(reject, START_MS, timedOut).unref();
+    const timer = after(START_MS, () => reject(timedOut));
+    void closed.then(timer.cancel);
     child.once('disconnect', () => reject(new Error(`${spec.name} exited while starting`)));
   });
   send({ type: 'start', spec, join });
