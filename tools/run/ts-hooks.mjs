@@ -28,7 +28,7 @@ export function resolve(specifier, context, next) {
 }
 
 export function load(url, context, next) {
-  if (!url.startsWith('file:') || !new URL(url).pathname.endsWith('.ts')) return next(url, context);
+  if (!url.startsWith('file:') || !/\.m?ts$/.test(new URL(url).pathname)) return next(url, context);
   return { format: 'module', source: compile(fileURLToPath(url)), shortCircuit: true };
 }
 
