@@ -23,6 +23,8 @@ export const scenario: DevScenario = {
   async start(dev) {
     if (!dev.isFullScreen) return tellStory(dev);
     await deploy(dev, 'site');
+    if (dev.nodes.every((node) => versionOf(node) === '-'))
+      throw new Error('the first deploy has failed: press d to try again');
     const last = dev.nodes.length;
     dev.print('');
     dev.print(

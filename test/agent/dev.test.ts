@@ -75,6 +75,8 @@ test("a real server's configuration is refused", async () => {
 
   expect(stderr).toContain("belongs to a real cluster (it sets 'retry_join')");
   expect(code).toBe(1);
+  const onlyHandlers = [...tserfDev, ...flags, '-config-file=/etc/tserf/apps.yaml'];
+  expect((await run(process.execPath, onlyHandlers, env)).stderr).toContain('(it is in /etc)');
 });
 
 test('a closed pipe leaves nothing', async () => {

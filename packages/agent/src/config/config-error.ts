@@ -43,6 +43,8 @@ export type ConfigErrorCode =
   | 'BAD_ADDRESS'
   /** A value depends on a setting that is missing. Another file may provide it. */
   | 'MISSING_SETTING'
+  /** A plugin's option turns signatures off, although the agent has `operators`. */
+  | 'IGNORES_OPERATORS'
   /** A value names a plugin or a join provider that is not installed on this machine. */
   | 'NOT_INSTALLED'
   /** A value would make the agent fail at startup, where it is reported with Serf's message. */

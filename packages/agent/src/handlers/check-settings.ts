@@ -236,6 +236,7 @@ export function* signatureProblems(
     yield {
       key: ['with', optOut],
       reason: `with this option, ${plugin} would ignore 'operators': ${remedy}`,
+      code: 'IGNORES_OPERATORS',
     };
   }
   const verifiesItself = Boolean(takesSignedCommands) && !hasOptedOut;

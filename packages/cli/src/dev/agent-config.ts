@@ -6,7 +6,7 @@ import {
   resolveLayers,
   type SettingsLayer,
 } from '@tserf/agent';
-import { isFilePath } from '@tserf/core/internal';
+import { errorCode, isFilePath } from '@tserf/core/internal';
 import { HOST } from './ports.js';
 import type { AgentSpec, HandlerSource } from './protocol.js';
 import { operatorsPath, TRUST_DOMAIN } from './temp-dir.js';
@@ -52,10 +52,6 @@ export async function agentConfig(
 ): Promise<AgentConfig> {
   const { source } = spec;
   const given = await layersOf(source, notice);
-  // A plugin that accepts unsigned commands refuses to run on an agent that has operators.
-  const isUnsigned = given
-    .flatMap(({ settings }) => settings.handlers ?? [])
-    .some((entry) => Object(entry.with).unsigned === true);
   const own = layerOf({
     node_name: spec.name,
     tags: spec.tags,
@@ -65,10 +61,14 @@ export async function agentConfig(
     data_dir: join(spec.dir, 'data'),
     startup_grace: 0,
     ...(spec.httpPort !== undefined && { http_addr: `${HOST}:${spec.httpPort}` }),
-    ...(!isUnsigned && { operators: operatorsPath(spec.dir), trust_domain: TRUST_DOMAIN }),
   });
+  const operators = layerOf({ operators: operatorsPath(spec.dir), trust_domain: TRUST_DOMAIN });
   try {
-    return { ...(await resolveLayers([own, ...given], notice)), auditsToSyslog: false };
+    const config = await resolveLayers([own, operators, ...given], notice).catch((error) => {
+      if (errorCode(error) !== 'IGNORES_OPERATORS') throw error;
+      return resolveLayers([own, ...given], notice);
+    });
+    return { ...config, auditsToSyslog: false };
   } catch (cause) {
     if (source.type !== 'plugin' || !(cause instanceof ConfigError)) throw cause;
     // The user has written flags, not an entry of `handlers`.
@@ -85,13 +85,11 @@ async function layersOf(source: HandlerSource, notice: (line: string) => void) {
       return [layerOf({ handlers: entry.name === UPTIME.name ? [entry] : [entry, UPTIME] })];
     }
     case 'file': {
+      if (resolve(source.path).startsWith('/etc/')) throw realFile(source.path, 'it is in /etc');
       const layers = await readGivenLayers({ configPaths: [source.path] }, 'run');
       const keys = new Set(layers.flatMap(({ settings }) => Object.keys(settings)));
       const telling = SERVER_SETTINGS.find((key) => keys.has(key));
-      if (telling !== undefined)
-        throw new Error(
-          `${source.path} belongs to a real cluster (it sets '${telling}'), and its handlers would change real files and services. Copy the handlers that you want to try to another file, with paths under ~`,
-        );
+      if (telling !== undefined) throw realFile(source.path, `it sets '${telling}'`);
       const ignored = [...keys].filter((key) => !USED_SETTINGS.has(key));
       if (ignored.length > 0)
         notice(`tserf dev ignores these settings of ${source.path}: ${ignored.join(', ')}`);
@@ -99,6 +97,12 @@ async function layersOf(source: HandlerSource, notice: (line: string) => void) {
       return layers.map(withUsedSettings);
     }
   }
+}
+
+function realFile(path: string, evidence: string): Error {
+  return new Error(
+    `${path} belongs to a real cluster (${evidence}), and its handlers would change real files and services. Copy the handlers that you want to try to another file, with paths under ~`,
+  );
 }
 
 function withUsedSettings(layer: SettingsLayer): SettingsLayer {

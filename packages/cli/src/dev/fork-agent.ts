@@ -50,7 +50,8 @@ export const forkAgent: StartDevAgent = (spec, join, listener) => {
     const timedOut = new Error(`${spec.name} has not started in a minute. Does a plugin hang?`);
     const timer = after(START_MS, () => reject(timedOut));
     void closed.then(timer.cancel);
-    child.once('disconnect', () => reject(new Error(`${spec.name} exited while starting`)));
+    const exited = `${spec.name} exited while starting. Does a plugin end the process when it is loaded?`;
+    child.once('disconnect', () => reject(new Error(exited)));
   });
   send({ type: 'start', spec, join });
 
