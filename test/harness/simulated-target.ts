@@ -28,6 +28,7 @@ const shop: ManagedResource = {
   refuses: nothing,
   prepare: nothing,
   activate: nothing,
+  restore: nothing,
   start: nothing,
   prune: nothing,
   find: nothing,

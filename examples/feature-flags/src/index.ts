@@ -34,7 +34,8 @@ export default defineRolloutPlugin({
         if (!flagName.safeParse(name).success)
           throw new TserfError('INVALID', `'${name}' is not a valid name for a flag`);
         return {
-          activate: (spec) => set(name, spec?.content.percent),
+          activate: (spec) => set(name, spec.content.percent),
+          restore: (spec) => set(name, spec?.content.percent),
           service: context.options.service,
           health: healthOf(context.options),
           drainMs: context.options.drain,

@@ -32,6 +32,7 @@ export {
   type Preview,
   type Resource,
   type ResourceHealth,
+  type Restoration,
   type StepContext,
   StepError,
 } from './resource/resource.js';

@@ -25,9 +25,11 @@ const plugin = defineRolloutPlugin({
   options: z.strictObject({ dir: z.string() }),
   files: { maxEntries: 1, maxBytes: 2_000_000 },
   resource: (name, { options }) => ({
+    async restore(spec, step) {
+      await (spec ? this.activate(spec, step) : rm(join(options.dir, name), { force: true }));
+    },
     async activate(spec, step) {
       const path = join(options.dir, name);
-      if (spec === undefined) return rm(path, { force: true });
       const [file] = await (await step.fetchFiles()).read();
       const banner = new TextDecoder().decode(file?.bytes);
       await writeFile(path, `${spec.content.color} ${banner.trim()}`);
@@ -44,7 +46,7 @@ const command = defineRolloutCommand(kind, {
   }),
 });
 
-test('a kind with only `activate` gets signed rollouts, files, rollback, status and history', async () => {
+test('a kind with only `activate` and `restore` gets signed rollouts, files, rollback, status and history', async () => {
   const ada = new TestOperator('ada', { roles: ['banner.top@tserf'] });
   await using cluster = await TestCluster.start(plugin, {
     nodes: ['a', 'b', { name: 'other', hasPlugin: false }],
@@ -146,7 +148,7 @@ test('a signed spec with content cannot become the desired state without a rollo
 });
 
 test('a plugin without `files` accepts no upload, and has only the option `unsigned`', async () => {
-  const plain = defineRolloutPlugin({ kind, resource: () => ({ activate() {} }) });
+  const plain = defineRolloutPlugin({ kind, resource: () => ({ activate() {}, restore() {} }) });
   await using handler = await TestHandler.start(plain, { options: { unsigned: true } });
   const { missing, upload } = kind.protocol.requests;
   const manifest = '0'.repeat(64);
@@ -194,7 +196,10 @@ test('the help of a command without examples has no Examples heading', async () 
 });
 
 const plainKind = defineRolloutKind({ plugin: 'notes', noun: 'note' });
-const plainPlugin = defineRolloutPlugin({ kind: plainKind, resource: () => ({ activate() {} }) });
+const plainPlugin = defineRolloutPlugin({
+  kind: plainKind,
+  resource: () => ({ activate() {}, restore() {} }),
+});
 
 test('content that `update` returns outside of `content` is not dropped silently', async () => {
   const options = { unsigned: true };
@@ -210,7 +215,7 @@ test("a rollback is subject to the plugin's `admit`", async () => {
   const withdrawn = new Set<string>();
   const picky = defineRolloutPlugin({
     kind: plainKind,
-    resource: () => ({ activate() {} }),
+    resource: () => ({ activate() {}, restore() {} }),
     admit({ version }) {
       if (withdrawn.has(version)) throw new TserfError('INVALID', `${version} was withdrawn`);
     },
@@ -297,11 +302,12 @@ test('a paused rollout can be canceled or promoted through any agent, and blocks
 test('a resource is not checked while its service has no release, and its rollout succeeds', async () => {
   const check = () => Promise.reject(new Error('nothing listens'));
   const health = { timeoutMs: 0, healthyForMs: 0, check, output: async () => '' };
-  const app = { service: 'shop', activate() {}, isEmpty: () => true };
+  const app = { service: 'shop', activate() {}, restore() {}, isEmpty: () => true };
   const withApp = defineRolloutPlugin({
     kind: plainKind,
     resourceNames: () => ['app'],
-    resource: (name) => (name === 'app' ? app : { service: 'shop', activate() {}, health }),
+    resource: (name) =>
+      name === 'app' ? app : { service: 'shop', activate() {}, restore() {}, health },
   });
   const options = { unsigned: true };
   await using cluster = await TestCluster.start(withApp, { nodes: ['a'], options });
@@ -323,6 +329,7 @@ test.for(['a', 'c'])('no node changes if %s does not know a part of the content'
       resource: (_name, { self }) => ({
         knownContent: knownContent(self.name),
         activate: () => void activated.push(self.name),
+        restore() {},
       }),
     }),
     { nodes: ['a', 'b', 'c'], options: { unsigned: true } },

@@ -16,9 +16,10 @@ const plugin = defineRolloutPlugin({
   options: z.strictObject({ dir: z.string(), rejects: z.string().optional() }),
   resource: (name, { options }) => ({
     async activate(spec) {
-      if (spec !== undefined && spec.version === options.rejects) throw new Error('rejected here');
-      writeFileSync(join(options.dir, name), spec?.version ?? '');
+      if (spec.version === options.rejects) throw new Error('rejected here');
+      writeFileSync(join(options.dir, name), spec.version);
     },
+    restore: (spec) => writeFileSync(join(options.dir, name), spec?.version ?? ''),
   }),
 });
 

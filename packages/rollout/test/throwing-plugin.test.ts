@@ -11,7 +11,7 @@ test('a resource that cannot be created is refused, and does not stop the others
     resourceNames: () => ['broken'],
     resource(name) {
       if (name === 'broken') throw new Error('its settings are invalid');
-      return name === 'intact' ? { activate() {} } : undefined;
+      return name === 'intact' ? { activate() {}, restore() {} } : undefined;
     },
   });
   const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
@@ -42,6 +42,7 @@ test('a resource that throws is reported, does not hold up the others, and recov
       activate(spec) {
         isBroken ||= spec?.version === '1';
       },
+      restore() {},
       get service() {
         if (isBroken && name === 'dark') throw new Error('no service today');
         return undefined;
@@ -78,7 +79,10 @@ test('a health check that throws synchronously is run again', async () => {
       return Promise.resolve({});
     },
   };
-  const plugin = defineRolloutPlugin({ kind, resource: () => ({ activate() {}, health }) });
+  const plugin = defineRolloutPlugin({
+    kind,
+    resource: () => ({ activate() {}, restore() {}, health }),
+  });
   const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
   await using cluster = await TestCluster.start(plugin, { nodes: ['a', 'b'], operators: [ada] });
   const run = (...args: string[]) =>

@@ -143,6 +143,7 @@ test('a container is replaced by the next version, and restored if that fails', 
   await change(resource, one);
   expect(await resource.isEmpty()).toBe(false);
   await healthy();
+  await resource.confirm(one);
   await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
@@ -159,6 +160,7 @@ test('a container is replaced by the next version, and restored if that fails', 
   );
   await change(resource, one);
   await healthy();
+  await resource.confirm(one);
   await resource.prune([one]);
   expect(await page()).toBe('1.0\n');
 
@@ -169,7 +171,7 @@ test('a container is replaced by the next version, and restored if that fails', 
   await healthy();
   expect(await page()).toBe('hello from 1.2\n');
 
-  await resource.activate(undefined, context);
+  await resource.restore(undefined, context);
   await resource.start(undefined, context);
   expect(await resource.isEmpty()).toBe(true);
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
@@ -195,11 +197,11 @@ test('a container that uses $PORT starts beside the old one, and they swap names
   expect([resource.port, served()]).toEqual([port, '1.0']);
 
   // After a crash, the step runs twice.
-  for (const _ of [1, 2]) await resource.activate(two, { ...context, toPort });
+  for (const _ of [1, 2]) await resource.overlap?.switchTo(toPort, context);
   expect([resource.port, served()]).toEqual([toPort, 'new']);
   expect(await page()).toBe('1.0\n');
 
-  await resource.activate(one, { ...context, toPort: port, isRollingBack: true });
+  await resource.overlap?.switchBack(port, context);
   await resource.overlap?.stopSpare(signal);
   expect([resource.port, served()]).toEqual([port, '1.0']);
   expect(docker('ps', '-a', '--format={{.Names}}', `--filter=name=${app}`)).toBe(app);
@@ -210,14 +212,15 @@ test("after 'image' changes, each release still comes from its own repository", 
   publish('4', 'exit 1', undefined, moved);
   const one = await resolved('1.0');
   await change(open(), one);
+  await open().confirm(one);
   await open().prune([one]);
   const resource = open({ image: moved });
   const bad = specFor('4', { digest: await resource.lookUp?.('4', signal) });
 
   await change(resource, bad);
   expect(await resource.difference(one)).toMatch(`it is running ${moved}:4`);
-  await resource.activate(one, { ...context, isRollingBack: true });
-  await resource.start(one, { ...context, isRollingBack: true });
+  await resource.restore(one, context);
+  await resource.start(one, context);
   await eventually(async () => expect(await page()).toBe('1.0\n'), patience);
   expect(await resource.difference(one)).toBeUndefined();
 
@@ -300,6 +303,7 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   const seen = () => inside(app, 'echo "[$TOKEN][$KEY][$PATH]"');
   const original = '[ a "b" $c #d ][line one\nline two][/bin:/app]';
   await change(resource, spec);
+  await resource.confirm(spec);
   await resource.prune([spec]);
   expect(seen()).toBe(original);
 
@@ -309,7 +313,8 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   expect(seen()).toMatch('[wrong]');
   expect(await resource.difference(spec)).toBeUndefined();
 
-  await change(resource, spec, { ...context, isRollingBack: true });
+  await resource.restore(spec, context);
+  await resource.start(spec, context);
   expect(seen()).toBe(original);
   expect(await resource.find('2.0')).toEqual(spec.content);
 });

@@ -5,6 +5,7 @@ import {
   type Preview,
   type Resource,
   type ResourceHealth,
+  type Restoration,
   type Rollouts,
   type Spec,
   type StepContext,
@@ -118,44 +119,47 @@ export class FileResource implements Resource {
     }
   }
 
-  async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
+  async activate(spec: Spec, step: StepContext): Promise<void> {
+    const files = this.#files;
+    await files.sweep();
+    if (!step.isResuming) await files.begin();
+    const writes = await this.#writes(spec, step);
+    await this.#refuseToLoseEdits(spec, writes, step);
+    await files.replace({ key: keyOf(spec), writes, reload: contentOf(spec).reload });
+  }
+
+  async restore(spec: Spec | undefined, step: StepContext): Promise<Restoration> {
     const files = this.#files;
     await files.sweep();
     const { applied, journal } = files.state;
     const key = spec && keyOf(spec);
-    if (step.isRollingBack) {
-      const hasChanged = Object.keys(journal?.backups ?? {}).length > 0;
-      const wouldChange = spec === undefined ? hasChanged : applied?.key !== key;
-      // Never roll back a trust file. Any member can make a rollout fail, and could use the
-      // rollback to restore keys that were being removed.
-      if (wouldChange && this.#isTrustFile)
-        throw new TserfError(
-          'DENIED',
-          'this file is never rolled back automatically (push the version that you want to restore)',
-        );
-      if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
-      // Prefer the backups, because a template may render differently by now.
-      if (spec === undefined || (journal && journal.previous?.key === key)) return files.undo();
-      if (applied?.key === key && journal?.isComplete !== false) return;
-    }
-    if (spec === undefined || key === undefined) return files.undo();
-    if (!step.isResuming) await files.begin();
-    const writes = await this.#writes(spec, step);
-    await this.#refuseToLoseEdits(spec, writes, step);
-    await files.replace({ key, writes, reload: contentOf(spec).reload });
+    const wouldChange = spec === undefined ? this.#changedPaths.length > 0 : applied?.key !== key;
+    // Never roll back a trust file. Any member can make a rollout fail, and could use the rollback
+    // to restore keys that were being removed.
+    if (wouldChange && this.#isTrustFile)
+      throw new TserfError(
+        'DENIED',
+        'this file is never rolled back automatically (push the version that you want to restore)',
+      );
+    if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
+    // Prefer the backups, because a template may render differently by now.
+    if (spec === undefined || (journal && journal.previous?.key === key)) await files.undo();
+    else if (wouldChange || journal?.isComplete === false) await this.activate(spec, step);
+    if (this.#changedPaths.length > 0) return;
+    await this.#service.findChecks();
+    return 'unchanged';
   }
 
   async start(spec: Spec | undefined, step: StepContext): Promise<void> {
     await this.#service.findChecks();
     const { journal } = this.#files.state;
-    const changed = Object.keys(journal?.backups ?? {});
-    // Nothing was restored, so there is nothing to reload.
-    if ((spec === undefined || step.isRollingBack) && changed.length === 0) return;
+    const changed = this.#changedPaths;
     const override = spec === undefined ? journal?.reload : contentOf(spec).reload;
     await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, step);
   }
 
-  describeUndo(): string {
+  describeUndo(spec: Spec | undefined): string | undefined {
+    if (spec !== undefined) return undefined;
     const backups = Object.values(this.#files.state.journal?.backups ?? {});
     const effects = [
       ...(backups.some((backup) => backup !== null) ? ['the previous contents were restored'] : []),
@@ -201,6 +205,11 @@ export class FileResource implements Resource {
     if (destination.type === 'files') return destination.paths;
     if (this.#host.states.problem(this.#name) !== undefined) return [];
     return Object.keys(this.#files.state.applied?.files ?? {});
+  }
+
+  /** The paths that the last change has touched. */
+  get #changedPaths(): readonly string[] {
+    return Object.keys(this.#files.state.journal?.backups ?? {});
   }
 
   #relative(path: string): string {

@@ -5,6 +5,7 @@ import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rol
 import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
+import type { AppContext } from './app/app.js';
 import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema } from './app/names.js';
@@ -74,7 +75,8 @@ export default defineRolloutPlugin({
   otherRoles: ['logs.*', 'run.*', 'delete-data.*'],
   async setup(context, rollouts) {
     const secrets = new Secrets(context, rollouts, await openRecipient(context));
-    let apps = await appsOf(context, secrets);
+    const preparations: AppContext['preparations'] = new Map();
+    let apps = await appsOf(context, secrets, preparations);
     const isUnsigned = () => context.options.unsigned;
     const logs = new Sessions(context, isUnsigned);
     const removals = new Sessions(context, isUnsigned);
@@ -125,7 +127,7 @@ export default defineRolloutPlugin({
         return releases.flatMap((release) => manifestOf(release) ?? []);
       },
       async reconfigure() {
-        apps = await appsOf(context, secrets);
+        apps = await appsOf(context, secrets, preparations);
         for (const [name, app] of apps) {
           // Unreadable secrets have a warning of their own.
           const overridden = await app.overridden().catch(() => undefined);
@@ -147,7 +149,9 @@ export default defineRolloutPlugin({
         // An app whose entry has been deleted is still running.
         const orphans = (await appsWithSettings(context.dir)).filter((name) => !apps.has(name));
         const entries = Object.fromEntries(orphans.map((name) => [name, {}]));
-        return stopApps(new Map([...apps, ...(await appsOf(context, secrets, entries))]));
+        return stopApps(
+          new Map([...apps, ...(await appsOf(context, secrets, preparations, entries))]),
+        );
       },
       async stop() {
         await Promise.all([logs.stop(), removals.stop(), consoles.stop()]);
@@ -162,6 +166,7 @@ const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
 async function appsOf(
   context: RolloutContext<z.output<typeof optionsSchema>>,
   secrets: Secrets,
+  preparations: AppContext['preparations'],
   entries = context.options.apps,
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
@@ -184,6 +189,7 @@ async function appsOf(
       identity,
       appsOnPort,
       site,
+      preparations,
       log: context.log,
       secrets: secrets.of(name),
     };

@@ -78,7 +78,6 @@ function spec(text: string, content: Partial<FileContent> = {}): Spec {
 }
 
 const step: EngineStep = { signal, sources: [], enter: () => undefined };
-const back: EngineStep = { ...step, isRollingBack: true };
 
 async function apply(resource: ManagedResource, desired: Spec): Promise<void> {
   await resource.prepare(desired, step);
@@ -109,8 +108,8 @@ test('a file that its service rejects is restored with its mode, and the service
 
   await expect(apply(resource, spec('bad', { mode: '600' }))).rejects.toThrow('failed');
   expect(await read()).toBe('bad');
-  await resource.activate(undefined, back);
-  await resource.start(undefined, back);
+  await resource.restore(undefined, step);
+  await resource.start(undefined, step);
 
   expect(await read()).toBe('old');
   expect(await fs.stat(join(root, path))).toMatchObject({ mode: 0o100640 });
@@ -125,7 +124,7 @@ test('reports that a full disk prevented the rollback, until the next push', asy
     if (to === join(root, path)) throw new Error('no space left on device');
     renameSync(from, to);
   });
-  await expect((await open()).activate(good, back)).rejects.toThrow('no space');
+  await expect((await open()).restore(good, step)).rejects.toThrow('no space');
   vi.mocked(fs.rename).mockReset();
 
   expect(await (await open()).difference?.(good)).toContain('did not complete');
@@ -138,8 +137,8 @@ test('a new file that its service rejects is removed, and the service is reloade
   const resource = await open({ reload: `echo $(cat {}). >> ${root}/reloads; ! grep broken {}` });
 
   await expect(apply(resource, spec('broken'))).rejects.toThrow('failed');
-  await resource.activate(undefined, back);
-  await resource.start(undefined, back);
+  await resource.restore(undefined, step);
+  await resource.start(undefined, step);
 
   expect(await read()).toBeUndefined();
   await apply(resource, spec('new'));
@@ -159,7 +158,7 @@ test('restores the original file after a crash during the first replacement', as
 
   await (await open()).activate(desired, { ...step, isResuming: true });
   expect(await read()).toBe('new');
-  await (await open()).activate(undefined, step);
+  await (await open()).restore(undefined, step);
 
   expect(await read()).toBe('old');
 });
@@ -170,8 +169,8 @@ test('a change that fails before the replacement leaves the file untouched', asy
   await resource.activate(spec('good'), step);
 
   await expect(resource.activate(spec('bad'), step)).rejects.toThrow('failed');
-  await resource.activate(spec('good'), back);
-  await resource.start(spec('good'), back);
+  await resource.restore(spec('good'), step);
+  await resource.start(spec('good'), step);
 
   expect(await read()).toBe('good');
   expect(await read('reloads')).toBeUndefined();
@@ -208,7 +207,7 @@ test('rolls back to the previous spec even after a template was rendered several
     await apply(resource, desired);
   }
 
-  await resource.activate(before, back);
+  await resource.restore(before, step);
 
   expect(await read()).toBe('old');
 });
@@ -224,7 +223,7 @@ test('re-renders a template when membership changes, but not to a result that wa
   members.push(testMember({ name: 'web-2' }));
   expect(await resource.isStale?.(desired)).toBe(true);
   await expect(apply(resource, desired)).rejects.toThrow('failed');
-  await resource.activate(desired, back);
+  await resource.restore(desired, step);
 
   expect(await read()).toBe('self web-1 ');
   expect(await (await open()).isStale?.(desired)).toBe(false);
@@ -290,7 +289,7 @@ test('the operators file is never rolled back, and an older spec cannot replace 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect((await open({}, { operators })).activate(undefined, back)).rejects.toMatchObject({
+  await expect((await open({}, { operators })).restore(undefined, step)).rejects.toMatchObject({
     code: 'DENIED',
   });
 
@@ -318,7 +317,7 @@ test('reconciliation never replaces a file that was changed by hand, whatever th
 
   await apply(resource, two);
   await write('by hand again');
-  await expect(resource.activate(one, { ...back, isReconciling: true })).rejects.toMatchObject({
+  await expect(resource.restore(one, { ...step, isReconciling: true })).rejects.toMatchObject({
     code: 'CONFLICT',
   });
   expect(await read()).toBe('by hand again');
@@ -350,7 +349,7 @@ test('a file that comes back looks new to caches', async () => {
   await fs.utimes(join(root, one.resource), 1, 1);
   await apply(resource, spec('two'));
 
-  await resource.activate(one, back);
+  await resource.restore(one, step);
 
   expect((await fs.stat(join(root, one.resource))).mtimeMs).toBeGreaterThan(1_000);
 });

@@ -88,9 +88,8 @@ export async function testNode(
       await resource.start(spec, step);
     },
     async undo(spec: Spec, previous?: Spec) {
-      const back = { ...step, isRollingBack: true };
-      await open(spec).activate(previous, back);
-      await open(spec).start(previous, back);
+      if ((await open(spec).restore(previous, step)) !== 'unchanged')
+        await open(spec).start(previous, step);
     },
     dryRun: async (spec: Spec) => (await accepting(spec)).preview?.(spec, step),
   };

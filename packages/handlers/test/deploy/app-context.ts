@@ -17,10 +17,13 @@ export function appContext(given: ContextOptions = {}): AppContext {
     appsOnPort: () => [],
     site: async () => undefined,
     log,
+    preparations: new Map(),
     secrets: {
       missing: async () => undefined,
       unrecorded: async () => given.unrecorded,
       recordNone: async () => {},
+      current: async () => ({ spec: { id: 'uncommitted', atMs: 1 }, values: secrets }),
+      committed: async () => undefined,
       values: async () => secrets,
       awaitCommit: async () => {},
       areDue: async () => true,

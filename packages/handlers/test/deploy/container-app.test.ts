@@ -96,6 +96,7 @@ test('while Docker is down, only an app that has never run has nothing to serve'
   await resource.prepare(spec, step);
   await resource.activate(spec, step);
   await resource.start(spec, step);
+  await resource.confirm(spec);
   await resource.prune([spec]);
   containers = undefined;
 

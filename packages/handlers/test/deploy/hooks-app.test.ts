@@ -98,12 +98,14 @@ test('runs its hooks in the release directory: `before` unless it is undoing a c
   const two = specFor('2');
 
   await deploy(resource, one);
+  await resource.confirm?.(one);
   await resource.prune([one]);
   await deploy(resource, two);
+  await resource.confirm?.(two);
   await resource.prune([two]);
   await deploy(resource, one);
   await deploy(resource, one);
-  await resource.activate(two, { ...context, isRollingBack: true });
+  await resource.restore(two, context);
   await resource.start(two, context);
 
   expect(readFileSync(log, 'utf8').trim().split('\n')).toEqual([
@@ -133,7 +135,7 @@ test.for([
   const resource = open({ ...options, before });
 
   await expect(deploy(resource, one)).rejects.toThrow("the hook 'before' failed");
-  await resource.activate(two, { ...context, isRollingBack: true });
+  await resource.restore(two, context);
   await resource.start(two, context);
 
   expect(runs()).toBe('2');
@@ -155,7 +157,7 @@ describe('without a spec, the app returns to its original state', () => {
     await deploy(resource, specFor('1'));
     expect(await resource.isEmpty?.()).toBe(false);
 
-    await resource.activate(undefined, context);
+    await resource.restore(undefined, context);
     await resource.start(undefined, context);
 
     expect(existsSync(join(appDir, 'current'))).toBe(false);
@@ -170,7 +172,7 @@ describe('without a spec, the app returns to its original state', () => {
     const resource = open({ after: `echo "$DEPLOY_VERSION $(basename "$(pwd -P)")" >> ${log}` });
 
     await deploy(resource, specFor('1'));
-    await resource.activate(undefined, context);
+    await resource.restore(undefined, context);
     await resource.start(undefined, context);
 
     expect(readlinkSync(join(appDir, 'current'))).toBe('../shop-0.9');
@@ -199,10 +201,11 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     await files.open(join(root, 'journal.json'), journalFormat),
     await files.open(join(root, 'marker.json'), markerFormat),
   );
-  const engine = new ResourceChanger('shop', host, journal);
+  const engine = new ResourceChanger({ name: 'shop', host, journal, mandateFor: () => 'granted' });
   const change = {
     ...context,
     resource,
+    rollout: undefined,
     awaitsRelease: false,
     mustOverlap: false,
     drain: new Drain(host, 'serving'),
@@ -228,6 +231,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
 async function deployHealthy(resource: ManagedResource, ...specs: Spec[]): Promise<void> {
   for (const spec of specs) {
     await deploy(resource, spec);
+    await resource.confirm?.(spec);
     await resource.prune([spec]);
   }
 }
@@ -240,7 +244,7 @@ test('rolls back even if the disk is full', async () => {
   const write = vi.spyOn(diskStorage, 'write').mockRejectedValue(new Error('the disk is full'));
   onTestFinished(() => write.mockRestore());
 
-  await resource.activate(one, { ...context, isRollingBack: true });
+  await resource.restore(one, context);
   await resource.start(one, context);
 
   expect(write).toHaveBeenCalled();
@@ -252,6 +256,7 @@ test('a release that still runs after a failed rollback does not become good', a
   const resource = open();
   await deploy(resource, specFor('2'));
 
+  await resource.confirm?.(specFor('1'));
   await resource.prune([specFor('1')]);
 
   expect(await resource.find('2')).toBeUndefined();
@@ -322,6 +327,7 @@ describe('keeps releases', () => {
     const specs = ['1', '2', '3', '4', '5'].map((version) => specFor(version));
     for (const spec of specs) {
       await deploy(resource, spec);
+      await resource.confirm?.(spec);
       await resource.prune([spec]);
     }
     expect(releases()).toEqual(['3', '4', '5']);
@@ -330,6 +336,7 @@ describe('keeps releases', () => {
 
     await deploy(resource, failed);
     await resource.activate(three, context);
+    await resource.confirm?.(three);
     await resource.prune([three]);
     await deploy(resource, specFor('7'));
     await resource.prune([three, specFor('7')]);
@@ -345,6 +352,7 @@ describe('keeps releases', () => {
 
     for (const version of ['1', '2', '3']) {
       await deploy(resource, specFor(version));
+      await resource.confirm?.(specFor(version));
       await resource.prune([specFor(version)]);
     }
 
@@ -361,9 +369,10 @@ test('a version identifies one set of files, unless the node rolled back from it
   const bad = specFor('2', 'bad');
   for (const spec of [good, bad]) {
     await deploy(resource, spec);
+    await resource.confirm?.(spec);
     await resource.prune([spec]);
   }
-  await resource.activate(good, { ...context, isRollingBack: true });
+  await resource.restore(good, context);
   await resource.prune([good, bad]);
 
   expect(await resource.refuses(specFor('1', 'changed'))).toBe(

@@ -15,7 +15,6 @@ const step: StepContext = {
   enter() {},
   fetchFiles: () => Promise.reject(new Error('an image has no files')),
 };
-const back = { ...step, isRollingBack: true };
 
 let dir: string;
 let secrets: Record<string, string>;
@@ -54,7 +53,7 @@ test('a failed restart returns to the instance with the old secrets, even if a s
   secrets['KEY'] = 'new';
   await overlap(await open(), '1');
 
-  for (const _ of [1, 2]) await (await open()).activate(specOf('1'), { ...back, toPort: 23_000 });
+  for (const _ of [1, 2]) await (await open()).overlap?.switchBack(23_000, step);
   await (await open()).overlap?.stopSpare(step.signal);
 
   expect(running).toEqual(new Map([[23_000, '1 old']]));
@@ -65,7 +64,7 @@ test('a change or a rollback without an overlap stays on the port that the balan
   const app = await open();
   await overlap(app, '2');
 
-  await app.activate(specOf('1'), back);
+  await app.restore(specOf('1'), step);
   expect(selected).toMatchObject({ version: '1', port: 23_500, isSecond: true });
   await replace(app, '3');
   expect(selected).toMatchObject({ version: '3', port: 23_500, isSecond: true });
@@ -104,7 +103,7 @@ async function replace(app: App, version: string): Promise<void> {
   await app.prepare(spec, step);
   await app.activate(spec, step);
   await app.start(spec, step);
-  await app.prune([spec]);
+  await app.confirm(spec);
 }
 
 async function overlap(app: App, version: string): Promise<void> {
@@ -113,7 +112,7 @@ async function overlap(app: App, version: string): Promise<void> {
   const { port } = { port: 0, ...(await app.overlap?.plan(spec)) };
   await app.overlap?.startSpare(spec, port, step);
   expect(app.port).not.toBe(port);
-  await app.activate(spec, { ...step, toPort: port });
+  await app.overlap?.switchTo(port, step);
 }
 
 function specOf(version: string): AcceptedSpec {
@@ -140,5 +139,8 @@ const runtime: Partial<Runtime> = {
   },
   start,
   startSpare: start,
+  async selectSpare(settings) {
+    selected = settings;
+  },
   stopSpare: async ({ port }) => void running.delete(port),
 };

@@ -53,6 +53,7 @@ function open(options: object = {}, secrets: Record<string, string> = {}) {
       expect(await resource.refuses(spec)).toBeUndefined();
       await resource.prepare(spec, step);
       await resource.activate(spec, step);
+      await resource.confirm?.(spec);
       await resource.prune([spec]);
     },
   };
@@ -98,7 +99,7 @@ test('a release that comes back looks new to caches, but shared files do not', a
     uploadedMs,
   ]);
 
-  await app.activate(second, { ...step, isRollingBack: true });
+  await app.restore(second, step);
   expect(modifiedMs('lib/a.js')).toBeGreaterThan(1.5e12);
 });
 
@@ -142,6 +143,7 @@ describe('shared directories', () => {
     for (const spec of specs) {
       await app.deploy(spec);
       fs.appendFileSync(join(dir, 'current/var/uploads/photo'), spec.version);
+      await app.confirm?.(spec);
       await app.prune([spec]);
       expect(await app.verify?.(spec, signal)).toBeUndefined();
     }

@@ -1,3 +1,4 @@
+import { leaseTtlMs, renewMs } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
@@ -12,6 +13,7 @@ import {
 import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { HaltedError, RestoredError } from './change-errors.js';
+import type { Mandate } from './change-machine.js';
 import { RequestedCheck } from './requested-check.js';
 
 /**
@@ -19,6 +21,12 @@ import { RequestedCheck } from './requested-check.js';
  * restarts.
  */
 const graceMs = 20_000;
+
+/**
+ * A coordinator asks about a running step twice a second. After this much silence, the node may be
+ * cut off, although its lease has yet to expire.
+ */
+const silenceMs = renewMs;
 
 const savedSchema = z.object({
   envelope: storedEnvelopeSchema,
@@ -50,6 +58,7 @@ export class Admission {
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
   #isFinished = false;
   #leasedMs: number;
+  #heardMs: number;
 
   static restore(host: RolloutHost, file: StateFile<SavedAdmission>): Admission | undefined {
     const saved = file.value;
@@ -67,11 +76,29 @@ export class Admission {
     this.#host = host;
     this.#file = file;
     this.#leasedMs = host.nowMs();
+    this.#heardMs = host.nowMs();
   }
 
   /** Once a rollout is finished, the node runs no more of its steps. */
   get isFinished(): boolean {
     return this.#isFinished;
+  }
+
+  get isLeased(): boolean {
+    const host = this.#host;
+    return host.leases.holderOf([resourceKey(host, this.spec.resource)])?.id === this.spec.id;
+  }
+
+  /** What the rollout allows a running step, unless it has been committed. */
+  get mandate(): Mandate {
+    const silentMs = this.#host.nowMs() - this.#heardMs;
+    if (this.#isFinished || silentMs > silenceMs + leaseTtlMs) return 'revoked';
+    return this.isLeased && silentMs <= silenceMs ? 'granted' : 'suspended';
+  }
+
+  /** Call this when the coordinator sends a step, or asks about one. */
+  noteContact(): void {
+    if (this.isLeased) this.#heardMs = this.#host.nowMs();
   }
 
   outcomeOf(step: StepName): StepOutcome | undefined {
@@ -100,8 +127,7 @@ export class Admission {
    */
   isAbandoned(): boolean {
     const host = this.#host;
-    const holder = host.leases.holderOf([resourceKey(host, this.spec.resource)]);
-    if (holder?.id === this.spec.id) this.#leasedMs = host.nowMs();
+    if (this.isLeased) this.#leasedMs = host.nowMs();
     return host.nowMs() - this.#leasedMs > graceMs;
   }
 

@@ -4,6 +4,7 @@ import { abortable, type Routing, type ServiceAvailability } from '@tserf/agent/
 import { orTimeout, pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { StepError } from '../resource/resource.js';
+import { passes } from './health-watch.js';
 
 const pollMs = 250;
 
@@ -51,11 +52,7 @@ export class Drain {
   /** A service that is flapping counts as down, but may be answering requests right now. */
   async #isDown({ health }: ManagedResource, { signal }: EngineStep): Promise<boolean> {
     if (this.#state !== 'down' || health === undefined) return false;
-    const passes = abortable(signal, () => health.check(signal)).then(
-      () => true,
-      () => false,
-    );
-    return !(await orTimeout(this.#host, recheckMs, passes));
+    return !(await orTimeout(this.#host, recheckMs, passes(health, signal)));
   }
 }
 
@@ -74,17 +71,22 @@ export async function awaitDrain(
   }
 }
 
+interface RoutingOptions {
+  /** Rejects if the service fails its own check, which is the better explanation. */
+  checkHealth(): Promise<void>;
+  /** Whether a balancer gets no time to change its mind. */
+  readonly isRejectionFinal: boolean;
+}
+
 /**
  * Waits for the load balancers' verdict on an undrained service, and rejects if one of them keeps
  * rejecting it. No verdict is not a failure.
- *
- * @param checkHealth Rejects if the service fails its own check, which is the better explanation.
  */
 export async function awaitRouting(
   host: RolloutHost,
   { service, health }: ManagedResource,
-  { enter, signal, toPort, isResuming }: EngineStep,
-  checkHealth: () => Promise<void>,
+  { enter, signal }: EngineStep,
+  { checkHealth, isRejectionFinal }: RoutingOptions,
 ): Promise<Routing['state']> {
   if (service === undefined) return 'unknown';
   const untilMs = host.nowMs() + Math.max(leastTimeoutMs, health?.timeoutMs ?? 0);
@@ -93,10 +95,7 @@ export async function awaitRouting(
     if (routing.state === 'unreachable') throw new StepError(routing.reason);
     if (routing.state !== 'rejected' && routing.state !== 'pending') return routing.state;
     if (routing.state === 'rejected') await checkHealth();
-    // The pools had nothing against the old port, and the old version is still running there.
-    // After a reboot, however, they may just not have seen the service come back.
-    if (routing.state === 'rejected' && toPort !== undefined && !isResuming)
-      throw new StepError(routing.reason);
+    if (routing.state === 'rejected' && isRejectionFinal) throw new StepError(routing.reason);
     if (host.nowMs() >= untilMs) {
       if (routing.state === 'pending') return routing.state;
       throw new StepError(routing.reason);

@@ -1,6 +1,7 @@
 import type { Impact } from '../protocol/impact.js';
 import type { HaltResult } from '../protocol/messages.js';
 import { StepError } from '../resource/resource.js';
+import { haltCause } from './change-machine.js';
 
 /** Thrown when a change failed and the previous version is healthy again. */
 export class RestoredError extends StepError {
@@ -12,19 +13,19 @@ export class HaltedError extends StepError {
   override readonly name = 'HaltedError';
   readonly result: HaltResult;
 
-  constructor(result: HaltResult, reason = 'the change was stopped') {
+  constructor(result: HaltResult, reason = haltCause.message) {
     super(reason);
     this.result = result;
   }
 }
 
-/** Thrown instead of starting a change that has to overlap, but cannot. It is not a failure. */
+/** Thrown instead of starting a change that the coordinator has to decide again. It is not a failure. */
 export class DeclinedError extends StepError {
   override readonly name = 'DeclinedError';
   readonly impact: Impact;
 
-  constructor(impact: Impact) {
-    super('the new version can no longer start beside the old one');
+  constructor(reason: string, impact: Impact) {
+    super(reason);
     this.impact = impact;
   }
 }

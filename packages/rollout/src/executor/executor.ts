@@ -11,16 +11,19 @@ import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, type Aftermath, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
+import type { ChangeContext } from './change-driver.js';
 import { DeclinedError, HaltedError } from './change-errors.js';
+import { type Change, hasTraffic, type Mandate } from './change-machine.js';
 import { failingCompanion } from './companions.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { type Attempt, ChangeJournal } from './journal.js';
+import { hasEnded, mandateOf } from './mandate.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { foreseeImpact, type WaitingStep } from './overlap.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
-import { type ChangeContext, ResourceChanger } from './resource-changer.js';
+import { ResourceChanger } from './resource-changer.js';
 import { stepOf, type Task, TaskRunner } from './task-runner.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
@@ -58,7 +61,12 @@ export class Executor {
     this.#host = parts.host;
     const { journals, markers, admissions, integrity } = parts.files;
     this.#journal = new ChangeJournal(name, journals.file(name), markers.file(name));
-    this.#changer = new ResourceChanger(name, parts.host, this.#journal);
+    this.#changer = new ResourceChanger({
+      name,
+      host: parts.host,
+      journal: this.#journal,
+      mandateFor: (change) => this.#mandateFor(change),
+    });
     this.#admission = Admission.restore(parts.host, admissions.file(name));
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
       this.condition.activity === 'idle' ? this.actual : undefined,
@@ -72,6 +80,7 @@ export class Executor {
       integrity: this.integrity,
       publish: () => parts.publish(),
       settle: (task, error) => this.#settle(task, error),
+      hasEnded: (rollout) => hasEnded(rollout, parts.open(rollout.resource)),
       prune: () => this.#prune(),
     });
   }
@@ -98,21 +107,20 @@ export class Executor {
   }
 
   #resume(): void {
-    const { pending } = this.#journal;
+    const { pending, attempt } = this.#journal;
     if (pending === undefined) return;
-    const { attempt } = pending;
     const spec = [...this.specs, this.#admission?.spec, this.desired].find(
       (each) => each?.id === attempt?.specId,
     );
     void this.#tasks.run({ spec, attempt }, async (change) => {
-      await this.#changer.resume(change);
+      await this.#changer.resume(pending, change);
       if (spec !== undefined && attempt?.step !== 'undo')
         await this.#parts.verifier.record(spec, 'succeeded');
     });
-    if (pending.ports === undefined) this.condition.activity = 'switching';
+    if (pending.mode === 'in-place') this.condition.activity = 'switching';
   }
 
-  /** Stops a spare instance that a change has left running, unless the executor is busy. */
+  /** See `TaskRunner.tidyUp`. */
   tidyUp(): void {
     this.#tasks.tidyUp();
   }
@@ -160,6 +168,20 @@ export class Executor {
     return this.#tasks.current?.attempt?.step === 'migrate';
   }
 
+  /** Whether visitors would get a release whose rollout has neither committed it nor holds the lease. */
+  get isUnleased(): boolean {
+    const { pending, confirmation } = this.#journal;
+    if (pending?.course.reason === 'abandonment') return pending.phase === 'verify';
+    if (pending !== undefined)
+      return (
+        (pending.mode === 'in-place' || hasTraffic(pending)) &&
+        this.#mandateFor(pending) !== 'granted'
+      );
+    if (confirmation?.due !== 'after-rollout' || !this.#hasRelease) return false;
+    const executor = this.#parts.open(confirmation.rollout.resource);
+    return !hasEnded(confirmation.rollout, executor) && !executor.admission?.isLeased;
+  }
+
   /** What the running task is doing. */
   get phase(): string | undefined {
     return this.#tasks.current && (this.#tasks.current.phase ?? 'changing');
@@ -203,10 +225,7 @@ export class Executor {
     await this.#admission.save();
   }
 
-  /**
-   * Marks the admitted rollout as finished on this node. A change that is already in progress still
-   * runs to completion.
-   */
+  /** Marks the admitted rollout as finished on this node. */
   async finishRollout(): Promise<void> {
     if (this.#tasks.current?.attempt?.step !== undefined) this.#abortPreparation();
     await this.#admission?.finish();
@@ -237,6 +256,7 @@ export class Executor {
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
   startStep(spec: Spec, message: MessageInput<'step'>): 'started' | 'busy' {
     const { step, sources, failure, mustOverlap } = message;
+    this.#admission?.noteContact();
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
     const owner = isPreparing ? undefined : this.#restartedOwner(spec);
@@ -244,7 +264,9 @@ export class Executor {
     if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
     this.#admission?.declined.delete(step);
-    void this.#tasks.run({ spec, attempt, isPreparing, sources, mustOverlap }, (change) => {
+    const isGoingBack = step === 'undo' || step === 'revert';
+    const options = { spec, attempt, isPreparing, isGoingBack, sources, mustOverlap };
+    void this.#tasks.run(options, (change) => {
       if (owner === undefined) return this.#perform(step, spec, change, failure);
       // A change that resumes after a crash must not count as the whole step, because the owner
       // has not been restarted by then.
@@ -263,13 +285,14 @@ export class Executor {
   }
 
   async poll(rollout: string, step: StepName): Promise<MessageReply<'poll'>> {
+    if (this.#admission?.spec.id === rollout) this.#admission.noteContact();
     const running = this.#taskOf(rollout, step);
     if (running !== undefined) await orTimeout(this.#host, pollWaitMs, running.finished);
     const task = this.#taskOf(rollout, step);
     if (task !== undefined) {
-      const { watching, spare } = this.#affectedBy(task.spec).#changer;
+      const { isSteady, spare } = this.#affectedBy(task.spec).#changer;
       const phase = spare.phase ?? task.phase;
-      return { status: 'running', phase, isWatched: watching === 'steady' };
+      return { status: 'running', phase, isWatched: isSteady };
     }
     const admission = this.#admission?.spec.id === rollout ? this.#admission : undefined;
     return (
@@ -313,7 +336,9 @@ export class Executor {
 
   /** Undoes an installed version that was never committed. The executor must be idle. */
   discard(): Promise<boolean> {
-    return this.#tasks.run({}, (change) => this.#changer.discard(change));
+    const { before } = this.#journal;
+    const committed = before?.envelope.commit === undefined ? undefined : before;
+    return this.#tasks.run({}, (change) => this.#changer.undo(committed, change));
   }
 
   /**
@@ -348,22 +373,25 @@ export class Executor {
   }
 
   /** Lets a step of an auxiliary resource restart the installed version, if any. */
-  #asOwner({ enter, signal, mustOverlap }: ChangeContext, failure: string | undefined): Owner {
-    const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
+  #asOwner(context: ChangeContext, failure: string | undefined): Owner {
+    const { enter, signal, mustOverlap, rollout } = context;
+    const restart = async ({ isGoingBack }: { readonly isGoingBack: boolean }) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#tasks.last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
-      await this.#tasks.runOrThrow((change) =>
-        work(installed, { ...change, enter, signal, mustOverlap, isReconciling: false }),
-      );
+      const work = async (own: ChangeContext) => {
+        const change = { ...own, enter, signal, mustOverlap, rollout, isReconciling: false };
+        if (isGoingBack && this.#journal.awaits(rollout))
+          return this.#changer.undo(installed, change);
+        await throwIfRefused(change.resource, installed);
+        await this.#changer.apply(installed, change);
+      };
+      await this.#tasks.runOrThrow(work, { isGoingBack });
     };
     return {
-      restart: () =>
-        run(async (installed, change) => {
-          await throwIfRefused(change.resource, installed);
-          await this.#changer.apply(installed, change);
-        }),
+      restart: () => restart({ isGoingBack: false }),
+      restore: () => restart({ isGoingBack: true }),
       failure: () => lateFailure(this.#host, this.name, failure),
     };
   }
@@ -402,11 +430,11 @@ export class Executor {
       case 'revert': {
         const error = await lateFailure(this.#host, this.name, failure);
         if (!isSame(this.actual, version)) throw error;
-        return this.#changer.revert(error, change, { keepsVersion: !isFromSpec });
+        return this.#changer.revert(error, isFromSpec ? 'update' : 'restart', change);
       }
       case 'undo':
         if (!isFromSpec) return;
-        await this.#changer.undo(change);
+        await this.#changer.undo(this.#journal.before, change);
         return verifier.record(spec, 'failed', 'undone, because the rollout did not succeed');
     }
   }
@@ -430,7 +458,9 @@ export class Executor {
       log.error(`${this.name}: ${error.message}`);
       for (const line of output) log.error(`${this.name}: | ${line}`);
       const now = { desiredId: this.desired?.id, nowMs: this.#host.nowMs() };
-      if (attempt !== undefined) this.backoff.record(attempt, error, now);
+      // A halt says nothing about the version, which may have been committed without this node.
+      if (attempt !== undefined && !(error instanceof HaltedError))
+        this.backoff.record(attempt, error, now);
       if (spec !== undefined) await this.#parts.verifier.record(spec, 'failed', error.message);
     }
     if (step === undefined || admission === undefined) return;
@@ -452,6 +482,19 @@ export class Executor {
       resource && affected.#changer.spare.leftover(resource).catch(doubtOf),
     ]);
     return { impact, leftover };
+  }
+
+  #mandateFor(change: Change): Mandate {
+    const { course } = change;
+    if (course.reason !== 'rollout' || !this.#hasRelease) return 'granted';
+    return mandateOf(course.rollout, change, this.#parts.open(course.rollout.resource));
+  }
+
+  /** False for files, and before the first release. Such changes are completed without the lease. */
+  get #hasRelease(): boolean {
+    const isAuxiliary = ownerOf(this.#host.kind, this.name) !== undefined;
+    const isRelease = !isAuxiliary && this.#host.resource(this.name)?.isEmpty !== undefined;
+    return isRelease && this.actual?.content !== undefined;
   }
 
   #attempt({ id }: Spec, step?: StepName): Attempt {

@@ -99,6 +99,11 @@ export class Executors {
     return lags;
   }
 
+  /** See `TaskRunner.tidyUp`. */
+  tidyUp(): void {
+    for (const executor of this.all) executor.tidyUp();
+  }
+
   find(resource: string): Executor | undefined {
     return this.#byName.get(resource);
   }
@@ -195,7 +200,8 @@ export class Executors {
     const { name, actual, desired, condition } = executor;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
-    if ((missed ?? lagOf(executor, this.#store.of(name))) === undefined) return undefined;
+    const lag = lagOf(executor, this.#store.of(name));
+    if (missed === undefined && (lag === undefined || lag === 'unleased')) return undefined;
     if (this.#host.resource(name) === undefined) return undefined;
     if (missed !== undefined) return `${name}: ${this.#expiredText(missed)}`;
     const reason = await this.#problemOf(executor, false);

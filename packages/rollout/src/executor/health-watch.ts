@@ -3,38 +3,52 @@ import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep } from '../host/managed-resource.js';
 import { type ResourceHealth, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import type { Course } from './change-machine.js';
 import { CompanionError } from './companions.js';
 
 /** Interval between the checks of a healthy service. Two consecutive failed ones fail the change. */
-const checkMs = 1_000;
+export const checkMs = 1_000;
 
 /** A starting service is checked after a tenth of the time that it has taken, within these limits. */
 const startingCheckMs = { least: 100, most: 500 };
 
-/** Gets the result of each check, and the time at which the check began. */
-type Observer = (problem: StepError | undefined, atMs: number) => void;
+/** How long visitors wait for a starting instance while another one could serve them. */
+const patienceMs = 5_000;
+
+interface WatchOptions {
+  readonly direction: Course['direction'];
+  /** When the service got its traffic. Default: now. */
+  readonly servingSinceMs?: number | undefined;
+  /** Gets the result of each check, and the time at which the check began. */
+  observe?(problem: StepError | undefined, atMs: number): void;
+}
+
+interface StartOptions {
+  /** Whether the service has visitors, and only its companions are starting. */
+  readonly isServing?: boolean;
+  /** The check of an instance that could take the visitors instead. */
+  readonly alternative?: ResourceHealth | undefined;
+}
 
 /** Checks a service during a change. Its waits reject with the reason and the service's output. */
 export class HealthWatch {
   readonly #host: RolloutHost;
   readonly #health: ResourceHealth;
   readonly #step: EngineStep;
-  readonly #observe: Observer | undefined;
+  readonly #options: WatchOptions;
+  readonly #servingSinceMs: number;
 
-  constructor(host: RolloutHost, health: ResourceHealth, step: EngineStep, observe?: Observer) {
+  constructor(host: RolloutHost, health: ResourceHealth, step: EngineStep, options: WatchOptions) {
     this.#host = host;
     this.#health = health;
     this.#step = step;
-    this.#observe = observe;
+    this.#options = options;
+    this.#servingSinceMs = options.servingSinceMs ?? host.nowMs();
   }
 
-  /**
-   * Waits for the first passing check.
-   *
-   * @param options With `isServing`, the service has visitors, and only its companions are starting.
-   */
-  async untilHealthy({ isServing = false } = {}): Promise<void> {
-    const { timeoutMs } = this.#health;
+  /** Waits for the first passing check. */
+  async untilHealthy({ isServing, alternative }: StartOptions = {}): Promise<void> {
+    let { timeoutMs } = this.#health;
     const beganMs = this.#host.nowMs();
     let lastServedMs = beganMs;
     let askedMs = beganMs;
@@ -45,12 +59,14 @@ export class HealthWatch {
       if (problem instanceof CompanionError) lastServedMs = nowMs;
       failures = problem instanceof CompanionError ? 0 : failures + 1;
       if (isServing && failures > 1 && nowMs - lastServedMs >= checkMs)
-        throw await this.#failure(becameUnhealthy(lastServedMs - beganMs), problem);
+        throw await this.#failure(becameUnhealthy(lastServedMs - this.#servingSinceMs), problem);
       if (passedMs >= timeoutMs)
         throw await this.#failure(`not healthy after ${timeoutMs / 1_000} s`, problem);
       if (nowMs - askedMs >= checkMs) {
         askedMs = nowMs;
         if (await this.#keepsExiting()) throw await this.#failure('keeps exiting', problem);
+        if (await passes(alternative, this.#step.signal))
+          timeoutMs = Math.min(timeoutMs, 1_000 * Math.round(passedMs / 1_000) + patienceMs);
       }
       this.#step.enter(`not healthy yet: ${problem.message}`);
       const { least, most } = startingCheckMs;
@@ -67,14 +83,13 @@ export class HealthWatch {
     forMs: number,
     onCheck?: (passedMs: number | undefined) => void,
   ): Promise<void> {
-    const beganMs = this.#host.nowMs();
-    let sinceMs = beganMs;
+    let sinceMs = this.#host.nowMs();
     let wasHealthy = true;
     for (;;) {
       const problem = await this.#check();
       if ((problem === undefined) !== wasHealthy) sinceMs = this.#host.nowMs();
       if (problem !== undefined && !wasHealthy)
-        throw await this.#failure(becameUnhealthy(sinceMs - beganMs), problem);
+        throw await this.#failure(becameUnhealthy(sinceMs - this.#servingSinceMs), problem);
       wasHealthy = problem === undefined;
       const passedMs = this.#host.nowMs() - sinceMs;
       if (wasHealthy && passedMs >= forMs) return;
@@ -93,14 +108,14 @@ export class HealthWatch {
       stepError,
     );
     signal.throwIfAborted();
-    this.#observe?.(problem, atMs);
+    this.#options.observe?.(problem, atMs);
     return problem;
   }
 
   /** A rollback has nothing further to go back to, so it always gets its full time. */
   async #keepsExiting(): Promise<boolean> {
-    const { isRollingBack, signal } = this.#step;
-    if (isRollingBack) return false;
+    const { signal } = this.#step;
+    if (this.#options.direction === 'back') return false;
     return (await this.#health.keepsExiting?.(signal).catch(() => false)) ?? false;
   }
 
@@ -113,6 +128,18 @@ export class HealthWatch {
   #pause(ms: number): Promise<void> {
     return pauseStep(this.#host, ms, this.#step.signal);
   }
+}
+
+/** Runs a check once. False if there is none. */
+export async function passes(
+  health: ResourceHealth | undefined,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (health === undefined) return false;
+  return abortable(signal, () => health.check(signal)).then(
+    () => true,
+    () => false,
+  );
 }
 
 function becameUnhealthy(afterMs: number): string {

@@ -3,6 +3,14 @@
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import { stepNames } from '../protocol/messages.js';
 import { isSame, readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
+import {
+  type Change,
+  type Confirmation,
+  inPlacePhases,
+  overlapPhases,
+  type RolloutRef,
+  recoveryReasons,
+} from './change-machine.js';
 
 /** Identifies the spec and step that a change belongs to. */
 const attemptSchema = z.object({
@@ -15,37 +23,53 @@ const attemptSchema = z.object({
 
 export type Attempt = Readonly<z.output<typeof attemptSchema>>;
 
-/** A change in progress, persisted so that it can resume after a crash. */
-const pendingChangeSchema = z.object({
-  phase: z.enum(['spare', 'activate', 'start', 'check']),
-  /** Set if the old and the new version overlap. Only such a change has the phase `spare`. */
-  ports: z.object({ from: z.int(), to: z.int() }).optional(),
-  /** The number of times that this phase has started. */
-  times: z.int(),
-  isRollingBack: z.boolean(),
-  /**
-   * Whether the change being rolled back was to the version that was already installed, as in a
-   * restart.
-   */
-  keepsVersion: z.boolean().optional(),
-  /** Whether the change being rolled back was halted, and has not failed. */
-  isHalted: z.boolean().optional(),
-  attempt: attemptSchema.optional(),
-  /** The failure that triggered an automatic rollback. */
-  failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
+const rolloutSchema = z.object({ resource: z.string(), id: z.string() });
+
+const courseSchema = z.discriminatedUnion('reason', [
+  z.object({
+    direction: z.literal('forward'),
+    reason: z.literal('rollout'),
+    rollout: rolloutSchema,
+  }),
+  z.object({ direction: z.literal('forward'), reason: z.literal('catch-up') }),
+  z.object({ direction: z.literal('back'), reason: z.literal('undo') }),
+  z.object({
+    direction: z.literal('back'),
+    reason: z.enum(recoveryReasons),
+    cause: z.object({ message: z.string(), output: z.string() }),
+    from: z.enum(['update', 'restart']),
+  }),
+]);
+
+const anyChangeSchema = z.object({
+  course: courseSchema,
+  spec: storedEnvelopeSchema.optional(),
+  attempts: z.int(),
 });
 
-export interface PendingChange extends Readonly<z.output<typeof pendingChangeSchema>> {
-  /** Undefined when reverting to the state before the first spec. */
-  readonly spec: Spec | undefined;
-}
+/** See `Change`. */
+const changeSchema = z.discriminatedUnion('mode', [
+  anyChangeSchema.extend({ mode: z.literal('in-place'), phase: z.enum(inPlacePhases) }),
+  anyChangeSchema.extend({
+    mode: z.literal('overlap'),
+    phase: z.enum(overlapPhases),
+    ports: z.object({ from: z.int(), to: z.int() }),
+  }),
+]);
+
+const confirmationSchema = z.discriminatedUnion('due', [
+  z.object({ due: z.literal('now') }),
+  z.object({ due: z.literal('after-rollout'), rollout: rolloutSchema }),
+]);
 
 const journalSchema = z.object({
   resource: z.string(),
   actual: storedEnvelopeSchema.optional(),
   before: storedEnvelopeSchema.optional(),
   startFailure: z.string().optional(),
-  pending: pendingChangeSchema.extend({ spec: storedEnvelopeSchema.optional() }).optional(),
+  confirmation: confirmationSchema.optional(),
+  pending: changeSchema.optional(),
+  attempt: attemptSchema.optional(),
 });
 
 export type SavedJournal = z.output<typeof journalSchema> | undefined;
@@ -78,7 +102,11 @@ export class ChangeJournal {
   before: Spec | undefined;
   /** Why a rollback could not activate or start `actual`. Something else may still be running. */
   startFailure: string | undefined;
-  pending: PendingChange | undefined;
+  /** Undefined once `actual` has been confirmed. */
+  confirmation: Confirmation | undefined;
+  pending: Change | undefined;
+  /** What `pending` belongs to. */
+  attempt: Attempt | undefined;
   /** Whether the journal missed a rollback before the agent restarted, so `actual` may be wrong. */
   isOutdated: boolean;
   readonly #resource: string;
@@ -90,6 +118,9 @@ export class ChangeJournal {
     this.actual = readSpec(saved?.actual);
     this.before = readSpec(saved?.before);
     this.startFailure = saved?.startFailure;
+    // A missed rollback may have undone the change.
+    this.confirmation = marker.value && saved?.confirmation;
+    this.attempt = saved?.attempt;
     this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
     this.isOutdated = saved !== undefined && marker.value === undefined;
     // With no change in progress, the missed rollback was the undo of an uncommitted version.
@@ -112,6 +143,13 @@ export class ChangeJournal {
     return specs.filter((spec) => spec?.content !== undefined) as Spec[];
   }
 
+  /** Whether the last change belongs to this rollout, and has not been confirmed. */
+  awaits(rollout: RolloutRef | undefined): boolean {
+    return (
+      this.confirmation?.due === 'after-rollout' && this.confirmation.rollout.id === rollout?.id
+    );
+  }
+
   /** Rejects if the journal cannot be written. */
   assertWritable(): Promise<void> {
     return this.#file.write(this.#saved);
@@ -121,9 +159,10 @@ export class ChangeJournal {
    * Records the next phase of a change. If that fails for a new version, rejects, because the
    * version could not be rolled back after a crash. Other write failures are only logged.
    */
-  async enter(pending: PendingChange): Promise<void> {
+  async enter(pending: Change, attempt: Attempt | undefined): Promise<void> {
     this.pending = pending;
-    if (pending.isRollingBack) {
+    this.attempt = attempt;
+    if (pending.course.direction === 'back') {
       const failure = await this.#file.save(this.#saved);
       await this.#mark(failure === undefined);
     } else {
@@ -133,15 +172,32 @@ export class ChangeJournal {
   }
 
   /** Records that a change has ended with this version installed, and whether it was started. */
-  async confirm(spec: Spec | undefined, startFailure?: string): Promise<void> {
+  async end(
+    spec: Spec | undefined,
+    { startFailure, confirmation }: Partial<Pick<ChangeJournal, 'startFailure' | 'confirmation'>>,
+  ): Promise<void> {
     if (!isSame(this.actual, spec)) {
       this.before = this.actual;
       this.actual = spec;
     }
     this.startFailure = spec?.content && startFailure;
+    this.confirmation = confirmation;
     this.pending = undefined;
     this.isOutdated = false;
     await this.#save();
+  }
+
+  /** Records that a change has ended before it had any effect. */
+  async drop(): Promise<void> {
+    if (this.pending === undefined) return;
+    this.pending = undefined;
+    await this.#file.save(this.#saved);
+  }
+
+  async markConfirmed(): Promise<void> {
+    if (this.confirmation === undefined) return;
+    this.confirmation = undefined;
+    await this.#file.save(this.#saved);
   }
 
   /** Records that the installed version has been committed, by this spec. */
@@ -154,6 +210,7 @@ export class ChangeJournal {
     this.actual = undefined;
     this.before = undefined;
     this.startFailure = undefined;
+    this.confirmation = undefined;
     await this.#save();
   }
 
@@ -173,6 +230,8 @@ export class ChangeJournal {
       actual: this.actual?.envelope,
       before: this.before?.envelope,
       startFailure: this.startFailure,
+      confirmation: this.confirmation,
+      attempt: this.pending && this.attempt,
       pending: this.pending && { ...this.pending, spec: this.pending.spec?.envelope },
     };
   }

@@ -10,8 +10,9 @@ import type { Executor } from './executor.js';
  * - `reassigned`: its version is still committed for other selectors, as after a change of tags.
  * - `diverged`: it has a version that was never committed, or is due for a restart or a repair. This
  *   can happen to most nodes at once, as after an interrupted rollout.
+ * - `unleased`: it has the release of a rollout that may or may not still be running.
  */
-const lags = ['missed', 'reassigned', 'diverged'] as const;
+const lags = ['missed', 'reassigned', 'diverged', 'unleased'] as const;
 
 export type Lag = (typeof lags)[number];
 
@@ -29,11 +30,12 @@ export function worstLag(one: Lag, other = one): Lag {
 export function lagOf(executor: Executor, committed: readonly Spec[]): Lag | undefined {
   const { actual, desired, admission, condition } = executor;
   if (desired?.content === undefined || executor.stateProblem !== undefined) return undefined;
-  if (executor.has(desired)) return condition.isStale ? 'diverged' : undefined;
+  const doubt = executor.isUnleased ? 'unleased' : undefined;
+  if (executor.has(desired)) return condition.isStale ? 'diverged' : doubt;
   if (actual === undefined || condition.startProblem !== undefined) return 'missed';
   if (isSame(actual, desired)) return 'diverged';
   const isRollingOut = admission?.isFinished === false && compare(admission.spec, desired) > 0;
-  if (isRollingOut && executor.has(admission.spec)) return undefined;
+  if (isRollingOut && executor.has(admission.spec)) return doubt;
   if (committed.some(({ id }) => id === actual.id))
     return executor.failure === undefined ? 'reassigned' : 'missed';
   return compare(actual, desired) > 0 ? 'diverged' : 'missed';

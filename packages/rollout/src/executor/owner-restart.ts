@@ -9,6 +9,8 @@ import { DeclinedError, RestoredError } from './change-errors.js';
 export interface Owner {
   /** If the restart fails, the owner returns to its previous settings before this rejects. */
   restart(): Promise<void>;
+  /** Returns to the settings from before the restart. */
+  restore(): Promise<void>;
   /** Describes how the owner has failed after its restart. */
   failure(): Promise<StepError>;
 }
@@ -32,7 +34,7 @@ export async function performWithOwner(
     throw await restartAfter(failure, owner);
   }
   await perform(step);
-  if (step === 'undo') return owner.restart();
+  if (step === 'undo') return restoreOrRedo(perform, owner, signal);
   try {
     await owner.restart();
   } catch (error) {
@@ -43,10 +45,28 @@ export async function performWithOwner(
   }
 }
 
+/** An owner that no longer works without the change, as with a revoked password, gets it again. */
+async function restoreOrRedo(
+  perform: (step: StepName) => Promise<void>,
+  owner: Owner,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    await owner.restore();
+  } catch (error) {
+    signal.throwIfAborted();
+    if (error instanceof DeclinedError || error instanceof RestoredError) throw error;
+    await perform('apply');
+    await owner.restart();
+    const { message, output } = stepError(error);
+    throw new RestoredError(`${message}; it runs with the change again`, output);
+  }
+}
+
 /** Restarts an owner that has become unhealthy, and returns the error to report. */
 async function restartAfter({ message, output }: StepError, owner: Owner): Promise<StepError> {
   try {
-    await owner.restart();
+    await owner.restore();
     return new RestoredError(`${message} (restarted without the change)`, output);
   } catch (error) {
     if (error instanceof DeclinedError) return error;

@@ -146,6 +146,7 @@ export class Target {
   async commit({ envelope, entry }: MessageInput<'commit'>): Promise<Acknowledgment> {
     const { store, history } = this.#parts;
     const [reply = unknownRollout] = await store.learn([envelope]);
+    this.#parts.executors.tidyUp();
     const isStored = store.all.some(({ id }) => id === entry?.id && id === specIdOf(envelope.spec));
     const isPlausible = isInEffect(entry?.result) || entry?.result === 'unknown';
     if (isStored && entry !== undefined && isPlausible) await history.add(entry);
@@ -171,6 +172,7 @@ export class Target {
     const rejection = authorize({ type: 'abort', proof: message.proof }, { spec });
     if (rejection !== undefined) return rejection;
     await executor.finishRollout();
+    this.#parts.executors.tidyUp();
     if (message.entry.id === spec.id) await this.#parts.history.add(message.entry);
     return { status: 'ok' };
   }

@@ -5,11 +5,13 @@ import { isSame, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Drain } from './balancer-waits.js';
+import type { ChangeContext } from './change-driver.js';
+import type { RolloutRef } from './change-machine.js';
 import type { Condition } from './condition.js';
 import type { Integrity } from './integrity.js';
 import type { Attempt, ChangeJournal } from './journal.js';
 import type { WaitingStep } from './overlap.js';
-import type { ChangeContext, ResourceChanger } from './resource-changer.js';
+import type { ResourceChanger } from './resource-changer.js';
 
 interface TaskOptions {
   readonly spec?: Spec | undefined;
@@ -19,6 +21,8 @@ interface TaskOptions {
    * be aborted.
    */
   readonly isPreparing?: boolean;
+  /** Whether the task undoes the last change. */
+  readonly isGoingBack?: boolean;
   readonly sources?: readonly string[];
   readonly mustOverlap?: boolean | undefined;
 }
@@ -43,6 +47,7 @@ interface RunnerParts {
   publish(): Promise<void>;
   /** Records the outcome of a task, which is still the current one. */
   settle(task: Task, error: StepError | undefined): Promise<void>;
+  hasEnded(rollout: RolloutRef): boolean;
   /** Deletes old versions after a task has succeeded. Never rejects. */
   prune(): Promise<void>;
 }
@@ -82,16 +87,19 @@ export class TaskRunner {
     // Make the next task wait for the cleanup too, because operations on a resource must not
     // overlap.
     this.#last = finished.then(async (isDone) => {
-      if (isDone) await this.#parts.prune();
+      if ((await this.#confirmIfDue()) || isDone) await this.#parts.prune();
       await this.#stopSpare();
     });
     return finished;
   }
 
   /** Runs a task that belongs to no rollout, and rejects with its error. */
-  async runOrThrow(work: (change: ChangeContext) => Promise<void>): Promise<void> {
+  async runOrThrow(
+    work: (change: ChangeContext) => Promise<void>,
+    options: TaskOptions = {},
+  ): Promise<void> {
     let failure: unknown = new StepError('the plugin was stopped');
-    const isDone = await this.run({}, (change) =>
+    const isDone = await this.run(options, (change) =>
       work(change).catch((error) => {
         failure = error;
         throw error;
@@ -100,11 +108,12 @@ export class TaskRunner {
     if (!isDone) throw failure;
   }
 
-  /** Stops a spare instance that a change has left running, unless a task is running. */
+  /** Confirms the last change and stops its spare instance when due, unless a task is running. */
   tidyUp(): void {
     if (this.#current !== undefined || this.#isTidying) return;
     this.#isTidying = true;
     this.#last = this.#last.then(async () => {
+      if (await this.#confirmIfDue()) await this.#parts.prune();
       await this.#stopSpare();
       this.#isTidying = false;
     });
@@ -153,6 +162,7 @@ export class TaskRunner {
       resource,
       awaitsRelease: task.awaitsRelease,
       attempt: task.attempt,
+      rollout: task.attempt?.step && { resource: this.#name, id: task.attempt.specId },
       mustOverlap: task.mustOverlap ?? false,
       drain: task.drain,
       ...stepOf(task),
@@ -167,11 +177,23 @@ export class TaskRunner {
     };
   }
 
+  /** Resolves to whether it has confirmed the last change. */
+  async #confirmIfDue(): Promise<boolean> {
+    const { host, journal, changer, hasEnded } = this.#parts;
+    const { confirmation, pending, problem } = journal;
+    if (confirmation === undefined || host.signal.aborted) return false;
+    if ((pending ?? problem) !== undefined || this.#current?.isGoingBack) return false;
+    if (confirmation.due === 'after-rollout' && !hasEnded(confirmation.rollout)) return false;
+    const resource = host.resource(this.#name);
+    return resource !== undefined && changer.confirm(resource);
+  }
+
   async #stopSpare(): Promise<void> {
     const { host, journal, changer } = this.#parts;
     const { pending, problem } = journal;
     if (host.signal.aborted || (pending ?? problem) !== undefined) return;
-    await changer.spare.stopIfUnused(host.resource(this.#name));
+    const isGoingBack = () => this.#current?.isGoingBack ?? false;
+    await changer.spare.stopIfUnused(host.resource(this.#name), isGoingBack);
   }
 }
 

@@ -135,7 +135,7 @@ export interface RolloutHost {
   /** Sets disk space aside for the way back. Resolves to the problem if the disk is full. */
   reserveSpace(): Promise<string | undefined>;
   /** Repeats idempotent work with some of that space if it fails on a full disk. */
-  withReservedSpace(work: () => Promise<void>): Promise<void>;
+  withReservedSpace<Result>(work: () => Promise<Result>): Promise<Result>;
   restartMarkers(resource: string): RestartMarkers;
   /** These take paths relative to the engine's own directory. */
   readonly stateFile: HandlerContext['stateFile'];

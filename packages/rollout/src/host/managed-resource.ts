@@ -1,6 +1,12 @@
 import type { SettingDigests } from '@tserf/agent/experimental';
 import type { Spec } from '../protocol/spec.js';
-import type { Overlap, Preview, ResourceHealth, StepContext } from '../resource/resource.js';
+import type {
+  Overlap,
+  Preview,
+  ResourceHealth,
+  Restoration,
+  StepContext,
+} from '../resource/resource.js';
 
 /** The context that the engine passes to a step. */
 export type EngineStep = Omit<StepContext, 'fetchFiles'>;
@@ -20,8 +26,10 @@ export interface ManagedResource {
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
   hasMigration?(content: NonNullable<Spec['content']>): boolean;
-  activate(spec: Spec | undefined, step: EngineStep): Promise<void>;
+  activate(spec: Spec, step: EngineStep): Promise<void>;
+  restore(spec: Spec | undefined, step: EngineStep): Promise<Restoration>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
+  confirm?(spec: Spec): Promise<void>;
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;
   readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
@@ -34,7 +42,7 @@ export interface ManagedResource {
   isEmpty?(): Promise<boolean>;
   difference?(spec: Spec): Promise<string | undefined>;
   verify?(spec: Spec, signal: AbortSignal): Promise<string | undefined>;
-  describeUndo?(): Promise<string | undefined>;
+  describeUndo?(spec: Spec | undefined): Promise<string | undefined>;
   warning?(): Promise<string | undefined>;
   preview?(spec: Spec, step: EngineStep): Promise<Preview | undefined>;
   isStale?(spec: Spec): Promise<boolean>;

@@ -47,6 +47,11 @@ export function manageResource(
       plan: (spec) => overlap.plan(accepted(spec)),
       startSpare: (spec, port, step) =>
         overlap.startSpare(accepted(spec), port, stepFor(spec, step)),
+      restoreSpare: (spec, port, step) =>
+        overlap.restoreSpare(accepted(spec), port, stepFor(spec, step)),
+      switchTo: (port, step) => overlap.switchTo(port, stepFor(undefined, step)),
+      switchBack: (port, step) => overlap.switchBack(port, stepFor(undefined, step)),
+      startCompanions: (spec, step) => overlap.startCompanions(accepted(spec), stepFor(spec, step)),
       get spare() {
         return overlap.spare;
       },
@@ -57,6 +62,8 @@ export function manageResource(
   return {
     async refuses(spec) {
       if (spec.content === undefined) return 'the spec has no content';
+      // Otherwise, a plugin in plain JavaScript would find out in the middle of a rollback.
+      if (typeof resource.restore !== 'function') return "its resource has no 'restore' function";
       const problem = await problemWith(kind.content, spec.content);
       if (problem !== undefined) return `invalid spec content: ${problem}`;
       return resource.refuses?.(accepted(spec));
@@ -78,8 +85,10 @@ export function manageResource(
       return resource.migrate && migrate;
     },
     hasMigration: (content) => resource.hasMigration?.(content) ?? true,
-    activate: async (spec, step) => resource.activate(spec && accepted(spec), stepFor(spec, step)),
+    activate: async (spec, step) => resource.activate(accepted(spec), stepFor(spec, step)),
+    restore: async (spec, step) => resource.restore(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
+    confirm: async (spec) => resource.confirm?.(accepted(spec)),
     get service() {
       return resource.service;
     },
@@ -112,7 +121,7 @@ export function manageResource(
     ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
     difference: async (spec) => resource.difference?.(accepted(spec)),
     ...(resource.verify && { verify }),
-    describeUndo: async () => resource.describeUndo?.(),
+    describeUndo: async (spec) => resource.describeUndo?.(spec && accepted(spec)),
     warning: async () => resource.warning?.(),
     preview: async (spec, step) => resource.preview?.(accepted(spec), stepFor(spec, step)),
     isStale: async (spec) => (await resource.isStale?.(accepted(spec))) ?? false,

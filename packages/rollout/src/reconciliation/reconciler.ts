@@ -99,7 +99,7 @@ export class Reconciler {
       (each) => !each.isRunning && (isDue || executors.isDrained(each.name)),
     );
     for (const { condition } of inspected) inBackground(host, condition.update());
-    for (const executor of executors.all) executor.tidyUp();
+    executors.tidyUp();
     await Promise.all(opened.map(({ condition }) => condition.update()));
     const errors = await executors.publish();
     for (const executor of executors.all) if (!errors.has(executor.name)) this.#compare(executor);

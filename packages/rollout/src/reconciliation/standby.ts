@@ -45,7 +45,7 @@ interface PeerReport {
  * node that is behind has to serve.
  */
 function substituteFor({ lag, isOut, isReliedOn, others }: StandbyFacts): string | undefined {
-  if (!isOut && (isReliedOn || lag === 'diverged')) return undefined;
+  if (!isOut && (isReliedOn || lag === 'diverged' || lag === 'unleased')) return undefined;
   const current = others.filter((other) => !other.isBehind && other.availability === 'serving');
   // Changing the tags of many nodes must not put all the load on a few.
   if (!isOut && lag === 'reassigned' && 2 * current.length < others.length + 1) return undefined;

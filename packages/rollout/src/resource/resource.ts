@@ -11,9 +11,10 @@ export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & 
 
 /**
  * Something that a node can have in different versions, such as an app, a file or a feature flag.
- * Only `activate` is required.
+ * Only `activate` and `restore` are required.
  *
- * The steps (`prepare`, `activate`, `start`, `prune`) run one at a time. They must be idempotent,
+ * The steps (`prepare`, `activate`, `restore`, `start`, `confirm`, `prune` and those of
+ * {@link Overlap}) run one at a time. They must be idempotent,
  * because they are retried after a crash. To fail a step, throw an error with a message for the
  * operator, or a {@link StepError} to include output. The other functions can be called at any time
  * and must settle within seconds, even if a network disk hangs (see `withDiskTimeout`).
@@ -53,18 +54,32 @@ export interface Resource<C extends Content = Content> {
    * authenticated yet.
    */
   hasMigration?(content: Content): boolean;
+  /** Makes a version current, atomically if possible. */
+  activate(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /**
-   * Makes a version current, atomically if possible. If `spec` is undefined, restores the state
-   * from before the first rollout.
+   * Goes back from a change that has not been confirmed, however far it got.
+   *
+   * @param spec The version from before the change, which is the same one after a restart.
+   *   Undefined for the state before the first rollout.
+   * @returns `unchanged` if the change never took effect, in which case `start` is skipped.
    */
-  activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
+  restore(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<Restoration>;
   /**
-   * Starts or reloads the service after `activate`. If the agent stops or crashes during this step,
-   * it runs again once. Use {@link runStepCommand} for a command that may restart the agent.
+   * Starts or reloads the service after `activate` or `restore`. If the agent stops or crashes
+   * during this step, it runs again once. Use {@link runStepCommand} for a command that may restart
+   * the agent.
    */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
-  /** Tells the operator what undoing the first version has left, such as `the file was removed`. */
-  describeUndo?(): MaybePromise<string>;
+  /**
+   * Records that what runs now is what `restore` returns to. It is called when a change's rollout
+   * has ended without undoing it, after the node's own changes, and again before the next one.
+   */
+  confirm?(spec: AcceptedSpec<C>): MaybePromise<void>;
+  /**
+   * Tells the operator what `restore(spec)` has left, unless the version says it all. For example:
+   * `the file was removed`.
+   */
+  describeUndo?(spec: AcceptedSpec<C> | undefined): MaybePromise<string | undefined>;
   /**
    * The service that a change interrupts, such as `shop`. Rollouts for the same service are queued,
    * even across plugins, and never take down the service's last serving node. By default there is
@@ -141,11 +156,14 @@ export interface Resource<C extends Content = Content> {
 
 type MaybePromise<T> = T | Promise<T>;
 
+/** The result of {@link Resource.restore}. */
+// biome-ignore lint/suspicious/noConfusingVoidType: most resources return nothing.
+export type Restoration = 'unchanged' | void;
+
 /**
  * Runs a second instance of a service, the **spare**, so that a change needs no drain. The engine
- * starts the new version as the spare, and checks it. It then calls `activate` and `start` with
- * {@link StepContext.toPort}, which makes the old instance the spare. If the change fails after that,
- * it calls both again with the old port. Both instances must survive a reboot.
+ * starts the new version as the spare, checks it, and switches to it. These steps take the place of
+ * `activate`, `restore` and `start`. Both instances and their roles must survive a reboot.
  */
 export interface Overlap<S = AcceptedSpec, Step = StepContext> {
   /**
@@ -155,6 +173,17 @@ export interface Overlap<S = AcceptedSpec, Step = StepContext> {
   plan(spec: S): Promise<{ readonly port: number } | { readonly obstacle: string }>;
   /** Starts a prepared version as the spare, in place of any earlier one. Nothing in use changes. */
   startSpare(spec: S, port: number, step: Step): Promise<void>;
+  /** Like `startSpare`, with what {@link Resource.restore} would return to. */
+  restoreSpare(spec: S, port: number, step: Step): Promise<void>;
+  /** Makes this the resource's `port`, and the other instance the spare. Neither may restart. */
+  switchTo(port: number, step: Step): Promise<void>;
+  /** Like `switchTo`, on the way back. It should work even if the disk is full. */
+  switchBack(port: number, step: Step): Promise<void>;
+  /**
+   * Restarts everything but the two instances, after a switch in either direction. It must return
+   * promptly when its signal aborts, because the traffic cannot go back before.
+   */
+  startCompanions(spec: S, step: Step): Promise<void>;
   /** Undefined once the spare has been stopped. */
   readonly spare: { readonly version: string; readonly health: ResourceHealth } | undefined;
   /** Stops the spare, with its usual time to finish. */
@@ -181,7 +210,7 @@ export interface Preview {
 export interface StepContext {
   /**
    * Aborted when the plugin stops. Except in `migrate` and while rolling back, it is also aborted
-   * when the version is no longer wanted, as after `cancel`.
+   * when the version is no longer wanted, as after `cancel`, and once the step has returned.
    */
   readonly signal: AbortSignal;
   /**
@@ -189,25 +218,13 @@ export interface StepContext {
    */
   readonly sources: readonly string[];
   /**
-   * Set if the last change failed, in which case `activate` and `start` receive the previous spec.
-   * After a failed restart, that spec has the same version.
-   */
-  readonly isRollingBack?: boolean;
-  /**
    * Set if the node is reconciling on its own. No operator requested this step, so it must not
    * destroy manual changes.
    */
   readonly isReconciling?: boolean;
-  /**
-   * Set if the agent restarted during this change, so the step may already be partly or fully done.
-   */
+  /** Set if the agent restarted during this step, so it may already be partly or fully done. */
   readonly isResuming?: boolean;
-  /**
-   * Set in `activate` and `start` if the version already runs on this port, and must keep running.
-   * After `activate`, it must be the resource's `port`. See {@link Overlap}.
-   */
-  readonly toPort?: number | undefined;
-  /** Set in `start`, for {@link runStepCommand}. */
+  /** Set in `start` and `startCompanions`, for {@link runStepCommand}. */
   readonly restartMarkerOf?: (command: string) => string;
   /** Reports the current phase to the operator, such as `installing`. */
   enter(phase: string): void;

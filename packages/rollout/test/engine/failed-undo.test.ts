@@ -94,9 +94,9 @@ test('a file that interrupts nothing is retried even on the last serving node', 
 test('a failed repair does not count, even if there was nothing to roll back', async () => {
   const { clock, web, deploy } = await afterFailedUndo(1);
   Object.assign(web[0].engine().parts.host.resource('shop') ?? {}, {
-    async start(_: unknown, { isRollingBack }: { isRollingBack?: boolean }) {
-      if (!isRollingBack) throw new StepError('the hook failed');
-    },
+    start: () => Promise.reject(new StepError('the hook failed')),
+    restore: async () => 'unchanged',
+    async activate() {},
   });
 
   expect((await deploy('1')).end?.reason).toContain('1 has still not been started');

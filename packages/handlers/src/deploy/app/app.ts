@@ -1,5 +1,5 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
-import type { StepContext } from '@tserf/rollout';
+import type { Spec, StepContext } from '@tserf/rollout';
 
 export interface LogOptions {
   /** The number of recent lines to start with. */
@@ -32,6 +32,11 @@ export interface Removal {
   readonly mayStillRun?: boolean | undefined;
 }
 
+interface SecretsVersion {
+  readonly spec: Pick<Spec, 'id' | 'atMs' | 'overrides'>;
+  readonly values: Readonly<Record<string, string>>;
+}
+
 /** The secrets of one app on this node. */
 export interface AppSecrets {
   /**
@@ -49,6 +54,10 @@ export interface AppSecrets {
   recordNone(): Promise<void>;
   /** Waits while this node has values whose rollout has been neither committed nor undone. */
   awaitCommit(step: StepContext): Promise<void>;
+  /** The version that this node has stored. */
+  current(): Promise<SecretsVersion | undefined>;
+  /** The committed version, if this node has it. */
+  committed(): Promise<SecretsVersion | undefined>;
   /** Resolves to the secrets' values, keyed by name. */
   values(): Promise<Readonly<Record<string, string>>>;
   /**
@@ -56,6 +65,14 @@ export interface AppSecrets {
    * values are committed, and if they were set with `-no-restart`.
    */
   areDue(): Promise<boolean>;
+}
+
+/** `prepare` runs several times per spec, and uses this to do the work once. */
+export interface Preparation {
+  readonly id: string;
+  /** The node's entry for the app at the time. */
+  readonly entry: unknown;
+  readonly damage: string | undefined;
 }
 
 /** The context that the plugin provides to each app. */
@@ -70,5 +87,7 @@ export interface AppContext {
   /** Resolves to the URL of the app's first site, if a load balancer has one. */
   site(): Promise<string | undefined>;
   readonly secrets: AppSecrets;
+  /** The last preparation of each app, until it starts. A reload replaces the apps, but not this. */
+  readonly preparations: Map<string, Preparation>;
   readonly log: HandlerLog;
 }

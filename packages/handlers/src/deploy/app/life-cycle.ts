@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { reasonOf, shortList } from '@tserf/agent/experimental';
 import {
   type AcceptedSpec,
@@ -6,12 +7,20 @@ import {
   type Preview,
   type Resource,
   type ResourceHealth,
+  type Restoration,
   type Spec,
   type StepContext,
   StepError,
   type Version,
 } from '@tserf/rollout';
-import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import type {
+  AppContext,
+  LogLine,
+  LogOptions,
+  Preparation,
+  Removal,
+  RemoveOptions,
+} from './app.js';
 import { type AppParts, AppState } from './app-state.js';
 import type { AppConsole } from './console.js';
 import { definitionDiff, processProblem } from './definition.js';
@@ -59,12 +68,7 @@ export class App implements Resource {
   readonly #settings: AppSettings;
   readonly #state: AppState;
   readonly #overlap: AppOverlap;
-  /**
-   * The spec that was most recently prepared and has not run since. `prepare` runs twice per spec,
-   * and uses this to avoid repeating the work.
-   */
-  #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
-  /** Set from a failure of the `before` hook until its rollback, which then has nothing to restart. */
+  /** Set if `activate` has failed before it selected the release, as in the `before` hook. */
   #isUnswitched = false;
 
   constructor(context: AppContext, entry: Layer, parts: AppParts) {
@@ -83,6 +87,8 @@ export class App implements Resource {
         this.#prepared.damage !== undefined &&
         version === parts.settings.active?.version,
       beforeStart: (settings, step) => this.#beforeStart(settings, step),
+      beforeReturn: (settings, step) => this.#touch(settings, Date.now(), step),
+      markFailed: (settings) => this.#markFailed(settings),
     });
   }
 
@@ -122,7 +128,7 @@ export class App implements Resource {
     if (!this.#state.isGood(settings)) await this.#list.recover(await runtime.discover?.());
     const known = this.#list.find(settings);
     if (this.#prepared?.id === spec.id && (await runtime.has(settings))) return;
-    this.#prepared = undefined;
+    this.#context.preparations.delete(this.#context.name);
     // From here on, the app leaves traces that `lostSecrets` must not mistake for older ones.
     await this.#context.secrets.recordNone();
     await runtime.setUp?.(settings, step, known !== undefined);
@@ -137,7 +143,7 @@ export class App implements Resource {
     else damage = await this.#damageOf(settings, step);
     if (preparation === 'repair' && damage !== undefined)
       await runtime.repair?.(settings, step, damage);
-    this.#prepared = { id: spec.id, damage };
+    this.#context.preparations.set(this.#context.name, { id: spec.id, entry: this.#entry, damage });
   }
 
   hasMigration(content: Content): boolean {
@@ -152,13 +158,10 @@ export class App implements Resource {
     await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
   }
 
-  async activate(spec: AcceptedSpec | undefined, context: StepContext): Promise<void> {
+  async activate(spec: AcceptedSpec, context: StepContext): Promise<void> {
     const prepared = this.#prepared;
-    this.#prepared = undefined;
-    this.#isUnswitched &&= context.isRollingBack === true;
-    if (context.toPort !== undefined) return this.#switchTo(context.toPort, context);
-    if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
-
+    this.#context.preparations.delete(this.#context.name);
+    this.#isUnswitched = false;
     const step = { ...context, spec };
     const settings = await this.#state.desired(spec, step);
     const runtime = this.#runtimeAt(settings.location);
@@ -169,38 +172,53 @@ export class App implements Resource {
       if (damage !== undefined) await runtime.repair?.(settings, step, damage);
     }
     await this.#settings.activate(settings, current);
-    await this.#beforeStart(settings, step);
+    await this.#beforeStart(settings, step).catch((error) => {
+      // A repair may have changed the running release.
+      this.#isUnswitched = !current?.is(settings);
+      throw error;
+    });
     await runtime.select(settings, step);
   }
 
-  async start(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
+  async restore(spec: AcceptedSpec | undefined, step: StepContext): Promise<Restoration> {
+    await this.#rollBack(spec, step);
     const isUnswitched = this.#isUnswitched;
     this.#isUnswitched = false;
     // The hook may have stopped the app before it failed.
-    if (isUnswitched && (await this.#passesCheck(step))) return;
+    if (!isUnswitched || !(await this.#passesCheck(step))) return;
+    if (this.#settings.unconfirmedSecrets.length === 0) return 'unchanged';
+  }
+
+  async start(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
     const settings = await (spec === undefined
       ? this.#state.runningSettings()
       : this.#state.settingsOf(spec));
     if (settings !== undefined) await this.#runtimeAt(settings.location).start(settings, step);
   }
 
-  async describeUndo(): Promise<string> {
+  async describeUndo(spec: AcceptedSpec | undefined): Promise<string | undefined> {
+    if (spec !== undefined) {
+      const names = this.#settings.unconfirmedSecrets;
+      return names.length === 0 ? undefined : `with the committed change of ${shortList(names, 5)}`;
+    }
     const current = await this.#state.runtime.current();
     if (current !== undefined) return `the app is back on ${current.name}`;
     const mayRun = this.#location.runtime === 'hooks' && this.#settings.options.after !== undefined;
     return `the node has no release now${mayRun ? ", but whatever 'after' started was not stopped" : ''}`;
   }
 
-  /** Records the running release as healthy, and deletes the oldest ones that no spec needs. */
-  async prune(specs: readonly Spec[]): Promise<void> {
+  async confirm(spec: AcceptedSpec): Promise<void> {
     this.#settings.assertReadable();
     const { active } = this.#settings;
-    const isWanted = active !== undefined && specs.some((spec) => isSameVersion(spec, active));
-    // After a failed rollback, what runs is not what was asked for.
-    if (isWanted && (await this.#state.isCurrent(active))) {
-      await this.#settings.confirm();
-      await this.#list.put(active, 'good');
-    }
+    // Someone may have selected another release by hand.
+    if (!active || !isSameVersion(spec, active) || !(await this.#state.isCurrent(active))) return;
+    await this.#settings.confirm();
+    await this.#list.put(active, 'good');
+  }
+
+  /** Deletes the oldest releases that no spec needs. */
+  async prune(specs: readonly Spec[]): Promise<void> {
+    this.#settings.assertReadable();
     await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
   }
 
@@ -428,6 +446,12 @@ export class App implements Resource {
     );
   }
 
+  /** A release is built again if a reload has changed the app's own entry. */
+  get #prepared(): Preparation | undefined {
+    const prepared = this.#context.preparations.get(this.#context.name);
+    return isDeepStrictEqual(prepared?.entry, this.#entry) ? prepared : undefined;
+  }
+
   async #install(settings: Settings, step: InstallStep): Promise<void> {
     const failed = this.#list.all.filter(hasFailed);
     await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));
@@ -447,24 +471,13 @@ export class App implements Resource {
   }
 
   async #beforeStart(settings: Settings, step: InstallStep): Promise<void> {
-    this.#prepared = undefined;
-    if (step.isRollingBack) return this.#touch(settings, Date.now(), step);
+    this.#context.preparations.delete(this.#context.name);
     const state = this.#list.find(settings)?.state;
     if (state === 'prepared' || !(await this.#state.isCurrent(settings)))
-      await this.#beforeSwitch(settings, step);
+      await this.#runtimeAt(settings.location).beforeSwitch?.(settings, step);
     if (state !== 'good') await this.#list.put(settings, 'tried');
     if (state !== 'prepared')
       await this.#touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
-  }
-
-  async #beforeSwitch(settings: Settings, step: StepContext): Promise<void> {
-    try {
-      await this.#runtimeAt(settings.location).beforeSwitch?.(settings, step);
-    } catch (error) {
-      // If the versions overlap, the rollback doesn't restart the app in any case.
-      this.#isUnswitched = step.toPort === undefined;
-      throw error;
-    }
   }
 
   /** False if the app has no health check. */
@@ -478,13 +491,10 @@ export class App implements Resource {
     }
   }
 
-  async #switchTo(port: number, step: StepContext): Promise<void> {
-    const { active, spare } = this.#settings;
-    if (step.isRollingBack && active && spare?.port === port && !isSameRelease(active, spare))
-      await this.#list
-        .put(active, 'tried')
-        .catch((error) => this.#warn('cannot record the rollback', error));
-    await this.#overlap.switchTo(port, step);
+  #markFailed(release: Release): Promise<void> {
+    return this.#list
+      .put(release, 'tried')
+      .catch((error) => this.#warn('cannot record the rollback', error));
   }
 
   /**
@@ -499,7 +509,7 @@ export class App implements Resource {
     if (failed !== undefined) {
       const isRestart = settings !== undefined && isSameRelease(failed, settings);
       const isSelected = await this.#state.isCurrent(failed);
-      if (isSelected && !isRestart) await this.#list.put(failed, 'tried').catch(warn);
+      if (isSelected && !isRestart) await this.#markFailed(failed);
       if (isSelected && this.#state.runtime !== runtime)
         await this.#state.runtime.deselect(step.signal, failed.replaced);
     }

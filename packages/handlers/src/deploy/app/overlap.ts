@@ -7,6 +7,7 @@ import { pathOn } from './health-path.js';
 import { type AppOptions, takesPort } from './options.js';
 import { assertPortIsFree } from './port-conflicts.js';
 import { onPort } from './ports.js';
+import { isSameRelease } from './release.js';
 import type { InstallStep } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
 import { siteHealth } from './site-health.js';
@@ -16,8 +17,12 @@ interface OverlapParts {
   readonly settings: AppSettings;
   /** Whether applying a spec would rebuild the release that is running. */
   needsRepair(spec: AcceptedSpec): boolean;
-  /** Does what a release needs before each start, wherever it starts. */
+  /** Does what a release needs before it starts, in place or not. */
   beforeStart(settings: Settings, step: InstallStep): Promise<void>;
+  /** The same for a release that a rollback returns to. */
+  beforeReturn(settings: Settings, step: StepContext): Promise<void>;
+  /** Records that the node has rolled back from a release. Never rejects. */
+  markFailed(settings: Settings): Promise<void>;
 }
 
 /** Runs a second instance of an app during a change. */
@@ -45,14 +50,17 @@ export class AppOverlap implements Overlap {
   async startSpare(spec: AcceptedSpec, port: number, context: StepContext): Promise<void> {
     const { state, settings, beforeStart } = this.#parts;
     const step = { ...context, spec };
-    const wanted = await (step.isRollingBack
-      ? state.lastHealthy(spec, step)
-      : state.desired(spec, step));
-    const spare = { ...onPort(wanted, port), isSecond: !settings.active?.isSecond };
-    if (spare.port !== port) throw new StepError("the app's ports have just changed: try again");
-    await assertPortIsFree(this.#context, spare, state.runtime);
-    await settings.setSpare(spare, step);
+    const spare = await this.#asSpare(await state.desired(spec, step), port);
+    await settings.setSpare(spare);
     await beforeStart(spare, step);
+    await state.runtime.startSpare?.(spare, step);
+  }
+
+  async restoreSpare(spec: AcceptedSpec, port: number, step: StepContext): Promise<void> {
+    const { state, settings, beforeReturn } = this.#parts;
+    const spare = await this.#asSpare(await state.lastHealthy(spec, step), port);
+    await settings.restoreSpare(spare);
+    await beforeReturn(spare, step);
     await state.runtime.startSpare?.(spare, step);
   }
 
@@ -76,13 +84,25 @@ export class AppOverlap implements Overlap {
     };
   }
 
-  /** Makes the instance on a port the active one, and the other one the spare. */
   async switchTo(port: number, step: StepContext): Promise<void> {
-    const { state, settings } = this.#parts;
-    if (settings.spare?.port === port) await settings.swap(step);
-    const { active } = settings;
-    if (active?.port !== port) throw new StepError(`the app no longer runs on port ${port}`);
-    await state.runtime.select(active, step);
+    const { settings } = this.#parts;
+    if (settings.spare?.port === port) await settings.swap();
+    await this.#select(port, step);
+  }
+
+  async switchBack(port: number, step: StepContext): Promise<void> {
+    const { settings, markFailed } = this.#parts;
+    const { active, spare } = settings;
+    if (spare?.port === port) {
+      if (active !== undefined && !isSameRelease(active, spare)) await markFailed(active);
+      await settings.swapBack();
+    }
+    await this.#select(port, step);
+  }
+
+  async startCompanions(spec: AcceptedSpec, step: StepContext): Promise<void> {
+    const { state } = this.#parts;
+    await state.runtime.startCompanions?.(await state.settingsOf(spec), step);
   }
 
   async stopSpare(signal: AbortSignal): Promise<void> {
@@ -91,6 +111,21 @@ export class AppOverlap implements Overlap {
     if (settings.spare === undefined) return;
     await state.runtime.stopSpare?.(settings.spare, signal);
     await settings.clearSpare();
+  }
+
+  async #asSpare(wanted: Settings, port: number): Promise<Settings> {
+    const { state, settings } = this.#parts;
+    const spare = { ...onPort(wanted, port), isSecond: !settings.active?.isSecond };
+    if (spare.port !== port) throw new StepError("the app's ports have just changed: try again");
+    await assertPortIsFree(this.#context, spare, state.runtime);
+    return spare;
+  }
+
+  async #select(port: number, step: StepContext): Promise<void> {
+    const { state, settings } = this.#parts;
+    const { active } = settings;
+    if (active?.port !== port) throw new StepError(`the app no longer runs on port ${port}`);
+    await state.runtime.selectSpare?.(active, step);
   }
 }
 

@@ -9,7 +9,7 @@ import {
   validEntries,
 } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
-import type { StepContext } from '@tserf/rollout';
+import { compareSpecs, specSchema } from '@tserf/rollout/protocol';
 import type { AppContext } from './app.js';
 import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
@@ -44,6 +44,11 @@ const startOptions = [
  */
 const dependentOptions = ['after', 'health'] as const;
 
+/** What `compareSpecs` needs of a spec. */
+export const datedSpecSchema = specSchema
+  .pick({ atMs: true, overrides: true })
+  .extend({ id: z.string() });
+
 const settingsSchema = releaseSchema.extend({
   processes: z.array(z.string()).optional(),
   /** The commands of this node's processes, by name. */
@@ -62,6 +67,7 @@ const settingsSchema = releaseSchema.extend({
   after: z.string().optional(),
   health: z.preprocess(withDurationTexts, checkSchema).optional(),
   secrets: z.record(z.string(), z.string()),
+  secretsSpec: datedSpecSchema.optional(),
 });
 
 const unversionedSchema = settingsSchema.omit({ version: true });
@@ -88,8 +94,6 @@ const recordSchema = z.object({
 });
 
 type SettingsRecord = Readonly<z.output<typeof recordSchema>>;
-
-type Direction = Pick<StepContext, 'isRollingBack'>;
 
 export const settingsFormat: StateFormat<SettingsRecord> = {
   version: 1,
@@ -204,11 +208,12 @@ export class AppSettings {
 
   /** The configured options and the current secrets. */
   async desired(release: Release): Promise<Settings> {
-    const secrets = await this.#context.secrets.values();
+    const { values: secrets = {}, spec: secretsSpec } =
+      (await this.#context.secrets.current()) ?? {};
     // The version of an adopted app is the name of its directory, which may be anything.
     const { version } = release;
     return this.#inPlace({
-      ...unversionedSchema.parse({ ...release, ...this.optionsOf(release), secrets }),
+      ...unversionedSchema.parse({ ...release, ...this.optionsOf(release), secrets, secretsSpec }),
       version,
     });
   }
@@ -221,10 +226,24 @@ export class AppSettings {
       : this.desired(release);
   }
 
-  /** Returns the settings with which a version was last healthy, or else the desired ones. */
+  /**
+   * Returns the settings with which a version was last confirmed, or else the desired ones. Secrets
+   * that a commit has replaced since never come back, because they may have been revoked.
+   */
   async lastHealthy(release: Release): Promise<Settings> {
-    const healthy = this.#file.salvaged.healthy.find((each) => isSameVersion(each, release));
-    return healthy === undefined ? this.desired(release) : this.#inPlace(healthy);
+    const healthy = this.#confirmed(release);
+    if (healthy === undefined) return this.desired(release);
+    const committed = await this.#context.secrets.committed();
+    const { secretsSpec } = healthy;
+    if (committed === undefined || (secretsSpec && compareSpecs(secretsSpec, committed.spec) >= 0))
+      return this.#inPlace(healthy);
+    return this.#inPlace({ ...healthy, secrets: committed.values, secretsSpec: committed.spec });
+  }
+
+  /** The secrets that have changed since the active version was confirmed. */
+  get unconfirmedSecrets(): string[] {
+    const { active } = this;
+    return active ? changedNames((this.#confirmed(active) ?? active).secrets, active.secrets) : [];
   }
 
   /** Records that the app is about to start with these desired settings, in place of `current`. */
@@ -243,22 +262,28 @@ export class AppSettings {
   }
 
   /** Records what the spare instance is about to start with. */
-  setSpare(settings: Settings, { isRollingBack }: Direction): Promise<void> {
-    const spare = isRollingBack ? this.#restored(settings) : settings;
-    return this.#change((record) => ({ ...record, spare }), isRollingBack);
+  async setSpare(spare: Settings): Promise<void> {
+    await this.#file.update((record) => ({ ...record, spare }));
+  }
+
+  /** Like `setSpare`, for a rollback. Never rejects. */
+  async restoreSpare(settings: Settings): Promise<void> {
+    await this.#file.save({ ...this.#file.salvaged, spare: this.#restored(settings) });
   }
 
   /** Records that the spare instance has stopped. Never rejects. */
-  clearSpare(): Promise<void> {
-    return this.#change((record) => ({ ...record, spare: undefined }), true);
+  async clearSpare(): Promise<void> {
+    await this.#file.save({ ...this.#file.salvaged, spare: undefined });
   }
 
   /** Records that the two instances have swapped roles. */
-  swap({ isRollingBack }: Direction): Promise<void> {
-    return this.#change(
-      ({ active, spare, healthy }) => ({ active: spare, spare: active, healthy }),
-      isRollingBack,
-    );
+  async swap(): Promise<void> {
+    await this.#file.update(swapped);
+  }
+
+  /** Like `swap`, for a rollback. Never rejects. */
+  async swapBack(): Promise<void> {
+    await this.#file.save(swapped(this.#file.salvaged));
   }
 
   /** Records that the app is healthy with the active settings. */
@@ -340,12 +365,8 @@ export class AppSettings {
     return { ...settings, isRestored: changed.length > 0 };
   }
 
-  /** @param mustGoOn Whether the change holds even if it cannot be written, as on a full disk. */
-  async #change(
-    change: (record: SettingsRecord) => SettingsRecord,
-    mustGoOn = false,
-  ): Promise<void> {
-    await (mustGoOn ? this.#file.save(change(this.#file.salvaged)) : this.#file.update(change));
+  #confirmed(release: Release): Settings | undefined {
+    return this.#file.salvaged.healthy.find((each) => isSameVersion(each, release));
   }
 
   #pendingOptions(active: Settings): string[] {
@@ -404,6 +425,10 @@ function changedOptions(
   after: AppOptions,
 ): string[] {
   return keys.filter((key) => !isDeepStrictEqual(before[key], after[key])).map((key) => `'${key}'`);
+}
+
+function swapped({ active, spare, healthy }: SettingsRecord): SettingsRecord {
+  return { active: spare, spare: active, healthy };
 }
 
 function withoutUnset(old: Settings, { secrets }: Settings): Settings {

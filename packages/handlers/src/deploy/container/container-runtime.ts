@@ -143,8 +143,11 @@ export class ContainerRuntime implements Runtime {
    * current container is still running.
    */
   async select(settings: Settings, step: StepContext): Promise<void> {
-    if (step.toPort === undefined) await this.#create(this.#next, settings, step);
-    else await this.#swapNames(settings, step.signal);
+    await this.#create(this.#next, settings, step);
+  }
+
+  selectSpare(settings: Settings, { signal }: StepContext): Promise<void> {
+    return this.#swapNames(settings, signal);
   }
 
   async deselect(signal: AbortSignal): Promise<void> {
@@ -159,8 +162,12 @@ export class ContainerRuntime implements Runtime {
   }
 
   async start(settings: Settings, step: StepContext): Promise<void> {
-    if (step.toPort === undefined) await this.#replace(step);
+    await this.#replace(step);
     await this.#runHook('after', settings, step);
+  }
+
+  startCompanions(settings: Settings, step: StepContext): Promise<void> {
+    return this.#runHook('after', settings, step);
   }
 
   async startSpare(settings: Settings, step: StepContext): Promise<void> {

@@ -35,6 +35,8 @@ export class NodeSecrets implements AppSecrets {
   listing: { readonly specId: string; readonly secrets: readonly ListedSecret[] } | undefined;
   /** The file keys of the version that was prepared last, until a version is stored. */
   preparedKeys: readonly FileKey[] = [];
+  /** The committed version, while a rollout has replaced it. */
+  #replaced: OpenedSecrets | undefined;
   #opening: Promise<StateFile<StoredSecrets>> | undefined;
 
   /** @param app A name from the configuration. */
@@ -100,6 +102,14 @@ export class NodeSecrets implements AppSecrets {
     return (await this.current())?.values ?? {};
   }
 
+  async committed(): Promise<OpenedSecrets | undefined> {
+    const { desired } = this;
+    if (desired?.content === undefined) return undefined;
+    return [await this.current(), this.#replaced].find(
+      (each) => each !== undefined && each.manifest === manifestOf(desired),
+    );
+  }
+
   /** Whether this node still stores values that have been deleted with `forget`. */
   async areForgotten(): Promise<boolean> {
     return (await this.#file()).value.current !== undefined && (await this.current()) === undefined;
@@ -113,6 +123,7 @@ export class NodeSecrets implements AppSecrets {
 
   /** Replaces all values. After a reconciliation, the app restarts as soon as that is safe. */
   async store(next: OpenedSecrets | undefined, cause: ChangeCause): Promise<void> {
+    this.#replaced = await this.committed();
     await (await this.#file()).update((stored) => withSecrets(stored, next, cause));
     this.preparedKeys = [];
     if (cause === 'reconciliation') this.host.rollouts.refresh();

@@ -21,6 +21,7 @@ export const grantResource: Resource = {
   refuses: ({ content }) =>
     grantContentSchema.safeParse(content).success ? undefined : 'this node cannot read the grant',
   activate() {},
+  restore() {},
 };
 
 /**
@@ -60,8 +61,13 @@ export class SecretsResource implements Resource {
     this.#secrets.preparedKeys = (await this.#open(spec, step)).keys;
   }
 
-  async activate(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
-    await this.#secrets.store(spec && (await this.#open(spec, step)), causeOf(spec, step));
+  async activate(spec: AcceptedSpec, step: StepContext): Promise<void> {
+    await this.#secrets.store(await this.#open(spec, step), causeOf(spec, step));
+  }
+
+  async restore(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
+    const cause = step.isReconciling ? 'reconciliation' : 'undo';
+    await this.#secrets.store(spec && (await this.#open(spec, step)), cause);
   }
 
   /** Erases the values after `forget`. The app keeps running, so that they can be set again. */
@@ -128,8 +134,7 @@ export class SecretsResource implements Resource {
   }
 }
 
-function causeOf(spec: AcceptedSpec | undefined, step: StepContext): ChangeCause {
+function causeOf(spec: AcceptedSpec, step: StepContext): ChangeCause {
   if (step.isReconciling) return 'reconciliation';
-  if (step.isRollingBack) return 'undo';
-  return spec?.restartsOwner ? 'rollout' : 'rollout-without-restart';
+  return spec.restartsOwner ? 'rollout' : 'rollout-without-restart';
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type StateFormat, z } from '@tserf/agent/plugin';
-import { specSchema } from '@tserf/rollout/protocol';
+import { datedSpecSchema } from '../app/settings.js';
 
 const fileKeySchema = z.object({
   name: z.string(),
@@ -16,8 +16,7 @@ export type FileKey = Readonly<z.output<typeof fileKeySchema>>;
 const keysSchema = z.object({ manifest: z.string().optional(), keys: z.array(fileKeySchema) });
 
 const openedSchema = keysSchema.extend({
-  /** What `compareSpecs` needs of the spec. */
-  spec: specSchema.pick({ atMs: true, overrides: true }).extend({ id: z.string() }),
+  spec: datedSpecSchema,
   values: z.record(z.string(), z.string()),
 });
 

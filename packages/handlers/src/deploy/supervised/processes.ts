@@ -1,6 +1,6 @@
 import { lstat, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { syncDir, withReservedSpace } from '@tserf/agent/experimental';
+import { abortable, syncDir, withReservedSpace } from '@tserf/agent/experimental';
 import { shellWord } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { webProcess } from '../app/names.js';
@@ -31,6 +31,8 @@ export class AppProcesses {
   /** For web servers that serve the release's static files. */
   readonly #currentLink: string;
   readonly #startedAtMs = new Map<string, number>();
+  /** Each resolves when the last request of its kind has ended. */
+  readonly #requests = new Map<'start' | 'stop', Promise<unknown>>();
 
   constructor(units: AppUnits) {
     this.#units = units;
@@ -78,8 +80,8 @@ export class AppProcesses {
    * Starts or restarts these processes, and enables them at boot. Succeeds even if a process exits
    * immediately.
    */
-  async start(names: readonly string[]): Promise<void> {
-    if (names.length > 0) await this.#units.request('start', names);
+  async start(names: readonly string[], signal?: AbortSignal): Promise<void> {
+    await this.#request('start', names, signal);
     for (const name of names) this.#startedAtMs.set(name, Date.now());
   }
 
@@ -90,13 +92,13 @@ export class AppProcesses {
 
   /** Stops these processes, and deletes their scripts. */
   async remove(names: readonly string[], signal?: AbortSignal): Promise<void> {
-    await this.#stop(names, signal);
+    await this.#request('stop', names, signal);
     for (const name of names) await this.#units.deleteScript(`run.${name}`);
   }
 
   /** Stops all processes, and disables them at boot. */
   async stop(): Promise<void> {
-    await this.#stop(await this.names());
+    await this.#request('stop', await this.names());
   }
 
   /** Stops all processes, and forgets their release. */
@@ -118,8 +120,18 @@ export class AppProcesses {
     return unlessMissing(readlink(this.#startedLink(name)));
   }
 
-  async #stop(names: readonly string[], signal?: AbortSignal): Promise<void> {
-    if (names.length > 0) await this.#units.request('stop', names, signal);
+  /**
+   * An abort only ends the wait, because systemd goes on. It merges two restarts of a unit, but a
+   * restart and a stop would cancel each other, so those take turns.
+   */
+  async #request(verb: 'start' | 'stop', names: readonly string[], signal?: AbortSignal) {
+    if (names.length === 0) return;
+    await abortable(signal, async () => this.#requests.get(verb === 'start' ? 'stop' : 'start'));
+    await abortable(signal, () => {
+      const request = this.#units.request(verb, names);
+      this.#requests.set(verb, Promise.allSettled([request]));
+      return request;
+    });
   }
 
   #startedLink(name: string): string {

@@ -157,28 +157,25 @@ export class SystemdRuntime implements Runtime {
     return this.#jobs(release).touch(modifiedMs, signal);
   }
 
-  async select(settings: Settings, { signal, toPort }: StepContext): Promise<void> {
-    if (Object.keys(settings.secrets).length > 0) await this.#units.noteSecrets();
-    if (toPort === undefined) await this.#link(settings, signal);
-    await this.#define(
-      toPort === undefined ? commandsOf(settings) : otherCommandsOf(settings),
-      settings,
-    );
-    await this.#processes.select(settings.version);
+  async select(settings: Settings, { signal }: StepContext): Promise<void> {
+    await this.#link(settings, signal);
+    await this.#select(commandsOf(settings), settings);
+  }
+
+  selectSpare(settings: Settings): Promise<void> {
+    return this.#select(otherCommandsOf(settings), settings);
   }
 
   deselect(): Promise<void> {
     return this.#processes.deselect();
   }
 
-  async start(settings: Settings, { enter, toPort }: StepContext): Promise<void> {
-    enter('starting');
-    const all = commandsOf(settings);
-    const isWanted = (name: string) => all.has(name) || this.#isSpare(name);
-    await this.#processes.remove((await this.#processes.names()).filter((name) => !isWanted(name)));
-    await this.#processes.start([
-      ...(toPort === undefined ? all : otherCommandsOf(settings)).keys(),
-    ]);
+  start(settings: Settings, step: StepContext): Promise<void> {
+    return this.#start(commandsOf(settings), settings, step);
+  }
+
+  startCompanions(settings: Settings, step: StepContext): Promise<void> {
+    return this.#start(otherCommandsOf(settings), settings, step);
   }
 
   async startSpare(settings: Settings, { enter, signal }: StepContext): Promise<void> {
@@ -265,6 +262,25 @@ export class SystemdRuntime implements Runtime {
       await this.#units.cancel(slot);
     for (const release of releases) await this.delete(release);
     return { keptData: this.#units.sharedDir };
+  }
+
+  async #select(commands: Map<string, string>, settings: Settings): Promise<void> {
+    if (Object.keys(settings.secrets).length > 0) await this.#units.noteSecrets();
+    await this.#define(commands, settings);
+    await this.#processes.select(settings.version);
+  }
+
+  async #start(
+    commands: Map<string, string>,
+    settings: Settings,
+    { enter, signal }: StepContext,
+  ): Promise<void> {
+    enter('starting');
+    const all = commandsOf(settings);
+    const isWanted = (name: string) => all.has(name) || this.#isSpare(name);
+    const unwanted = (await this.#processes.names()).filter((name) => !isWanted(name));
+    await this.#processes.remove(unwanted, signal);
+    await this.#processes.start([...commands.keys()], signal);
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {

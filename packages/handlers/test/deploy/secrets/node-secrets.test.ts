@@ -293,7 +293,7 @@ test.for([true, false])('an undo restarts the app if its rollout does: %s', asyn
   const spec = await draft({ A: 'one' }, [web]);
   await web.apply(restarts ? { ...spec, restartsOwner: true } : spec);
 
-  await web.resource.activate(undefined, { isRollingBack: true } as StepContext);
+  await web.resource.restore(undefined, {} as StepContext);
 
   expect(await web.open().areDue()).toBe(restarts);
 });

@@ -1,11 +1,10 @@
-import type { EngineStep } from '../../../src/host/managed-resource.js';
 import { versionKey } from '../../../src/protocol/migration.js';
 import { actionOf, type Spec } from '../../../src/protocol/spec.js';
 import type { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { minute } from './clock.js';
 import type { Machine } from './machine.js';
-import type { Service } from './service.js';
+import type { Service, SwitchStep } from './service.js';
 import type { World } from './world.js';
 
 interface Run {
@@ -46,7 +45,7 @@ export class Database {
   }
 
   /** Called when an app switches to a version. */
-  activating({ name, machine }: Service, spec: Spec | undefined, step: EngineStep): void {
+  activating({ name, machine }: Service, spec: Spec | undefined, step: SwitchStep): void {
     const world = this.#world;
     if (world.migrateMs === undefined || spec === undefined || step.isRollingBack) return;
     const runs = this.runs.filter(

@@ -1,5 +1,4 @@
 import type { LeaseHolder } from '@tserf/agent/experimental';
-import type { EngineStep } from '../../../src/host/managed-resource.js';
 import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
 import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
@@ -7,6 +6,7 @@ import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
 import { secretsOf } from './secrets.js';
+import type { SwitchStep } from './service.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -243,7 +243,7 @@ export class Monitor {
     if (change?.rollout !== undefined) change.hasPassed = true;
   }
 
-  activating(service: Service, plugin: PluginName, spec: Spec | undefined, step: EngineStep): void {
+  activating(service: Service, plugin: PluginName, spec: Spec | undefined, step: SwitchStep): void {
     const world = this.#world;
     const resource = resourceOf(plugin, service.name);
     const kind = step.isRollingBack
@@ -282,7 +282,7 @@ export class Monitor {
     } else this.#checkStep(change, spec, step);
   }
 
-  #checkStep(change: Change, spec: Spec | undefined, step: EngineStep): void {
+  #checkStep(change: Change, spec: Spec | undefined, step: SwitchStep): void {
     const world = this.#world;
     const { service, plugin, admitted: rollout } = change;
     const trace = this.#traces.get(rollout?.id ?? '');

@@ -28,18 +28,23 @@ export class Secrets {
 
   /** Unlike other content, the values can always be fetched. */
   resource(agent: Agent, onStored: (version: string | undefined) => void): ManagedResource {
+    const activate: ManagedResource['restore'] & ManagedResource['activate'] = async (
+      spec,
+      { isReconciling },
+    ) => {
+      await agent.pause(20);
+      this.stored = spec?.version;
+      onStored(this.stored);
+      if (isReconciling) agent.engines.get('deploy')?.refresh();
+    };
     return {
       service: undefined,
       health: undefined,
       drainMs: undefined,
       refuses: async () => agent.machine.refusal,
       prepare: () => agent.pause(100),
-      activate: async (spec, { isReconciling }) => {
-        await agent.pause(20);
-        this.stored = spec?.version;
-        onStored(this.stored);
-        if (isReconciling) agent.engines.get('deploy')?.refresh();
-      },
+      activate,
+      restore: activate,
       async start() {},
       async prune() {},
       find: async () => undefined,

@@ -23,9 +23,17 @@ export const resourceOf = (plugin: PluginName, service: string) =>
 export const pluginOf = (resource: string): PluginName =>
   resource.endsWith('.conf') ? 'files' : 'deploy';
 
+export type SwitchStep = EngineStep & {
+  readonly isRollingBack?: boolean;
+  readonly toPort?: number;
+};
+
+type Step = (spec: Spec | undefined, step: SwitchStep) => Promise<void>;
+
 /** A process of the app. */
 interface Instance {
   readonly version: string | undefined;
+  spec?: Spec | undefined;
   readonly port: number;
   healthyFromMs: number;
   healthyUntilMs: number;
@@ -160,7 +168,55 @@ export class Service {
       agent.engines.get('deploy')?.parts.store.newest(secretsOf(this.name))?.version;
     const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
     const digests = () => (plugin === 'deploy' ? { env: this.settings } : undefined);
-    const overlap = this.pool && plugin === 'deploy' ? this.#overlap(agent) : undefined;
+    const activate = async (spec: Spec | undefined, step: SwitchStep) => {
+      monitor.activating(this, plugin, spec, step);
+      if (plugin === 'deploy') database.activating(this, spec, step);
+      const { toPort } = step;
+      if (!this.hasBrokenStart && toPort === undefined)
+        this.#active.healthyFromMs = Number.POSITIVE_INFINITY;
+      await agent.pause(clock.between(50, 500));
+      if (toPort === this.#active.port) return;
+      if (toPort !== undefined) this.#swap();
+      this.installed[plugin] = spec?.version;
+      this.unstarted.add(plugin);
+      if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
+      this.isChangedByHand = false;
+      if (plugin !== 'deploy') return;
+      this.#active.spec = spec;
+      this.damage = undefined;
+      this.secrets.apply(step.isRollingBack ?? false);
+      if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
+      this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
+    };
+    const start = async (
+      spec: Spec | undefined,
+      { signal, enter, restartMarkerOf, toPort }: SwitchStep,
+    ) => {
+      const { restartMarkers } = machine.disk;
+      const marker = restartMarkerOf?.('start') ?? '';
+      if (restartMarkers.has(marker)) return;
+      enter('starting');
+      if (this.hasBrokenStart) throw new StepError('the hook failed');
+      if (toPort !== undefined) {
+        await abortable(signal, () => agent.pause(300));
+        this.unstarted.delete(plugin);
+        return;
+      }
+      const startMs = clock.between(0.3, 3) * second;
+      this.started.push(spec?.version);
+      this.#restart(startMs);
+      if (this.restartsAgent) {
+        restartMarkers.add(marker);
+        this.unstarted.delete(plugin);
+        if (this.abruptRestartMs === undefined) machine.shutDown(second);
+        else machine.crash(this.abruptRestartMs);
+      }
+      const hangs = spec !== undefined && spec.version === this.hangsOn;
+      await abortable(signal, () => agent.pause(hangs ? 5 * minute : startMs));
+      this.unstarted.delete(plugin);
+    };
+    const overlap =
+      this.pool && plugin === 'deploy' ? this.#overlap(agent, activate, start) : undefined;
     const port = () => overlap && this.#active.port;
     return {
       service: this.name,
@@ -182,49 +238,9 @@ export class Service {
         plugin === 'deploy' && migrateMs !== undefined
           ? (spec) => database.migrate(agent, spec)
           : undefined,
-      activate: async (spec: Spec | undefined, step: EngineStep) => {
-        monitor.activating(this, plugin, spec, step);
-        if (plugin === 'deploy') database.activating(this, spec, step);
-        const { toPort } = step;
-        if (!this.hasBrokenStart && toPort === undefined)
-          this.#active.healthyFromMs = Number.POSITIVE_INFINITY;
-        await agent.pause(clock.between(50, 500));
-        if (toPort === this.#active.port) return;
-        if (toPort !== undefined) this.#swap();
-        this.installed[plugin] = spec?.version;
-        this.unstarted.add(plugin);
-        if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
-        this.isChangedByHand = false;
-        if (plugin !== 'deploy') return;
-        this.damage = undefined;
-        this.secrets.apply(step.isRollingBack ?? false);
-        if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
-        this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
-      },
-      start: async (spec, { signal, enter, restartMarkerOf, toPort }) => {
-        const { restartMarkers } = machine.disk;
-        const marker = restartMarkerOf?.('start') ?? '';
-        if (restartMarkers.has(marker)) return;
-        enter('starting');
-        if (this.hasBrokenStart) throw new StepError('the hook failed');
-        if (toPort !== undefined) {
-          await abortable(signal, () => agent.pause(300));
-          this.unstarted.delete(plugin);
-          return;
-        }
-        const startMs = clock.between(0.3, 3) * second;
-        this.started.push(spec?.version);
-        this.#restart(startMs);
-        if (this.restartsAgent) {
-          restartMarkers.add(marker);
-          this.unstarted.delete(plugin);
-          if (this.abruptRestartMs === undefined) machine.shutDown(second);
-          else machine.crash(this.abruptRestartMs);
-        }
-        const hangs = spec !== undefined && spec.version === this.hangsOn;
-        await abortable(signal, () => agent.pause(hangs ? 5 * minute : startMs));
-        this.unstarted.delete(plugin);
-      },
+      activate,
+      restore: (spec, step) => activate(spec, { ...step, isRollingBack: true }),
+      start,
       health: {
         timeoutMs: 3 * second,
         healthyForMs: 4 * second,
@@ -257,7 +273,7 @@ export class Service {
     };
   }
 
-  #overlap(agent: Agent): ManagedResource['overlap'] {
+  #overlap(agent: Agent, activate: Step, start: Step): ManagedResource['overlap'] {
     const { clock, monitor, database } = this.machine.world;
     const health = {
       timeoutMs: 4 * second,
@@ -269,13 +285,21 @@ export class Service {
       },
       output: async () => 'no such table',
     };
+    const specOn = (port: number) => this.instanceOn(port)?.spec;
     const spare = () => this.spare && { version: this.spare.version ?? '', health };
     return {
       plan: async () =>
         this.obstacle === undefined
           ? { port: this.#active.port === ports[0] ? ports[1] : ports[0] }
           : { obstacle: this.obstacle },
-      startSpare: async (spec, port, step) => {
+      restoreSpare(spec, port, step) {
+        return this.startSpare(spec, port, { ...step, isRollingBack: true } as SwitchStep);
+      },
+      switchTo: (toPort, step) => activate(specOn(toPort), { ...step, toPort }),
+      switchBack: (toPort, step) =>
+        activate(specOn(toPort), { ...step, toPort, isRollingBack: true }),
+      startCompanions: (spec, step) => start(spec, { ...step, toPort: this.#active.port }),
+      startSpare: async (spec, port, step: SwitchStep) => {
         const { version } = spec;
         monitor.activating(this, 'deploy', spec, { ...step, toPort: port });
         database.activating(this, spec, step);
@@ -285,7 +309,7 @@ export class Service {
         const hasBadSettings = monitor.isHarmful(this.secrets.stored) || isBad(this.settings);
         const isBroken = isBad(version) || (hasBadSettings && !step.isRollingBack);
         const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
-        this.spare = { version, port, isFit: false, ...life };
+        this.spare = { version, spec, port, isFit: false, ...life };
         await abortable(step.signal, () => agent.pause(200));
       },
       get spare() {

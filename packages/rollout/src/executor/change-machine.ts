@@ -1,0 +1,367 @@
+// How one node switches a resource to another version, as a pure state machine. The journal holds
+// the state, and `ChangeDriver` performs the phases. The numbered rules are those of
+// docs/internals/protocol/rollouts.md, "Switching on a node".
+//
+//   in place:  drain ─► activate ─► start ─► check ─► watch
+//                                             ▲ ▼
+//                                             hold
+//
+//   overlap:   spare ─► verify ─► switch ─► companions ─► check ─► watch ─► linger
+//                        ▲ ▼        ▼
+//                        hold ◄─ withdraw
+//
+// The way back takes the same phases toward the installed version. See `turnBack` for where it
+// enters them, and `afterRestart` for what follows a crash.
+
+import { interruptedTwice } from '../protocol/messages.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+
+export const inPlacePhases = [
+  /** Takes the service out of rotation, and waits for its requests. */
+  'drain',
+  /** Calls `activate`, or on the way back, `restore`. */
+  'activate',
+  'start',
+  /** Waits for the first passing check. */
+  'check',
+  /** Stays drained until the lease is back. */
+  'hold',
+  /** Ends the drain, and stays healthy for `healthy_for`. */
+  'watch',
+] as const;
+
+export const overlapPhases = [
+  /** Starts the version beside the running one. */
+  'spare',
+  /** Waits until that instance is fit for visitors. */
+  'verify',
+  /** Leaves the visitors on the old instance until the lease is back. */
+  'hold',
+  /** Publishes the port, and waits for the pools to move. */
+  'switch',
+  /** Publishes the old port again, so that no pool makes the move later. */
+  'withdraw',
+  /** Restarts the workers. */
+  'companions',
+  /** Waits for their first passing checks. */
+  'check',
+  /** Stays healthy for `healthy_for`. */
+  'watch',
+  /** Keeps the old instance running until the lease is back. */
+  'linger',
+  /** The whole way back if the old instance still has the visitors: checks it. */
+  'stay',
+] as const;
+
+export interface Ports {
+  readonly from: number;
+  readonly to: number;
+}
+
+export type Position =
+  | { readonly mode: 'in-place'; readonly phase: (typeof inPlacePhases)[number] }
+  | {
+      readonly mode: 'overlap';
+      readonly phase: (typeof overlapPhases)[number];
+      readonly ports: Ports;
+    };
+
+/** A rollout. Its resource may be an auxiliary of the one that changes. */
+export interface RolloutRef {
+  readonly resource: string;
+  readonly id: string;
+}
+
+export interface Failure {
+  readonly message: string;
+  readonly output: string;
+}
+
+export const recoveryReasons = [
+  /** A phase has failed. */
+  'failure',
+  /** The change was complete, and the coordinator has seen it fail since. */
+  'late-failure',
+  /** The rollout has failed elsewhere, or was canceled. */
+  'halt',
+  /** The rollout has ended without this node, or has been silent for too long. */
+  'abandonment',
+] as const;
+
+/** The way back from a change that has not worked out. If it fails, there is nowhere else to go. */
+export interface Recovery {
+  readonly direction: 'back';
+  readonly reason: (typeof recoveryReasons)[number];
+  readonly cause: Failure;
+  /** A `restart` was a change to the version that was already installed. */
+  readonly from: 'update' | 'restart';
+}
+
+export type Course =
+  | { readonly direction: 'forward'; readonly reason: 'rollout'; readonly rollout: RolloutRef }
+  | { readonly direction: 'forward'; readonly reason: 'catch-up' }
+  /** The change works on this node, but its rollout has not succeeded. */
+  | { readonly direction: 'back'; readonly reason: 'undo' }
+  | Recovery;
+
+export type Change = Position & {
+  readonly course: Course;
+  /** Where the change leads. Undefined for the state before the first version. */
+  readonly spec: Spec | undefined;
+  /** How often the phase has begun. */
+  readonly attempts: number;
+};
+
+/** When `Resource.confirm` is due. */
+export type Confirmation =
+  | { readonly due: 'now' }
+  | { readonly due: 'after-rollout'; readonly rollout: RolloutRef };
+
+export type EndedChange =
+  | { readonly outcome: 'completed'; readonly confirmation: Confirmation }
+  /** The version serves without its rollout. Reconciliation goes back once the node can be spared. */
+  | { readonly outcome: 'orphaned' }
+  /** Nothing has changed. After `declined`, the coordinator may send the step again. */
+  | { readonly outcome: 'declined' | 'halted' }
+  | { readonly outcome: 'not-begun'; readonly failure: Failure }
+  /** The installed version is healthy. With `still-serving`, it has kept its visitors. */
+  | { readonly outcome: 'rolled-back' | 'still-serving'; readonly recovery: Recovery }
+  /** The way back has failed, before or after it had started the installed version. */
+  | {
+      readonly outcome: 'not-restored' | 'unhealthy';
+      readonly recovery: Recovery;
+      readonly failure: Failure;
+    };
+
+export type ChangeEvent =
+  /** The phase is due or running. It is stopped if the result is another state. */
+  | { readonly type: 'tick' }
+  | { readonly type: 'done' }
+  /** `restore` has found that the change never took effect. */
+  | { readonly type: 'unchanged' }
+  | { readonly type: 'failed'; readonly failure: Failure }
+  /** The agent has started, and has found the change in its journal. */
+  | {
+      readonly type: 'restarted';
+      /** How many of the phase's commands have restarted the agent on purpose. */
+      readonly plannedRestarts: number;
+      readonly isJournalOutdated: boolean;
+    };
+
+/**
+ * What a rollout allows at the moment.
+ *
+ * - `granted`: it holds the lease, or the version is committed.
+ * - `suspended`: its lease or its coordinator is gone, but may come back.
+ * - `revoked`: it has ended without a commit, or was suspended for a lease's time.
+ * - `halted`: it has told this node to go back.
+ */
+export type Mandate = 'granted' | 'suspended' | 'revoked' | 'halted';
+
+export interface Facts {
+  readonly mandate: Mandate;
+  /** The version from before the change. */
+  readonly installed: Spec | undefined;
+}
+
+/** An interrupted command runs again once. */
+const attemptsLimit = 2;
+
+export const haltCause: Failure = { message: 'the change was stopped', output: '' };
+export const abandonmentCause: Failure = { message: 'it lost touch with its rollout', output: '' };
+
+/** Returns where a change begins. */
+export function firstPosition(plan: {
+  /** Set if the versions can overlap. */
+  readonly ports: Ports | undefined;
+  readonly mustOverlap: boolean;
+}): Position | 'declined' {
+  if (plan.ports !== undefined) return { mode: 'overlap', phase: 'spare', ports: plan.ports };
+  // Rule 4: a node never chooses a restart by itself, for example because a balancer is slow.
+  return plan.mustOverlap ? 'declined' : { mode: 'in-place', phase: 'drain' };
+}
+
+/** Returns the state after an event, which is `change` itself if its phase is to go on. */
+export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Change | EndedChange {
+  const mandate = change.course.reason === 'rollout' ? facts.mandate : 'granted';
+  switch (event.type) {
+    case 'tick':
+      return underMandate(change, mandate, facts);
+    case 'done':
+      return afterPhase(change, mandate);
+    case 'unchanged':
+      return at(change, 'check');
+    case 'failed':
+      return afterFailure(change, event.failure, facts);
+    case 'restarted':
+      return afterRestart(change, event, facts);
+  }
+}
+
+/** Whether the version that a change leads to may be getting requests. */
+export function hasTraffic({ mode, phase }: Position): boolean {
+  if (mode === 'in-place') return phase === 'watch';
+  return phase !== 'spare' && phase !== 'verify' && phase !== 'hold';
+}
+
+/**
+ * Rule 1: a version is watched from the moment that it gets traffic. These phases wait for something
+ * else, so the checks run beside them. A verdict fails the phase, however long its work would take.
+ */
+export function isWatchedAlongside({ phase, course }: Change): boolean {
+  return !isRecovery(course) && ['switch', 'companions', 'linger'].includes(phase);
+}
+
+/** Whether going back would take a serving node out of service, which needs a witness. */
+export function isCostlyToHalt(position: Position): boolean {
+  return position.mode === 'in-place' && hasTraffic(position);
+}
+
+export function isRecovery(course: Course): course is Recovery {
+  return course.direction === 'back' && course.reason !== 'undo';
+}
+
+/** Whether nothing has happened but a drain. Such a change isn't in the journal, so a crash ends it. */
+export function isUntouched({ phase, attempts, course }: Change): boolean {
+  if (isRecovery(course)) return false;
+  return phase === 'drain' || ((phase === 'activate' || phase === 'spare') && attempts === 0);
+}
+
+/** Rule 2: without the lease, no new traffic moves to the version, and what serves keeps serving. */
+function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | EndedChange {
+  switch (mandate) {
+    case 'granted':
+      if (change.phase === 'linger') return arrived(change);
+      if (change.phase !== 'hold') return change;
+      // The version may have died during the wait.
+      return change.mode === 'overlap' ? at(change, 'verify') : at(change, 'check');
+    case 'suspended':
+      if (change.phase === 'switch') return at(change, 'withdraw');
+      // By the time the lease is back, the service may no longer be able to spare this node.
+      return change.mode === 'in-place' && isUntouched(change) ? { outcome: 'declined' } : change;
+    case 'revoked':
+      if (isUntouched(change)) return { outcome: 'halted' };
+      if (isCostlyToHalt(change)) return { outcome: 'orphaned' };
+      return turnBack(change, 'abandonment', abandonmentCause, facts);
+    case 'halted':
+      if (isUntouched(change)) return { outcome: 'halted' };
+      return turnBack(change, 'halt', haltCause, facts);
+  }
+}
+
+function afterPhase(change: Change, mandate: Mandate): Change | EndedChange {
+  const { course } = change;
+  const isGranted = mandate === 'granted';
+  switch (change.phase) {
+    case 'drain':
+      return at(change, 'activate');
+    case 'activate':
+      return at(change, 'start');
+    case 'spare':
+      return at(change, 'verify');
+    case 'verify':
+      return at(change, isGranted ? 'switch' : 'hold');
+    case 'withdraw':
+      return at(change, 'hold');
+    case 'switch':
+      return at(change, 'companions');
+    case 'start':
+    case 'companions':
+      return at(change, 'check');
+    case 'check':
+      // The installed version has proven itself, unless it has just been restarted after a failure.
+      if (change.mode === 'overlap')
+        return isRecovery(course) ? arrived(change) : at(change, 'watch');
+      if (course.reason === 'halt' || course.reason === 'abandonment') return arrived(change);
+      return at(change, isGranted ? 'watch' : 'hold');
+    case 'watch':
+      return change.mode === 'overlap' && !isGranted ? at(change, 'linger') : arrived(change);
+    case 'stay':
+      return arrived(change);
+    case 'hold':
+    case 'linger':
+      throw new Error(`only the mandate ends the phase "${change.phase}"`);
+  }
+}
+
+/** Rule 3: a change is confirmed when its rollout has ended, or at once if it has none. */
+function arrived({ course, phase }: Change): EndedChange {
+  if (isRecovery(course))
+    return { outcome: phase === 'stay' ? 'still-serving' : 'rolled-back', recovery: course };
+  if (course.reason !== 'rollout') return { outcome: 'completed', confirmation: { due: 'now' } };
+  return { outcome: 'completed', confirmation: { due: 'after-rollout', rollout: course.rollout } };
+}
+
+function afterFailure(change: Change, failure: Failure, facts: Facts): Change | EndedChange {
+  const { mode, phase, course, spec } = change;
+  if (isUntouched(change)) return { outcome: 'not-begun', failure };
+  if (!isRecovery(course)) return turnBack(change, 'failure', failure, facts);
+  // The old instance has died, so only a restart can bring its version back. After a late failure,
+  // the node may be the last one that serves, which only the coordinator knows.
+  if (mode === 'overlap' && phase !== 'companions' && course.reason !== 'late-failure')
+    return { mode: 'in-place', phase: 'drain', course, spec, attempts: 0 };
+  const hasStarted = phase === 'check' || phase === 'watch';
+  return { outcome: hasStarted ? 'unhealthy' : 'not-restored', recovery: course, failure };
+}
+
+/** Leases don't survive a restart, so the next `tick` finds a rollout's mandate suspended. */
+function afterRestart(
+  change: Change,
+  { plannedRestarts, isJournalOutdated }: Extract<ChangeEvent, { type: 'restarted' }>,
+  facts: Facts,
+): Change | EndedChange {
+  if (isJournalOutdated) return afterLostRecord(change, facts);
+  const again = (interruptions: number) =>
+    interruptions < attemptsLimit
+      ? change
+      : afterFailure(change, { message: interruptedTwice, output: '' }, facts);
+  switch (change.phase) {
+    // These change something, and may be what has killed the agent.
+    case 'activate':
+    case 'spare':
+    case 'switch':
+      return again(change.attempts);
+    case 'start':
+    case 'companions':
+      return again(change.attempts - plannedRestarts);
+    // After a reboot the service is starting, and has to prove itself again.
+    case 'watch':
+    case 'linger':
+      return at(change, 'check');
+    // These can be repeated any number of times.
+    case 'drain':
+    case 'verify':
+    case 'check':
+    case 'hold':
+    case 'withdraw':
+    case 'stay':
+      return change;
+  }
+}
+
+/** Only the way back goes on without being recorded, so it starts over. */
+function afterLostRecord(change: Change, facts: Facts): Change {
+  const cause = { message: 'the change could not be recorded on disk', output: '' };
+  if (change.course.direction === 'forward') return turnBack(change, 'failure', cause, facts);
+  const course = { direction: 'back', reason: 'failure', cause, from: 'update' } as const;
+  return { ...(change.mode === 'overlap' ? at(change, 'verify') : at(change, 'drain')), course };
+}
+
+/** Rule 1: while the old instance runs, the traffic returns first, and the workers follow. */
+function turnBack(
+  change: Change,
+  reason: Recovery['reason'],
+  cause: Failure,
+  { installed }: Facts,
+): Change {
+  const from = isSame(change.spec, installed) ? 'restart' : 'update';
+  const course = { direction: 'back', reason, cause, from } as const;
+  const back = { course, spec: installed, attempts: 0 };
+  if (change.mode === 'in-place') return { ...back, mode: 'in-place', phase: 'drain' };
+  const ports = { from: change.ports.to, to: change.ports.from };
+  return { ...back, mode: 'overlap', phase: hasTraffic(change) ? 'verify' : 'stay', ports };
+}
+
+function at<Same extends Change>(change: Same, phase: Same['phase']): Same {
+  return { ...change, phase, attempts: 0 };
+}
