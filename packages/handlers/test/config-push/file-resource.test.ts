@@ -165,15 +165,13 @@ test('restores the original file after a crash during the first replacement', as
 
 test('a change that fails before the replacement leaves the file untouched', async () => {
   await write('old');
-  const resource = await open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
+  const resource = await open({ validate: '! grep bad {}' });
   await resource.activate(spec('good'), step);
 
   await expect(resource.activate(spec('bad'), step)).rejects.toThrow('failed');
-  await resource.restore(spec('good'), step);
-  await resource.start(spec('good'), step);
 
+  expect(await resource.restore(spec('good'), step)).toBe('unchanged');
   expect(await read()).toBe('good');
-  expect(await read('reloads')).toBeUndefined();
 });
 
 test('replaces a file that was changed by hand only if the spec says so', async () => {

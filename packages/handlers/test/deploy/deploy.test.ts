@@ -175,3 +175,21 @@ test('a failed release lowers the uptime without marking the app as down, and a 
   expect(service()?.day).toBeLessThan(1);
   expect(handler.member('self').tags).toEqual({});
 }, 300_000);
+
+test('a reload that adds another app does not repeat a running build', async () => {
+  const build = `echo build >> ${root}/log; until test -e ${root}/go; do sleep 0.05; done`;
+  const shop = { dir: join(root, 'shop'), build, migrate: `echo migrate >> ${root}/log` };
+  const options = { apps: { shop }, unsigned: true };
+  await using handler = await TestHandler.start(deploy, { options, dir: join(root, 'data') });
+  const content = { manifest: await uploadTo(handler, kind, { text: 'one' }) };
+  const update = { resource: 'shop', version: '1', content };
+  await handler.call(requests.stage, update);
+  const rollout = rollOut(handler, kind, { ...update, type: 'update', to: {} });
+  await vi.waitUntil(() => existsSync(join(root, 'log')), 20_000);
+
+  await handler.reconfigure({ ...options, apps: { shop, blog: { dir: join(root, 'blog') } } });
+  writeFileSync(join(root, 'go'), '');
+
+  expect(await rollout).toMatchObject({ result: 'succeeded' });
+  expect(readFileSync(join(root, 'log'), 'utf8')).toBe('build\nmigrate\n');
+});

@@ -135,8 +135,7 @@ test.for([
   const resource = open({ ...options, before });
 
   await expect(deploy(resource, one)).rejects.toThrow("the hook 'before' failed");
-  await resource.restore(two, context);
-  await resource.start(two, context);
+  if ((await resource.restore(two, context)) !== 'unchanged') await resource.start(two, context);
 
   expect(runs()).toBe('2');
   expect(readFileSync(join(appDir, 'log'), 'utf8')).toBe(started);
@@ -339,6 +338,7 @@ describe('keeps releases', () => {
     await resource.confirm?.(three);
     await resource.prune([three]);
     await deploy(resource, specFor('7'));
+    await resource.confirm?.(specFor('7'));
     await resource.prune([three, specFor('7')]);
 
     expect(releases()).toEqual(['3', '5', '7']);

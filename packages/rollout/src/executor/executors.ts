@@ -349,7 +349,9 @@ export class Executors {
     if (isCurrent) return executor.condition.damage();
     const { failureText, integrity, actual, condition } = executor;
     const obstacle = failureText ?? (await this.refusal(executor)) ?? executor.waitingFor;
-    const reasons = [condition.startProblem, integrity.findingFor(actual)?.damage, obstacle];
+    const damage = integrity.findingFor(actual)?.damage;
+    // The retry after a failure may have to wait too.
+    const reasons = [condition.startProblem, damage, obstacle, failureText && executor.waitingFor];
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
   }
 

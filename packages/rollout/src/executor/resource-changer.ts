@@ -229,7 +229,9 @@ export class ResourceChanger {
         await journal.end(spec, { startFailure: hasStarted ? startFailure : end.failure.message });
         const what =
           spec === undefined || from === 'restart' ? 'undoing it' : 'the previous version';
-        const reason = `${cause.message} (${what} also failed: ${end.failure.message})`;
+        const note = spec && (await resource.describeUndo?.(spec).catch(() => undefined));
+        const subject = note === undefined ? what : `${what}, ${note},`;
+        const reason = `${cause.message} (${subject} also failed: ${end.failure.message})`;
         if (isBlameless(end.recovery)) throw new HaltedError('undo-failed', reason);
         throw new StepError(reason, cause.output);
       }

@@ -90,10 +90,11 @@ type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
  * export default defineRolloutPlugin({
  *   kind,
  *   options: z.strictObject({ dir: z.string() }),
- *   resource: (name, { options }) =>
- *     /^\w+$/.test(name)
- *       ? { activate: (spec) => replaceFile(join(options.dir, name), spec?.version ?? '', 0o644) }
- *       : undefined,
+ *   resource(name, { options }) {
+ *     if (!/^\w+$/.test(name)) return undefined;
+ *     const write = (spec?: Spec) => replaceFile(join(options.dir, name), spec?.version ?? '', 0o644);
+ *     return { activate: write, restore: write };
+ *   },
  * });
  * ```
  */

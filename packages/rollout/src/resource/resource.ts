@@ -14,10 +14,10 @@ export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & 
  * Only `activate` and `restore` are required.
  *
  * The steps (`prepare`, `activate`, `restore`, `start`, `confirm`, `prune` and those of
- * {@link Overlap}) run one at a time. They must be idempotent,
- * because they are retried after a crash. To fail a step, throw an error with a message for the
- * operator, or a {@link StepError} to include output. The other functions can be called at any time
- * and must settle within seconds, even if a network disk hangs (see `withDiskTimeout`).
+ * {@link Overlap}) run one at a time. They must be idempotent, because they are retried after a
+ * crash. To fail a step, throw an error with a message for the operator, or a {@link StepError} to
+ * include output. The other functions can be called at any time and must settle within seconds, even
+ * if a network disk hangs (see `withDiskTimeout`).
  */
 export interface Resource<C extends Content = Content> {
   /**
@@ -76,8 +76,8 @@ export interface Resource<C extends Content = Content> {
    */
   confirm?(spec: AcceptedSpec<C>): MaybePromise<void>;
   /**
-   * Tells the operator what `restore(spec)` has left, unless the version says it all. For example:
-   * `the file was removed`.
+   * Tells the operator what `restore(spec)` has left. Without a spec, that is a clause such as `the
+   * file was removed`. With one, it names any difference from before, such as `with a newer key`.
    */
   describeUndo?(spec: AcceptedSpec<C> | undefined): MaybePromise<string | undefined>;
   /**

@@ -263,6 +263,29 @@ test('restoring the values that an app already runs with does not restart it', a
   expect(await app.isStale()).toBe(true);
 });
 
+test('going back never restores older secrets than the committed ones', async () => {
+  const web = new Node();
+  const release = { version: '1', content: {}, location: { runtime: 'systemd' } } as const;
+  const { settings } = await web.app();
+  const restored = async () => (await settings.lastHealthy(release)).secrets;
+  async function restart() {
+    await settings.activate(await settings.desired(release), undefined);
+    await settings.confirm();
+  }
+  await web.apply(await set({ A: 'revoked' }, [web]));
+  await restart();
+
+  await web.apply(await set({ A: 'committed' }, [web]));
+  expect(await restored()).toEqual({ A: 'committed' });
+  await web.apply(await draft({ A: 'newer' }, [web]));
+  expect(await restored()).toEqual({ A: 'committed' });
+  await settings.restore(await settings.lastHealthy(release));
+  expect(settings.unconfirmedSecrets).toEqual(['A']);
+
+  await restart();
+  expect(await restored()).toEqual({ A: 'newer' });
+});
+
 test('a node that missed several changes gets them together, and restarts once', async () => {
   const web = new Node();
   await web.apply(await set({ A: 'one', B: 'one' }, [web]));

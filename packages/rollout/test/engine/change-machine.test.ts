@@ -1,0 +1,113 @@
+import { expect, test } from 'vitest';
+import {
+  type Change,
+  type ChangeEvent,
+  type Course,
+  type EndedChange,
+  hasTraffic,
+  inPlacePhases,
+  isRecovery,
+  type Mandate,
+  nextChange,
+  overlapPhases,
+  type Position,
+} from '../../src/executor/change-machine.js';
+import type { Spec } from '../../src/protocol/spec.js';
+
+const installed = { version: '1', content: {} } as Spec;
+const spec = { version: '2', content: {} } as Spec;
+const rollout = { resource: 'shop', id: 'a' };
+const ports = { from: 1, to: 2 };
+const inPlace = (phase: (typeof inPlacePhases)[number]) => begun({ mode: 'in-place', phase });
+const overlap = (phase: (typeof overlapPhases)[number]) => begun({ mode: 'overlap', phase, ports });
+
+const events = {
+  tick: { type: 'tick' },
+  done: { type: 'done' },
+  failed: { type: 'failed', failure: { message: 'refused', output: '' } },
+  restarted: { type: 'restarted', plannedRestarts: 0, isJournalOutdated: false },
+} as const satisfies Record<string, ChangeEvent>;
+
+const everyChange = [
+  ...inPlacePhases.map(inPlace),
+  ...overlapPhases.filter((phase) => phase !== 'stay').map(overlap),
+];
+
+test.for([
+  [inPlace('drain'), 'granted', 'drain activate start check watch completed'],
+  [inPlace('drain'), 'suspended', 'declined'],
+  [inPlace('start'), 'suspended', 'start check hold'],
+  [inPlace('hold'), 'granted', 'check watch completed'],
+  [inPlace('hold'), 'revoked', '<drain <activate <start <check rolled-back'],
+  [inPlace('watch'), 'revoked', 'orphaned'],
+  [overlap('spare'), 'granted', 'spare verify switch companions check watch completed'],
+  [overlap('spare'), 'suspended', 'spare verify hold'],
+  [overlap('switch'), 'suspended', 'withdraw hold'],
+  [overlap('companions'), 'suspended', 'companions check watch linger'],
+  [overlap('hold'), 'granted', 'verify switch companions check watch completed'],
+  [overlap('hold'), 'revoked', '<stay still-serving'],
+  [overlap('linger'), 'granted', 'completed'],
+  [overlap('companions'), 'halted', '<verify <switch <companions <check rolled-back'],
+] as const)('$0.mode in $0.phase, if $1, goes on with $2', ([change, mandate, expected]) => {
+  expect(run(change, mandate).map(nameOf).join(' ')).toBe(expected);
+});
+
+test.for(everyChange)('after a crash in $mode $phase, the mandate decides', (change) => {
+  const resumed = nextChange(change, events.restarted, { mandate: 'suspended', installed });
+  const isExposed = (state: Change | EndedChange) =>
+    'phase' in state && state.spec === spec && hasTraffic(state);
+
+  expect(run(resumed, 'granted').at(-1)).toMatchObject({ outcome: 'completed' });
+  expect(run(resumed, 'revoked').filter((state) => 'spec' in state && state.spec === spec)).toEqual(
+    [],
+  );
+  if (!hasTraffic(change)) expect(run(resumed, 'suspended').filter(isExposed)).toEqual([]);
+});
+
+test.for(everyChange)('a change ends even if everything fails from $mode $phase on', (change) => {
+  const [, ...wayBack] = run(change, 'granted', events.failed);
+
+  expect(wayBack.every((state) => 'outcome' in state || isRecovery(state.course))).toBe(true);
+  expect(wayBack.length).toBeLessThanOrEqual(3);
+});
+
+test('a command that is interrupted twice fails, unless it has restarted the agent on purpose', () => {
+  const change = { ...inPlace('start'), attempts: 2 };
+  const after = (plannedRestarts: number) =>
+    nextChange(change, { ...events.restarted, plannedRestarts }, { mandate: 'granted', installed });
+
+  expect([after(0), after(1)].map(nameOf)).toEqual(['<drain', 'start']);
+});
+
+test("a rollout's change is confirmed after the rollout, and a catch-up needs neither it nor a lease", () => {
+  const course: Course = { direction: 'forward', reason: 'catch-up' };
+
+  expect(run(overlap('spare'), 'granted').at(-1)).toMatchObject({ confirmation: { rollout } });
+  expect(run({ ...overlap('spare'), course }, 'revoked').at(-1)).toMatchObject({
+    confirmation: { due: 'now' },
+  });
+});
+
+function begun(position: Position): Change {
+  const course = { direction: 'forward', reason: 'rollout', rollout } as const;
+  return { ...position, course, spec, attempts: 1 };
+}
+
+/** Lists the phases that run until the change ends or waits, if each has this result. */
+function run(
+  state: Change | EndedChange,
+  mandate: Mandate,
+  result: ChangeEvent = events.done,
+): (Change | EndedChange)[] {
+  if ('outcome' in state) return [state];
+  const due = nextChange(state, events.tick, { mandate, installed });
+  if (due !== state) return run(due, mandate, result);
+  if (state.phase === 'hold' || state.phase === 'linger') return [state];
+  return [state, ...run(nextChange(state, result, { mandate, installed }), mandate, result)];
+}
+
+/** The phases of the way back start with `<`. */
+function nameOf(state: Change | EndedChange): string {
+  if ('outcome' in state) return state.outcome;
+  return state.course.direction === 'back' ? `<${state.phase}` : state.phase;
+}
