@@ -29,7 +29,7 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   const members: Cluster[] = [];
   const sites = {
     'shop.localhost': { service: 'shop', directives: 'respond /robots.txt "no robots"' },
-    'chat.localhost': { service: 'chat', proxy_directives: 'lb_policy ip_hash' },
+    'chat.localhost': { service: 'chat', proxy_directives: 'lb_policy ip_hash\ntransport http {\nread_buffer 8KiB\n}' },
   };
   let agent: Agent;
   let chatPort: number;
@@ -48,6 +48,7 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   /** Starts an app that answers with its name, and echoes on upgraded connections. */
   async function serve(name: string, host = '127.0.0.1'): Promise<number> {
     const server = createServer((request, response) => {
+      if (request.url === '/fatal') server.close().closeAllConnections();
       response.statusCode = { broken: 500, refusing: 400 }[name] ?? 200;
       request.resume().on('end', () => response.end(name));
     }).on('upgrade', (_request, socket) => {
@@ -158,6 +159,23 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
       await untilServedBy('v5');
     }),
   );
+
+  test('passes a request on only if it could not connect', nightlyIfNewest, async () => {
+    const statusOf = async (path: string) => {
+      const [response] = await once(caddy.request('shop.localhost', { path }).end(), 'response');
+      return response.resume().statusCode;
+    };
+    const names = ['v5', 'web-2', 'web-3'];
+    for (const member of members) await member.updateTags({ set: { drain: '' } });
+    // This also leaves Caddy with connections to reuse, if it keeps any.
+    await untilServedBy(...names);
+
+    expect(await statusOf('/fatal')).toBe(502);
+
+    expect(names.filter((name) => servers.get(name)?.listening)).toHaveLength(2);
+    for (const _ of names) expect(await statusOf('/')).toBe(200);
+    for (const member of members) await member.updateTags({ set: { drain: 'shop' } });
+  });
 
   test('says when a site answers with errors', nightly, async () => {
     await publish(await serve('broken'));

@@ -84,6 +84,9 @@ test('no request fails when backends join and leave, or after one has crashed', 
   expect(await Promise.all(slow)).toContain('web-1');
   expect(traffic.flatMap(({ failures }) => failures)).toEqual([]);
 
+  // A request that a server has seen is not repeated, because it may be what has crashed it.
+  for (const port of Object.values(ports)) await expect(get(port, '/drop')).rejects.toThrow('502');
+
   await backEnds[1]?.kill();
   await balancersUse('2 servers (web-3, web-4)');
   for (const each of traffic) each.reset();
@@ -94,6 +97,7 @@ test('no request fails when backends join and leave, or after one has crashed', 
   }, generous);
   await Promise.all(traffic.map((each) => each.stop()));
   expect(traffic.flatMap(({ failures }) => failures)).toEqual([]);
+  expect(backEnds.flatMap(({ stdout }) => stdout.match(/dropped/g) ?? [])).toHaveLength(2);
 });
 
 test('a reload of HAProxy loses no request, no server, and no state that an operator has set', async () => {
@@ -284,6 +288,7 @@ function haproxyConfig(): string {
 }
 
 function nginxConfig(): string {
+  const site = readFileSync(join(root, 'examples/load-balancer/nginx.conf'), 'utf8');
   return `
 daemon off;
 pid nginx.pid;
@@ -292,10 +297,7 @@ events {}
 http {
   access_log off;
   include upstream.conf;
-  server {
-    listen 127.0.0.1:${ports.nginx};
-    location / { proxy_pass http://web; }
-  }
+  ${site.replace('10.0.0.6:8000', `127.0.0.1:${ports.nginx}`)}
 }
 `;
 }

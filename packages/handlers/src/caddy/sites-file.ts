@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Markers } from './markers.js';
 import type { Site } from './options.js';
+import { proxyDirectives } from './proxy-directives.js';
 
 /** Caddy tells the agent at this name which file it has loaded. No host has it (RFC 6761). */
 export const statusHost = 'tserf.invalid';
@@ -67,22 +68,13 @@ function readSlots([slot, ...rest]: readonly number[]): string | undefined {
 }
 
 /** A proxy has a fixed number of upstreams, so there is one for each number of servers. */
-function proxyTo(slots: readonly number[], directives = ''): string[] {
+function proxyTo(slots: readonly number[], directives?: string): string[] {
   const matcher = `@tserf_servers_${slots.length}`;
   const upstreams = slots.map((slot) => `{http.vars.tserf_server_${slot}}`);
-  const defaults = {
-    lb_policy: 'lb_policy round_robin',
-    lb_retries: slots.length > 1 ? 'lb_retries 10' : undefined,
-    // A POST is lost if the app closes an idle connection at that moment, as Gunicorn does after two
-    // seconds. Other apps don't exit until Caddy has closed it.
-    transport: block('transport http', ['keepalive 1s']),
-  };
-  const given = directives.split('\n').map((line) => line.trim().split(/\s/)[0]);
   return [
     `${matcher} vars tserf_last slot_${slots.length}`,
     block(`reverse_proxy ${matcher} ${upstreams.join(' ')}`, [
-      ...Object.entries(defaults).map(([name, text]) => (given.includes(name) ? undefined : text)),
-      directives,
+      proxyDirectives(slots.length, directives),
     ]),
   ];
 }
