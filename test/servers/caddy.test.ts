@@ -13,6 +13,8 @@ import { blocksOf } from '../harness/pages.ts';
 const domain = 'shop.localhost';
 const visit = `curl -fsS --cacert ${caddyCa} -d order https://${domain}/`;
 
+const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
+
 let site: Site;
 const sh = (commands: string) => site.run('web-1', commands);
 const until = (commands: string, expected: string | RegExp) =>
@@ -95,6 +97,32 @@ test("Caddy's reason for refusing a site is shown", async () => {
   await until('tserf status', 'up on web-1');
 });
 
+test('an upgrade updates the drop-in, with which Caddy comes back after it has died', async () => {
+  const pid = 'systemctl show --property=MainPID --value caddy';
+  const before = await sh(pid);
+  await sh(`sed -i '/^Restart/d' ${dropIn}; systemctl daemon-reload; dpkg-reconfigure tserf`);
+  expect(await sh(pid)).toBe(before);
+
+  await sh(`kill -KILL ${before}`);
+
+  await until(visit, 'release 1');
+});
+
+test('the kernel would kill an app before the agent, and Caddy last', async () => {
+  const show = (property: string, unit: string) => sh(`systemctl show --property=${property} --value '${unit}'`);
+  const scoreOf = async (unit: string) => Number(await sh(`cat /proc/${await show('MainPID', unit)}/oom_score`));
+
+  expect(await scoreOf('tserf-app-run-web*@shop.service')).toBeGreaterThan(await scoreOf('tserf'));
+  // A container may not be allowed to lower a score.
+  expect(Number(await show('OOMScoreAdjust', 'caddy'))).toBeLessThan(0);
+});
+
+test('the status says how to start a stopped Caddy', async () => {
+  await sh('systemctl stop caddy');
+  await until('tserf status || true', 'run: systemctl restart caddy');
+  await sh('systemctl restart caddy');
+});
+
 test("the site and the user's Caddyfile survive a reload, a restart and a reboot, without the agent", async () => {
   const both = `curl -fsS localhost; ${visit}`;
   expect(await sh('dpkg --verify caddy')).not.toContain('Caddyfile');
@@ -113,7 +141,6 @@ test("the site and the user's Caddyfile survive a reload, a restart and a reboot
 test('the agent takes over a Caddy with its own admin option only if root has listed it', async () => {
   const request = 'net.connect("/run/tserf-control.sock").end("caddy add").pipe(process.stdout)';
   const ask = () => sh(`runuser -u tserf -- /usr/lib/tserf/node --eval '${request}'`);
-  const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
   await sh(`systemctl start tserf-control.socket
     mv ${dropIn} drop-in; printf '{\\n\\tadmin off\\n}\\n' > /etc/caddy/closed`);
   try {

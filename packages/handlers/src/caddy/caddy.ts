@@ -106,8 +106,9 @@ export class Caddy {
       return { isRunning: true, digest: response.headers[digestHeader] };
     } catch (cause) {
       const reason = `Caddy does not answer on ${this.#address}: ${reasonOf(cause)}`;
+      const remedy = this.#reloadCommand === undefined ? ' (run: systemctl restart caddy)' : '';
       if (cause instanceof HttpError && cause.code === 'CONNECTION')
-        return { isRunning: false, reason };
+        return { isRunning: false, reason: reason + remedy };
       throw new TserfError('UNREACHABLE', reason, { cause });
     }
   }
