@@ -89,6 +89,14 @@ test('another app that takes the port of a stopped one loses its visitors', asyn
   await until('tserf status', 'up on web-1');
 });
 
+test('the only server counts as serving during its maintenance, as visitors see it', async () => {
+  await sh('tserf maintenance web-1 -allow-downtime');
+
+  await until('tserf status', /web-1 is in maintenance.*1\/1 serving/s);
+  expect(await sh(visit)).toBe('release 1');
+  await sh('tserf maintenance end web-1');
+});
+
 test("Caddy's reason for refusing a site is shown", async () => {
   await sh(`sed -i.good 's/: shop }/: { service: shop, directives: nonsense } }/' /etc/tserf/apps.yaml
     tserf reload`);

@@ -11,7 +11,7 @@ import { hungTag } from '../node/tags/hung-tag.js';
 import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
 import { nodeStates } from './node-states.js';
-import { isRunning, isUnselected, type PlacedPool, poolVerdict } from './pool-verdicts.js';
+import { isKept, isRunning, isUnselected, type PlacedPool, poolVerdict } from './pool-verdicts.js';
 import type {
   ClusterStatus,
   InventoryNode,
@@ -335,13 +335,15 @@ const doubtVerdicts: Record<Doubt, Verdict> = {
 };
 
 function instanceState({ node, service, pools }: Placement): Verdict {
+  if (isKept(node.name, pools) && isWorking(node, service))
+    return { state: service.doubt === 'no-check' ? 'unchecked' : 'serving' };
   if (node.maintenance) return { state: 'maintenance' };
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };
   if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
   // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
   // a service is drained, and has the names that don't fit.
-  if (service.isDown || downServices(node.tags).includes(service.name)) return { state: 'down' };
+  if (isDown(node, service)) return { state: 'down' };
   if (service.condition === 'empty') return { state: 'empty' };
   if (isDrained(node.tags, service.name) && service.isBehind)
     return { state: 'drained', reason: 'it has not caught up with the desired state' };
@@ -351,6 +353,17 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   if (lowered !== undefined) return lowered;
   if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };
   return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
+}
+
+function isDown({ tags }: Node, service: LocalService): boolean {
+  return service.isDown || downServices(tags).includes(service.name);
+}
+
+/** Whether a live node has nothing against its own service, apart from a drain. */
+function isWorking(node: Node, service: LocalService): boolean {
+  if (node.absence || node.isUnreached || Object.hasOwn(node.tags, hungTag)) return false;
+  if (service.condition !== 'ready' || isDown(node, service)) return false;
+  return service.doubt === undefined || service.doubt === 'no-check';
 }
 
 function serviceState(

@@ -58,6 +58,11 @@ export function isRunning({ state, isAbsent }: PlacedPool): boolean {
   return state === 'up' && !isAbsent;
 }
 
+/** Whether a drained node still gets requests, because a pool keeps its last servers. */
+export function isKept(node: string, all: readonly PlacedPool[]): boolean {
+  return withSay(all).some((pool) => isRunning(pool) && pool.kept?.includes(node));
+}
+
 /** Whether all running pools say that a node is not one of their servers, as for a worker. */
 export function isUnselected(node: string, all: readonly PlacedPool[]): boolean {
   const running = withSay(all).filter(isRunning);

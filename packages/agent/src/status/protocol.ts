@@ -30,7 +30,8 @@ const serviceInstanceSchema = z.object({
    * - `down`: its check is failing.
    * - `rejected`: its load balancer finds fault with it, or is not running.
    * - `offline`: the node has failed or shut down.
-   * - `maintenance`: the node is in maintenance, whether or not it is running.
+   * - `maintenance`: the node is in maintenance, whether or not it is running. If it works and a
+   *   pool keeps it as its last server, it is `serving` instead.
    */
   state: openEnum(instanceStates, 'unknown'),
   /** Explains the state, if its name doesn't say enough. */

@@ -140,3 +140,20 @@ test.each<[string, Pool, string, string]>([
   const sites = [{ url: site.url, balancer: 'lb-0', state }];
   expect(statusOf([pool])).toMatchObject({ headline: { level }, services: [{ sites }] });
 });
+
+test.each<[string, object, Pool, number]>([
+  ['works', {}, {}, 1],
+  ['is down', { tags: { drain: 'true', down: 'shop' } }, {}, 0],
+  ['has failed', { status: 'failed' }, {}, 0],
+  ['has a silent balancer', {}, { status: 'failed' }, 0],
+])('when all nodes are in maintenance, and the one in the pool %s', (_, member, pool, serving) => {
+  const records = webs.map((node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const);
+  const members = [
+    ...webs.map((name) => ({ name, status: 'alive', tags: { drain: 'true' }, ...member })),
+    { name: 'lb-0', status: pool.status ?? 'alive', tags: {} },
+  ];
+
+  expect(statusOf([{ kept: ['web-1'] }], { records, members }).services).toMatchObject([
+    { state: serving > 0 ? 'ok' : 'maintenance', serving },
+  ]);
+});

@@ -9,6 +9,7 @@ import {
   type Timer,
   withSignal,
 } from '@tserf/core/internal';
+import { drainedServices } from '../../node/tags/drain-tag.js';
 import { reasonOf } from '../../system/reason-of.js';
 import {
   mayRoute,
@@ -68,20 +69,24 @@ export class NodePools {
   list(): PublishedPool[] | undefined {
     const listed: PublishedPool[] = [];
     let room = poolLimits.unused;
+    let keptRoom = poolLimits.kept;
     let siteRoom = poolLimits.sites;
     for (const pool of this.#pools) {
       const { published } = pool;
       if (published === undefined) return undefined;
       const unused = published.unused.slice(0, room);
+      const kept = published.kept?.slice(0, keptRoom);
       const sites = published.sites?.slice(0, siteRoom);
       listed.push({
         ...published,
         name: this.#nameOf(pool),
         unused,
         isTruncated: published.unused.length > room,
+        ...(kept && { kept }),
         ...(sites && { sites }),
       });
       room -= unused.length;
+      keptRoom -= kept?.length ?? 0;
       siteRoom -= sites?.length ?? 0;
     }
     return listed;
@@ -223,12 +228,13 @@ class WatchedPool {
   #publish(reading: PoolReading): void {
     const { service } = reading;
     const before = this.published;
-    const serving = this.#host
-      .members()
-      .filter(({ status, tags }) => status === 'alive' && !isWithdrawn(tags, service));
+    const live = this.#host.members().filter(({ status }) => status === 'alive');
+    const serving = live.filter(({ tags }) => !isWithdrawn(tags, service));
+    const fullyDrained = live.filter(({ tags }) => drainedServices(tags) === 'all');
     this.#summary.add(reading, {
       nowMs: performance.now(),
       serving: new Set(serving.map(({ name }) => name)),
+      fullyDrained: new Set(fullyDrained.map(({ name }) => name)),
       nodesLeftOut: () => (service && this.#host.nodesLeftOut?.(service)) || [],
       nodesWithService: () => (service && this.#host.nodesWith?.(service)) || [],
     });

@@ -13,6 +13,8 @@ export interface PoolSurroundings {
   readonly nowMs: number;
   /** The members that serve the pool's service, going by their tags. */
   readonly serving: ReadonlySet<string>;
+  /** The members with `drain=true`, which an operator or a maintenance sets, but not a rollout. */
+  readonly fullyDrained: ReadonlySet<string>;
   /** Returns the nodes that run the pool's service. */
   nodesWithService(): readonly string[];
   /** Returns those of them that any pool lists as rejected or excluded. */
@@ -52,12 +54,13 @@ export class PoolSummary {
     const isDecided = candidates.every(({ node }) => listed.has(node));
     if (candidates.length > 0)
       this.#hasJudged ||= isDecided || candidates.some(({ state }) => state === 'used');
+    const kept = offered.length === 0 ? keptNodes(reading, surroundings) : [];
     // An empty list would say that all is well, just when someone checks whether a restart helped.
-    if (this.#hasJudged || isDecided) this.#publish(reading, unused);
+    if (this.#hasJudged || isDecided) this.#publish(reading, unused, kept);
     else this.#publish({ ...reading, state: 'unknown', reason: 'it uses no server yet' }, []);
   }
 
-  #publish(reading: PoolReading, unused: readonly Unused[]): void {
+  #publish(reading: PoolReading, unused: readonly Unused[], kept: readonly string[] = []): void {
     const { service, state, sites } = reading;
     const before = this.published;
     // The first reason stays, because one that contains a time or a count would churn the entry.
@@ -68,6 +71,7 @@ export class PoolSummary {
       state,
       ...(reason && { reason }),
       unused,
+      ...(kept.length > 0 && { kept }),
       ...(sites && { sites }),
     };
   }
@@ -107,6 +111,16 @@ export class PoolSummary {
 }
 
 const notAdded = 'it has not been added';
+
+function keptNodes(
+  { service, servers }: Extract<PoolReading, { state: 'up' }>,
+  { fullyDrained }: PoolSurroundings,
+): string[] {
+  if (service === undefined) return [];
+  return servers
+    .filter(({ node, state }) => state === 'used' && fullyDrained.has(node))
+    .map(({ node }) => node);
+}
 
 function isNamed(name: string) {
   return ({ node }: { readonly node: string }) => node === name;

@@ -88,11 +88,13 @@ export interface PublishedPool extends PoolHeader {
   }[];
   /** Whether there are more of them than an entry may list. */
   readonly isTruncated: boolean;
+  /** The nodes with `drain=true`, as in maintenance, that the pool uses because it has no others. */
+  readonly kept?: readonly string[] | undefined;
   readonly sites?: readonly PoolSite[] | undefined;
 }
 
-/** `pools`, `unused` and `sites` are totals for one node. */
-export const poolLimits = { pools: 100, unused: 100, sites: 100, reasonLength: 200 };
+/** `pools`, `unused`, `kept` and `sites` are totals for one node. */
+export const poolLimits = { pools: 100, unused: 100, kept: 100, sites: 100, reasonLength: 200 };
 
 /** Bounds `ServiceReport.pools`. Only the first pools of a service, by name, are reported. */
 export const reportedPoolLimits = { count: 16, nameLength: 100 };

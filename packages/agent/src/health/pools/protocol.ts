@@ -68,11 +68,13 @@ export const publishedPoolsSchema = z
       ...header,
       unused: z.array(unusedSchema).readonly(),
       isTruncated: z.boolean(),
+      kept: z.array(node).readonly().optional(),
       sites,
     }),
   )
   .max(poolLimits.pools)
   .refine((pools) => pools.flatMap(({ unused }) => unused).length <= poolLimits.unused)
+  .refine((pools) => pools.flatMap((pool) => pool.kept ?? []).length <= poolLimits.kept)
   .refine((pools) => pools.flatMap((pool) => pool.sites ?? []).length <= poolLimits.sites)
   .readonly();
 
