@@ -85,8 +85,9 @@ export class CaddyPool implements PoolTarget {
     }
     for (const address of this.#given.map(addressOf)) {
       const app = this.#intruderAt(address);
-      if (app !== undefined)
-        servers.set(address, { state: 'rejected', reason: `the app ${app} has taken ${address}` });
+      if (app === undefined) continue;
+      const reason = `the app ${app} has taken ${address} (if ${this.service} is part of it, set 'owners')`;
+      servers.set(address, { state: 'rejected', reason });
     }
     const isFull = this.#wanted.length === serverLimit;
     const whyFull = isFull ? `a site can have at most ${serverLimit} servers` : undefined;

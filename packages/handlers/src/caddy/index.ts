@@ -57,7 +57,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       },
     });
     const services = new Set(sitesOf(context.options).map(({ service }) => service));
-    const localPorts = new LocalPorts();
+    const localPorts = new LocalPorts(context.options.owners);
     await localPorts.update();
     const pools = [...services].map(
       (name) => new CaddyPool(name, caddy, localPorts, () => membersOf(context)),

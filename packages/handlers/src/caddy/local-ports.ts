@@ -18,19 +18,22 @@ const matchingAddresses = [
  * take the port of another that has stopped.
  */
 export class LocalPorts {
+  /** Maps a service to the app that may listen on its port, unless their names are the same. */
+  readonly #owners: ReadonlyMap<string, string>;
   readonly #read: () => Promise<readonly Listener[]>;
   readonly #exclusively = createMutex();
   /** An entry stays until someone else listens there, or an app could hide between two updates. */
   readonly #apps = new Map<number, string>();
 
-  constructor(read: () => Promise<readonly Listener[]> = allListeners) {
+  constructor(owners: Readonly<Record<string, string>> = {}, read: () => Promise<readonly Listener[]> = allListeners) {
+    this.#owners = new Map(Object.entries(owners));
     this.#read = read;
   }
 
-  /** Returns the app that was last seen on a port, unless that is the expected one. */
-  intruderOn(port: number, expected: string): string | undefined {
+  /** Returns the app that was last seen on a port, unless it owns the service. */
+  intruderOn(port: number, service: string): string | undefined {
     const app = this.#apps.get(port);
-    return app === expected ? undefined : app;
+    return app === (this.#owners.get(service) ?? service) ? undefined : app;
   }
 
   update(): Promise<void> {

@@ -40,6 +40,12 @@ export const optionsSchema = z
       .describe(
         'Maps each domain to the name of an app, or to an object with these options. With `http://` in front, a domain gets no certificate.',
       ),
+    owners: z
+      .record(z.string(), z.string().regex(serviceNamePattern, 'expected the name of an app'))
+      .optional()
+      .describe(
+        "Maps a service that is a second port of an app to that app, as in `{ admin: shop }`. On this node, no other app gets the service's requests. By default, a service belongs to the app of the same name.",
+      ),
     select: backEndOptions.select.describe(
       'Limits the members that may get requests, by matching patterns against tags and `name`, like `-to`. By default, a site uses all members that run its app.',
     ),

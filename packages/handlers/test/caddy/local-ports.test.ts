@@ -16,7 +16,7 @@ const blog = 'tserf-app-blog';
 
 /** Each reading says who listens on the port of `shop`, by address. */
 async function intruderAfter(...readings: Users[]): Promise<string | undefined> {
-  const ports = new LocalPorts(async () =>
+  const ports = new LocalPorts({}, async () =>
     Object.entries(readings.shift() ?? {}).map(([name, user]) => ({
       address: addresses[name as keyof Users],
       isWildcard: name === '::' || name === '0.0.0.0',
@@ -49,4 +49,17 @@ test('an intruder counts until someone else has the port', async () => {
   expect(await intruderAfter({ '::': blog }, {})).toBe('blog');
   expect(await intruderAfter({ '::': blog }, { '::': shop })).toBeUndefined();
   expect(await intruderAfter({ '::': blog }, { '::': 'www-data' })).toBeUndefined();
+});
+
+test.each([
+  [shop, undefined],
+  [blog, 'blog'],
+  ['tserf-app-admin', 'admin'],
+])('with %s on a second port of shop, the intruder is %s', async (user, intruder) => {
+  const listener = { address: addresses['::'], isWildcard: true, port: 9000, user };
+  const ports = new LocalPorts({ admin: 'shop' }, async () => [listener]);
+
+  await ports.update();
+
+  expect(ports.intruderOn(9000, 'admin')).toBe(intruder);
 });
