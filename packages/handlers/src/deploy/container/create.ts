@@ -73,6 +73,8 @@ async function create(
   const words = [
     // With raw sockets, an app could intercept the traffic of the other containers on its network.
     '--cap-drop=NET_RAW',
+    // If memory runs out, an app goes before the agent and the proxy, as it does under systemd.
+    '--oom-score-adj=300',
     ...options,
     `--name=${name}`,
     `--label=${imageLabel}=${image}`,
