@@ -147,7 +147,9 @@ test.each<[string, object, Pool, number]>([
   ['has failed', { status: 'failed' }, {}, 0],
   ['has a silent balancer', {}, { status: 'failed' }, 0],
 ])('when all nodes are in maintenance, and the one in the pool %s', (_, member, pool, serving) => {
-  const records = webs.map((node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const);
+  const records = webs.map(
+    (node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const,
+  );
   const members = [
     ...webs.map((name) => ({ name, status: 'alive', tags: { drain: 'true' }, ...member })),
     { name: 'lb-0', status: pool.status ?? 'alive', tags: {} },

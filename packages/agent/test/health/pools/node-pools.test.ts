@@ -162,8 +162,11 @@ test.each([
   ['used', 'true', ['web-0']],
   ['rejected', 'true', undefined],
   ['used', 'shop', undefined],
-] as const)('if its last server is %s with drain=%s, a pool keeps %j', async (state, drain, kept) => {
-  const { pools } = await watch(playing(state), { drain });
+] as const)(
+  'if its last server is %s with drain=%s, a pool keeps %j',
+  async (state, drain, kept) => {
+    const { pools } = await watch(playing(state), { drain });
 
-  expect(publishedPoolsSchema.parse(pools.list())[0]?.kept).toEqual(kept);
-});
+    expect(publishedPoolsSchema.parse(pools.list())[0]?.kept).toEqual(kept);
+  },
+);
