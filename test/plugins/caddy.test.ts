@@ -29,7 +29,10 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   const members: Cluster[] = [];
   const sites = {
     'shop.localhost': { service: 'shop', directives: 'respond /robots.txt "no robots"' },
-    'chat.localhost': { service: 'chat', proxy_directives: 'lb_policy ip_hash\ntransport http {\nread_buffer 8KiB\n}' },
+    'chat.localhost': {
+      service: 'chat',
+      proxy_directives: 'lb_policy ip_hash\ntransport http {\nread_buffer 8KiB\n}',
+    },
   };
   let agent: Agent;
   let chatPort: number;

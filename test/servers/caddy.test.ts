@@ -128,8 +128,10 @@ test('an upgrade updates the drop-in, with which Caddy comes back after it has d
 });
 
 test('the kernel would kill an app before the agent, and Caddy last', async () => {
-  const show = (property: string, unit: string) => sh(`systemctl show --property=${property} --value '${unit}'`);
-  const scoreOf = async (unit: string) => Number(await sh(`cat /proc/${await show('MainPID', unit)}/oom_score`));
+  const show = (property: string, unit: string) =>
+    sh(`systemctl show --property=${property} --value '${unit}'`);
+  const scoreOf = async (unit: string) =>
+    Number(await sh(`cat /proc/${await show('MainPID', unit)}/oom_score`));
 
   expect(await scoreOf('tserf-app-run-web*@shop.service')).toBeGreaterThan(await scoreOf('tserf'));
   // A container may not be allowed to lower a score.

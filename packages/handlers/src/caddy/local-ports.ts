@@ -25,7 +25,10 @@ export class LocalPorts {
   /** An entry stays until someone else listens there, or an app could hide between two updates. */
   readonly #apps = new Map<number, string>();
 
-  constructor(owners: Readonly<Record<string, string>> = {}, read: () => Promise<readonly Listener[]> = allListeners) {
+  constructor(
+    owners: Readonly<Record<string, string>> = {},
+    read: () => Promise<readonly Listener[]> = allListeners,
+  ) {
     this.#owners = new Map(Object.entries(owners));
     this.#read = read;
   }
