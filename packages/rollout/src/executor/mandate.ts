@@ -1,15 +1,20 @@
-// What has become of the rollout behind a change. The executor is that of the rollout's resource.
+// What has become of the rollout behind a change.
 
-import { isSame } from '../protocol/spec.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+import type { Admission } from './admission.js';
 import type { Change, Mandate, RolloutRef } from './change-machine.js';
-import type { Executor } from './executor.js';
 
-type Records = Pick<Executor, 'admission' | 'desired' | 'actual'>;
+/** What this node knows about the rollout's own resource. */
+interface Records {
+  readonly admission: Admission | undefined;
+  readonly desired: Spec | undefined;
+  readonly actual: Spec | undefined;
+}
 
 export function mandateOf({ id }: RolloutRef, { spec }: Change, records: Records): Mandate {
   const { admission, desired, actual } = records;
   // A repeated command, or its commit, takes over a change to the same new version.
-  const adopts = (other: Change['spec']) =>
+  const adopts = (other: Spec | undefined) =>
     other?.id === id || (spec?.id === id && !isSame(spec, actual) && isSame(spec, other));
   if (adopts(desired)) return 'granted';
   return admission !== undefined && adopts(admission.spec) ? admission.mandate : 'revoked';
