@@ -200,7 +200,13 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     await files.open(join(root, 'journal.json'), journalFormat),
     await files.open(join(root, 'marker.json'), markerFormat),
   );
-  const engine = new ResourceChanger({ name: 'shop', host, journal, mandateFor: () => 'granted' });
+  const engine = new ResourceChanger({
+    name: 'shop',
+    host,
+    journal,
+    mandateFor: () => 'granted',
+    isDesired: () => true,
+  });
   const change = {
     ...context,
     resource,

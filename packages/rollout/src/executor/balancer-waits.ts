@@ -4,7 +4,7 @@ import { abortable, type Routing, type ServiceAvailability } from '@tserf/agent/
 import { orTimeout, pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { StepError } from '../resource/resource.js';
-import { passes } from './health-watch.js';
+import { checkMs, passes } from './health-watch.js';
 
 const pollMs = 250;
 
@@ -90,11 +90,16 @@ export async function awaitRouting(
 ): Promise<Routing['state']> {
   if (service === undefined) return 'unknown';
   const untilMs = host.nowMs() + Math.max(leastTimeoutMs, health?.timeoutMs ?? 0);
+  let checkedMs = host.nowMs();
   for (;;) {
     const routing = await abortable(signal, () => host.routing(service));
     if (routing.state === 'unreachable') throw new StepError(routing.reason);
     if (routing.state !== 'rejected' && routing.state !== 'pending') return routing.state;
-    if (routing.state === 'rejected') await checkHealth();
+    // While one pool is pending, another may be sending visitors.
+    if (routing.state === 'rejected' || host.nowMs() - checkedMs >= checkMs) {
+      await checkHealth();
+      checkedMs = host.nowMs();
+    }
     if (routing.state === 'rejected' && isRejectionFinal) throw new StepError(routing.reason);
     if (host.nowMs() >= untilMs) {
       if (routing.state === 'pending') return routing.state;

@@ -177,6 +177,7 @@ export class ChangeDriver {
       case 'companions':
         return this.#watched(step, (step) => this.#startCompanions(change, step));
       case 'check':
+      case 'recheck':
       case 'stay':
         return this.#check(change, step);
       case 'watch':

@@ -10,8 +10,20 @@
 //                        ▲ ▼        ▼
 //                        hold ◄─ withdraw
 //
-// The way back takes the same phases toward the installed version. See `turnBack` for where it
-// enters them, and `afterRestart` for what follows a crash.
+// The way back takes the same phases toward the old version. `undo` and `late-failure` begin like
+// any change. A running change enters them through `turnBack`.
+//
+// A crash also ends the lease. For a rollout, `afterRestart` and `underMandate` then add up to:
+//
+//   crash in                    until the lease is back         if it never is
+//   drain                       nothing has happened
+//   activate, start, check      goes on to hold, drained        restarts the old version
+//   watch (in place)            recheck, watch                  leaves it to reconciliation
+//   spare, verify               goes on to hold                 stay
+//   switch, withdraw            withdraw, hold                  stay
+//   companions, check, watch    goes on to linger               switches back
+//
+// A catch-up and the way back need no lease, and simply go on.
 
 import { interruptedTwice } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
@@ -28,6 +40,8 @@ export const inPlacePhases = [
   'hold',
   /** Ends the drain, and stays healthy for `healthy_for`. */
   'watch',
+  /** Like `check`, after a crash in `watch`. The version has had traffic, and gets it again. */
+  'recheck',
 ] as const;
 
 export const overlapPhases = [
@@ -145,13 +159,14 @@ export type ChangeEvent =
       readonly type: 'restarted';
       /** How many of the phase's commands have restarted the agent on purpose. */
       readonly plannedRestarts: number;
+      /** Whether the change has gone on without being recorded, because the disk was full. */
       readonly isJournalOutdated: boolean;
     };
 
 /**
  * What a rollout allows at the moment.
  *
- * - `granted`: it holds the lease, or the version is committed.
+ * - `granted`: it holds the lease, or the version is committed, a file or a first release.
  * - `suspended`: its lease or its coordinator is gone, but may come back.
  * - `revoked`: it has ended without a commit, or was suspended for a lease's time.
  * - `halted`: it has told this node to go back.
@@ -200,7 +215,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
 
 /** Whether the version that a change leads to may be getting requests. */
 export function hasTraffic({ mode, phase }: Position): boolean {
-  if (mode === 'in-place') return phase === 'watch';
+  if (mode === 'in-place') return phase === 'watch' || phase === 'recheck';
   return phase !== 'spare' && phase !== 'verify' && phase !== 'hold';
 }
 
@@ -274,6 +289,8 @@ function afterPhase(change: Change, mandate: Mandate): Change | EndedChange {
         return isRecovery(course) ? arrived(change) : at(change, 'watch');
       if (course.reason === 'halt' || course.reason === 'abandonment') return arrived(change);
       return at(change, isGranted ? 'watch' : 'hold');
+    case 'recheck':
+      return at(change, 'watch');
     case 'watch':
       return change.mode === 'overlap' && !isGranted ? at(change, 'linger') : arrived(change);
     case 'stay':
@@ -295,13 +312,27 @@ function arrived({ course, phase }: Change): EndedChange {
 function afterFailure(change: Change, failure: Failure, facts: Facts): Change | EndedChange {
   const { mode, phase, course, spec } = change;
   if (isUntouched(change)) return { outcome: 'not-begun', failure };
-  if (!isRecovery(course)) return turnBack(change, 'failure', failure, facts);
-  // The old instance has died, so only a restart can bring its version back. After a late failure,
-  // the node may be the last one that serves, which only the coordinator knows.
-  if (mode === 'overlap' && phase !== 'companions' && course.reason !== 'late-failure')
-    return { mode: 'in-place', phase: 'drain', course, spec, attempts: 0 };
-  const hasStarted = phase === 'check' || phase === 'watch';
-  return { outcome: hasStarted ? 'unhealthy' : 'not-restored', recovery: course, failure };
+  // This is the old instance's failure, and says nothing about the new one.
+  if (phase === 'withdraw') return turnBack(change, 'abandonment', abandonmentCause, facts);
+  const outcome = ['check', 'recheck', 'watch'].includes(phase) ? 'unhealthy' : 'not-restored';
+  if (isRecovery(course))
+    return needsRestart(change, course)
+      ? { mode: 'in-place', phase: 'drain', course, spec, attempts: 0 }
+      : { outcome, recovery: course, failure };
+  const back = turnBack(change, 'failure', failure, facts);
+  // The way back from undoing a restart would restore the very settings that have just failed.
+  const isFutile =
+    mode === 'in-place' && course.reason === 'undo' && back.course.from === 'restart';
+  return isFutile ? { outcome, recovery: back.course, failure } : back;
+}
+
+/**
+ * Whether a way back that has failed leaves the visitors without a working instance. If the new one
+ * may still serve them, a restart needs a witness, and is left to reconciliation.
+ */
+function needsRestart({ mode, phase }: Position, { reason }: Recovery): boolean {
+  if (mode === 'in-place' || phase === 'companions' || reason === 'late-failure') return false;
+  return reason === 'failure' || phase !== 'verify';
 }
 
 /** Leases don't survive a restart, so the next `tick` finds a rollout's mandate suspended. */
@@ -327,11 +358,12 @@ function afterRestart(
     // After a reboot the service is starting, and has to prove itself again.
     case 'watch':
     case 'linger':
-      return at(change, 'check');
+      return change.mode === 'overlap' ? at(change, 'check') : at(change, 'recheck');
     // These can be repeated any number of times.
     case 'drain':
     case 'verify':
     case 'check':
+    case 'recheck':
     case 'hold':
     case 'withdraw':
     case 'stay':
@@ -353,7 +385,7 @@ function turnBack(
   reason: Recovery['reason'],
   cause: Failure,
   { installed }: Facts,
-): Change {
+): Change & { readonly course: Recovery } {
   const from = isSame(change.spec, installed) ? 'restart' : 'update';
   const course = { direction: 'back', reason, cause, from } as const;
   const back = { course, spec: installed, attempts: 0 };

@@ -66,6 +66,7 @@ export class Executor {
       host: parts.host,
       journal: this.#journal,
       mandateFor: (change) => this.#mandateFor(change),
+      isDesired: (spec) => isSame(spec, this.desired),
     });
     this.#admission = Admission.restore(parts.host, admissions.file(name));
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
@@ -425,6 +426,9 @@ export class Executor {
         if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
           await this.#changer.apply(version, change);
           await this.integrity.markIntact();
+        } else if (change.rollout && this.desired && isSame(this.#journal.before, this.desired)) {
+          // An interrupted rollout has made this change, which is now this one's to undo.
+          await this.#journal.adopt(spec, change.rollout);
         }
         return verifier.record(spec, 'succeeded');
       case 'revert': {

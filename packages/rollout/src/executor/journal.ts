@@ -194,6 +194,13 @@ export class ChangeJournal {
     await this.#file.save(this.#saved);
   }
 
+  /** Records that another rollout of the installed version has taken over the last change. */
+  async adopt(spec: Spec, rollout: RolloutRef): Promise<void> {
+    this.actual = spec;
+    this.confirmation = { due: 'after-rollout', rollout };
+    await this.#save();
+  }
+
   async markConfirmed(): Promise<void> {
     if (this.confirmation === undefined) return;
     this.confirmation = undefined;

@@ -31,6 +31,7 @@ interface ChangerParts {
   readonly host: RolloutHost;
   readonly journal: ChangeJournal;
   mandateFor(change: Change): Mandate;
+  isDesired(spec: Spec | undefined): boolean;
 }
 
 /**
@@ -88,8 +89,10 @@ export class ResourceChanger {
   /** If `context.signal` aborts while the plugin keeps running, rejects with a `HaltedError`. */
   async apply(spec: Spec, context: ChangeContext): Promise<void> {
     const destination = forwardTo(spec, context);
+    const { confirmation, actual } = this.#journal;
+    const isProven = confirmation !== undefined || this.#parts.isDesired(actual);
     // A failure returns to what runs now, unless that is from an earlier attempt at the same step.
-    if (!this.#journal.awaits(context.rollout)) await this.confirm(context.resource);
+    if (isProven && !this.#journal.awaits(context.rollout)) await this.confirm(context.resource);
     await this.prepare(spec, context).catch((error) => {
       throw context.signal.aborted ? new HaltedError('untouched') : error;
     });

@@ -71,6 +71,34 @@ test.for(everyChange)('a change ends even if everything fails from $mode $phase 
   expect(wayBack.length).toBeLessThanOrEqual(3);
 });
 
+test('a crash does not make a serving node restart without a witness', () => {
+  const resumed = nextChange(inPlace('watch'), events.restarted, {
+    mandate: 'suspended',
+    installed,
+  });
+
+  expect(run(resumed, 'suspended').map(nameOf)).toEqual(['recheck', 'watch', 'completed']);
+  expect(run(resumed, 'revoked').map(nameOf)).toEqual(['orphaned']);
+});
+
+test.for([
+  ['linger', 'revoked'],
+  ['watch', 'halted'],
+  ['withdraw', 'suspended'],
+] as const)('a dead old instance in %s does not stop a new one that works', ([phase, mandate]) => {
+  expect(run(overlap(phase), mandate, events.failed).map(nameOf).slice(-2)).toEqual([
+    '<verify',
+    'not-restored',
+  ]);
+});
+
+test('the failed undo of a restart is not repeated', () => {
+  const course: Course = { direction: 'back', reason: 'undo' };
+  const undo = { ...inPlace('check'), course, spec: installed };
+
+  expect(run(undo, 'granted', events.failed).map(nameOf)).toEqual(['<check', 'unhealthy']);
+});
+
 test('a command that is interrupted twice fails, unless it has restarted the agent on purpose', () => {
   const change = { ...inPlace('start'), attempts: 2 };
   const after = (plannedRestarts: number) =>

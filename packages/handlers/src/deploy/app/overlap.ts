@@ -125,7 +125,8 @@ export class AppOverlap implements Overlap {
     const { state, settings } = this.#parts;
     const { active } = settings;
     if (active?.port !== port) throw new StepError(`the app no longer runs on port ${port}`);
-    await state.runtime.selectSpare?.(active, step);
+    // The instance keeps the secrets that it runs with, but its workers are about to start.
+    await state.runtime.selectSpare?.(await settings.withCommittedSecrets(active), step);
   }
 }
 

@@ -226,18 +226,20 @@ export class AppSettings {
       : this.desired(release);
   }
 
-  /**
-   * Returns the settings with which a version was last confirmed, or else the desired ones. Secrets
-   * that a commit has replaced since never come back, because they may have been revoked.
-   */
+  /** Returns the settings for going back to a version: its confirmed ones, or else the desired ones. */
   async lastHealthy(release: Release): Promise<Settings> {
     const healthy = this.#confirmed(release);
     if (healthy === undefined) return this.desired(release);
+    return this.#inPlace(await this.withCommittedSecrets(healthy));
+  }
+
+  /** Secrets that a commit has replaced never come back, because they may have been revoked. */
+  async withCommittedSecrets(settings: Settings): Promise<Settings> {
     const committed = await this.#context.secrets.committed();
-    const { secretsSpec } = healthy;
+    const { secretsSpec } = settings;
     if (committed === undefined || (secretsSpec && compareSpecs(secretsSpec, committed.spec) >= 0))
-      return this.#inPlace(healthy);
-    return this.#inPlace({ ...healthy, secrets: committed.values, secretsSpec: committed.spec });
+      return settings;
+    return { ...settings, secrets: committed.values, secretsSpec: committed.spec };
   }
 
   /** The secrets that have changed since the active version was confirmed. */
