@@ -39,10 +39,11 @@ export async function startHandlers(
   const dir = dataDirOf(agent.config);
   let signing: OpenedOperators | undefined;
   const tokenFor = scriptTokens(agent.access);
-  const balancers = new Balancers({
+  const balancers: Balancers = new Balancers({
     ...askerOf((name, payload, options) => agent.query(name, payload, options)),
     node: agent.config.node,
     balancers: () => status.balancers(),
+    askOwnPools: (service) => services.pools.answer(service, agent.config.node),
     log: agent.log,
   });
   const services = new NodeServices({

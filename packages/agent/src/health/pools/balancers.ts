@@ -1,6 +1,6 @@
 import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
-import { after, byCodePoint, errorText, type Timer } from '@tserf/core/internal';
+import { after, byCodePoint, errorText, type Timer, within } from '@tserf/core/internal';
 import { portsTag } from '../../node/tags/ports-tag.js';
 import { isLoopbackOnly } from './loopback.js';
 import {
@@ -38,6 +38,8 @@ export interface BalancersHost extends Pick<Asker, 'ask'> {
   readonly node: string;
   /** The balancers that are alive or expected back. */
   balancers(): readonly Balancer[];
+  /** Asks this node's own pools about this node. Never rejects. */
+  askOwnPools(service: string): Promise<readonly PoolAnswer[]>;
   log(level: LogLevel, text: string): void;
 }
 
@@ -199,9 +201,21 @@ export class Balancers {
   }
 
   async #viewsOf(service: string, balancers: readonly AskedBalancer[]): Promise<PoolView[]> {
-    const nodes = balancers.flatMap(({ name, isAlive }) => (isAlive ? name : []));
+    const { node } = this.#host;
+    const others = balancers.flatMap(({ name, isAlive }) => (isAlive && name !== node ? name : []));
+    const isBalancer = balancers.some(({ name }) => name === node);
+    const [own, answers] = await Promise.all([
+      isBalancer ? within(replyLimitMs, this.#host.askOwnPools(service), []) : [],
+      this.#askOthers(service, others),
+    ]);
+    answers.set(node, own);
+    return balancers.flatMap((each) => viewsOf(service, each, answers.get(each.name)));
+  }
+
+  async #askOthers(service: string, nodes: readonly string[]) {
     const options = { nodes: nodes.slice(0, askedLimit), timeoutMs: replyLimitMs };
     const answers = new Map<string, readonly PoolAnswer[]>();
+    if (nodes.length === 0) return answers;
     try {
       // Loaded on demand, because its schemas need zod.
       const { poolsQuery } = await import('./protocol.js');
@@ -210,7 +224,7 @@ export class Balancers {
     } catch (error) {
       this.#host.log('DEBUG', `agent: Cannot ask the balancers of ${service}: ${errorText(error)}`);
     }
-    return balancers.flatMap((each) => viewsOf(service, each, answers.get(each.name)));
+    return answers;
   }
 }
 

@@ -37,6 +37,7 @@ beforeEach(() => {
   balancers = new Balancers({
     node: 'web-1',
     log: () => {},
+    askOwnPools: async () => [],
     balancers: () =>
       said.map((each, index) => ({
         name: `lb-${index}`,
@@ -104,6 +105,27 @@ test.each<[Said[], string]>([
 ])('with the answers %j, a healthy service is %s', async (answers, expected) => {
   said = answers;
   expect(await availability()).toBe(expected);
+});
+
+test("an agent asks its own pools without the network, and doesn't wait long for them", async () => {
+  const ask = vi.fn();
+  const askOwnPools = vi.fn(async () => [poolOf(used)]);
+  const pools = [{ ...poolOf(used), unused, isTruncated: false }];
+  balancers = new Balancers({
+    node: 'web-1',
+    log: () => {},
+    balancers: () => [{ name: 'web-1', isAlive: true, pools }],
+    ask,
+    askOwnPools,
+  });
+  expect(await balancers.ask('shop')).toMatchObject({ state: 'used' });
+  expect(ask).not.toHaveBeenCalled();
+
+  askOwnPools.mockReturnValue(new Promise(() => {}));
+  const routing = balancers.ask('shop');
+  await vi.advanceTimersByTimeAsync(1_500);
+
+  expect(await routing).toMatchObject({ port: { state: 'unknown' } });
 });
 
 test('a node is in every pool of its service that has not said otherwise', async () => {
