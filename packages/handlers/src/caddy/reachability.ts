@@ -1,4 +1,4 @@
-import { connectTcp, reasonOf, within, withSignal } from '@tserf/agent/experimental';
+import { after, connectTcp, reasonOf, within, withSignal } from '@tserf/agent/experimental';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 
 const connectLimitMs = 2_000;
@@ -41,7 +41,11 @@ export class Reachability {
 
 async function attempt(probe: Probe, backEnd: BackEnd, stopping: AbortSignal): Promise<void> {
   probe.isRunning = true;
-  probe.result = await withSignal([stopping], connectLimitMs, async (signal) => {
+  const timeout = new AbortController();
+  // After a stall, timers run before I/O, so the connection may have been accepted long ago.
+  const timer = after(connectLimitMs, () => setImmediate(() => timeout.abort()));
+  const signals = [stopping, timeout.signal];
+  probe.result = await withSignal(signals, Number.POSITIVE_INFINITY, async (signal) => {
     try {
       (await connectTcp(backEnd, { signal })).destroy();
       return {};
@@ -50,5 +54,6 @@ async function attempt(probe: Probe, backEnd: BackEnd, stopping: AbortSignal): P
       return { problem: `cannot connect to ${addressOf(backEnd)}: ${reason}` };
     }
   });
+  timer.cancel();
   probe.isRunning = false;
 }
