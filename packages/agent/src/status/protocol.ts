@@ -1,7 +1,12 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { siteSchema } from '../health/pools/protocol.js';
-import { instanceStates, publishedConditions, serviceStates } from '../health/vocabulary.js';
+import {
+  doubts,
+  instanceStates,
+  publishedConditions,
+  serviceStates,
+} from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { openEnum } from '../system/open-enum.js';
 import { nodeStates } from './node-states.js';
@@ -168,6 +173,8 @@ const inventoryNodeSchema = z.object({
         condition: openEnum(publishedConditions, 'starting'),
         /** Whether the node lacks part of the service's desired state. */
         isBehind: z.boolean().optional(),
+        /** Why the node cannot tell the service's health, if it can't. */
+        doubt: openEnum(doubts, 'inconclusive').optional(),
         version: z.string().optional(),
       }),
     )

@@ -59,6 +59,9 @@ function substituteFor({ lag, isOut, isReliedOn, others }: StandbyFacts): string
 /** How long a node that has started waits to hear from a peer, and how often it tries. */
 const confirmMs = { limit: 10_000, retry: 250 };
 
+/** How long a returning node stays out for a peer that seems to serve, but doesn't respond. */
+const slowPeerMs = 120_000;
+
 const roundMs = 2_000;
 
 /** The number of nodes that are asked in the search for a substitute. */
@@ -71,6 +74,8 @@ export class Standby {
   readonly #wakeup: Wakeup;
   /** The last substitute for each service, which is asked first. */
   readonly #substitutes = new Map<string, string | undefined>();
+  /** Until when a slow peer counts as a substitute. */
+  #slowPeerUntilMs = 0;
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
@@ -81,8 +86,18 @@ export class Standby {
   /** Call this before the services are first declared. */
   async prepare(): Promise<void> {
     await this.#doubt();
-    // If only the plugin is starting, the node has not been away.
-    if (this.#hasJoined) this.#parts.executors.isConfirmed = true;
+    if (!this.#hasJoined) return;
+    // After a quick restart of the plugin, the node has not been away. But on a busy machine, an
+    // agent that starts may join before its plugins are running.
+    const { host, executors } = this.#parts;
+    const nodes = await host.inventory();
+    const own = nodes.find(({ name }) => name === host.self.name)?.services ?? [];
+    for (const service of executors.onStandby) {
+      const wasAway = own.some(({ name, doubt }) => name === service && doubt === 'no-plugin');
+      if (!wasAway || this.#likelySubstitutes(service, nodes).length === 0)
+        executors.onStandby.delete(service);
+    }
+    executors.isConfirmed = executors.onStandby.size === 0;
   }
 
   start(): void {
@@ -109,14 +124,10 @@ export class Standby {
   }
 
   async #confirm(): Promise<void> {
-    const { host, executors, antiEntropy } = this.#parts;
-    const untilMs = host.nowMs() + confirmMs.limit;
+    const { host, executors } = this.#parts;
+    this.#slowPeerUntilMs = host.nowMs() + slowPeerMs;
     try {
-      while (host.nowMs() < untilMs) {
-        const leftMs = untilMs - host.nowMs();
-        if (this.#hasJoined && (await orTimeout(host, leftMs, antiEntropy.search()))) break;
-        await this.#wakeup.sleep(confirmMs.retry);
-      }
+      await this.#awaitSpecs();
       await Promise.all(executors.openExpected().map(({ condition }) => condition.update()));
     } finally {
       executors.isConfirmed = true;
@@ -124,6 +135,34 @@ export class Standby {
     await executors.publish();
     // The member list may still be incomplete, so this node cannot tell yet whether it is the last.
     if (executors.onStandby.size > 0) await host.pause(roundMs);
+  }
+
+  /** Resolves once this node has a peer's specs, or none of its services can wait any longer. */
+  async #awaitSpecs(): Promise<void> {
+    const { host, executors, antiEntropy } = this.#parts;
+    const untilMs = host.nowMs() + confirmMs.limit;
+    let search: Promise<boolean> | undefined;
+    while (executors.onStandby.size > 0) {
+      if (this.#hasJoined) search ??= antiEntropy.search();
+      const isComplete = search ? await orTimeout(host, confirmMs.retry, search) : false;
+      if (isComplete) return;
+      if (isComplete === false) {
+        search = undefined;
+        await this.#wakeup.sleep(confirmMs.retry);
+      }
+      if (host.nowMs() >= untilMs) await this.#returnUnserved();
+    }
+  }
+
+  /** Ends the standby of the services that have no slow peer to rely on. */
+  async #returnUnserved(): Promise<void> {
+    const { host, executors } = this.#parts;
+    const nodes = await host.inventory();
+    const unserved = [...executors.onStandby].filter(
+      (service) => this.#slowPeers(service, nodes).length === 0,
+    );
+    for (const service of unserved) executors.onStandby.delete(service);
+    if (unserved.length > 0) await executors.publish();
   }
 
   async #round(): Promise<void> {
@@ -145,14 +184,7 @@ export class Standby {
 
   async #decide(service: string, nodes: readonly InventoryNode[]): Promise<void> {
     const { host, executors } = this.#parts;
-    const candidates = this.#candidates(service, nodes);
-    const last = candidates.filter(
-      (name) => executors.onStandby.has(service) && name === this.#substitutes.get(service),
-    );
-    const rest = candidates.filter((name) => !last.includes(name)).slice(0, searchWidth);
-    const substitute =
-      this.#choose(service, await this.#survey(service, last)) ??
-      this.#choose(service, await this.#survey(service, rest));
+    const substitute = await this.#findSubstitute(service, nodes);
     this.#substitutes.set(service, substitute);
     if (executors.onStandby.has(service) === (substitute !== undefined)) return;
     if (substitute === undefined) {
@@ -163,6 +195,34 @@ export class Standby {
       host.log.info(`${service}: drained until it has caught up`);
     }
     await executors.publish();
+  }
+
+  async #findSubstitute(
+    service: string,
+    nodes: readonly InventoryNode[],
+  ): Promise<string | undefined> {
+    const { host, executors } = this.#parts;
+    const candidates = this.#candidates(service, nodes);
+    const last = candidates.filter(
+      (name) => executors.onStandby.has(service) && name === this.#substitutes.get(service),
+    );
+    const rest = candidates.filter((name) => !last.includes(name)).slice(0, searchWidth);
+    const silent = new Set([...last, ...rest]);
+    for (const names of [last, rest]) {
+      const reports = await this.#survey(service, names);
+      for (const { node } of reports) silent.delete(node);
+      const substitute = this.#choose(service, reports);
+      if (substitute !== undefined) return substitute;
+    }
+    // A peer may have failed during the survey, so this needs the present inventory.
+    return this.#slowPeers(service, await host.inventory()).find((name) => silent.has(name));
+  }
+
+  /** Returns the peers that keep a service on standby even if they don't respond. */
+  #slowPeers(service: string, nodes: readonly InventoryNode[]): string[] {
+    const { host, executors } = this.#parts;
+    if (!executors.onStandby.has(service) || host.nowMs() >= this.#slowPeerUntilMs) return [];
+    return this.#likelySubstitutes(service, nodes);
   }
 
   #choose(service: string, reports: readonly PeerReport[]): string | undefined {
@@ -179,15 +239,25 @@ export class Standby {
 
   /** Returns the other live nodes of a service, starting with the likeliest substitutes. */
   #candidates(service: string, nodes: readonly InventoryNode[]): string[] {
+    const likely = new Set(this.#likelySubstitutes(service, nodes));
+    return shuffled(this.#host, this.#peers(service, nodes))
+      .map(({ name }) => name)
+      .sort((one, other) => Number(likely.has(other)) - Number(likely.has(one)));
+  }
+
+  /** Returns the peers that serve and are up to date, going by their tags and the inventory. */
+  #likelySubstitutes(service: string, nodes: readonly InventoryNode[]): string[] {
+    return this.#peers(service, nodes)
+      .filter(({ services }) => !services.find(({ name }) => name === service)?.isBehind)
+      .map(({ name }) => name)
+      .filter((name) => this.#isRouted(name, service));
+  }
+
+  #peers(service: string, nodes: readonly InventoryNode[]): InventoryNode[] {
     const host = this.#host;
-    const others = nodesWithRelease(nodes, service).filter(
+    return nodesWithRelease(nodes, service).filter(
       ({ name, isAlive }) => isAlive && name !== host.self.name && !host.leases.recordOf(name),
     );
-    const isLikely = ({ name, services }: InventoryNode) =>
-      this.#isRouted(name, service) && !services.find((each) => each.name === service)?.isBehind;
-    return shuffled(host, others)
-      .sort((one, other) => Number(isLikely(other)) - Number(isLikely(one)))
-      .map(({ name }) => name);
   }
 
   async #survey(service: string, names: readonly string[]): Promise<PeerReport[]> {

@@ -138,7 +138,7 @@ test('nodes that are behind serve only while no current node does', async () => 
   expect(web.map(isServing)).toEqual([true, false, false]);
 
   web[0].crash();
-  await clock.run(20 * second);
+  await clock.run(25 * second);
   await expectSteady(web[1], true);
   await expectSteady(web[2], true);
 
