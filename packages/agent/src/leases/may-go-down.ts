@@ -23,9 +23,10 @@ export interface OtherNode {
 export interface Takedown {
   /**
    * A service's only node may `restart`, because it could never be updated otherwise. It may not go
-   * into `maintenance`, which lasts until further notice.
+   * into `maintenance`, which lasts until further notice, or take an `avoidable-restart`, which
+   * would be needless if its load balancer responded in time.
    */
-  readonly purpose: 'restart' | 'maintenance';
+  readonly purpose: 'restart' | 'avoidable-restart' | 'maintenance';
   /** Whether the operator has accepted an outage. */
   readonly allowDowntime: boolean;
   /** The availability on the node that would go down. */

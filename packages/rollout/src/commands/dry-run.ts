@@ -94,6 +94,7 @@ function batchLines({
   batches,
   laterCount,
   lastServingNode,
+  slowBalancer,
   hasTooManyFailures,
 }: DryRun): string[] {
   if (hasTooManyFailures)
@@ -103,7 +104,11 @@ function batchLines({
   );
   const heading = lines.length > 0 ? ['Batches:'] : [];
   if (lastServingNode !== undefined) {
-    const stop = `The rollout would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime, and "tserf retire" for a node that is gone for good).`;
+    const detail =
+      slowBalancer === undefined
+        ? '(see -allow-downtime, and "tserf retire" for a node that is gone for good)'
+        : `(see -allow-downtime), and its versions cannot overlap, because ${showValue(slowBalancer)}`;
+    const stop = `The rollout would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node ${detail}.`;
     return [...heading, ...lines, stop];
   }
   return [...heading, ...lines, ...(laterCount > 0 ? [`  then ${countNodes(laterCount)}`] : [])];

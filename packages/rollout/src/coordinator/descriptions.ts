@@ -154,6 +154,12 @@ export function failureOf(
     return { name: other.name, availability, reason, recordType: other.recordType };
   });
   const route = pool === undefined ? '' : ` through ${printable(pool)}`;
+  if (others.length === 0 && node?.impact?.type === 'slow-balancer')
+    return new RolloutError(
+      'failed',
+      code,
+      `${name} is the only node that serves ${node.service}${route}${obstacleNote(node)}. Try again when the load balancer responds, or repeat the command with -allow-downtime`,
+    );
   const problem = `${name} is the last node that serves ${node?.service}${route} (${describeOtherNodes(others)})`;
   // Allowing downtime would only bring down the last node as well.
   const broken = roster

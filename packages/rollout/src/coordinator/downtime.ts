@@ -6,7 +6,7 @@ import {
   type ObservedAvailability,
   type Takedown,
 } from '@tserf/agent/experimental';
-import { obstacleOf } from '../protocol/impact.js';
+import { obstacleOf, restarts } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import {
   asOther,
@@ -26,7 +26,7 @@ export function foreseeDowntime(
   nodes: readonly PlanNode[],
 ): string | undefined {
   const restarting = candidates.filter(
-    (node) => node.impact?.type === 'restart' && !isOutOfService(node.availability(node.service)),
+    (node) => restarts(node.impact) && !isOutOfService(node.availability(node.service)),
   );
   for (const service of new Set(restarting.flatMap((node) => node.service ?? []))) {
     const servers = serversOf(nodes, service);

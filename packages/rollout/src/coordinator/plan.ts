@@ -220,14 +220,28 @@ export function witnessesFor<Node extends PlanNode>(node: Node, nodes: readonly 
  * Whether the service can still do without a node that was chosen for a step but has not started it
  * yet.
  */
-export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
+export function isSpare(
+  node: PlanNode,
+  nodes: readonly PlanNode[],
+  purpose: Takedown['purpose'],
+): boolean {
   const { service } = node;
   if (service === undefined) return true;
   const recent = (each: PlanNode) => (each.isRecent && each.availability(service)) || 'unknown';
   const others = serversOf(nodes, service)
     .filter((other) => other !== node)
     .map((other) => asOther(other, service, isChanging(other) ? 'changing' : recent(other)));
-  return mayRestart({ own: recent(node), pools: node.pools(service), others }).answer === 'yes';
+  const pools = node.pools(service);
+  return mayRestart({ purpose, own: recent(node), pools, others }).answer === 'yes';
+}
+
+/**
+ * Why a node would go down in its next or running step. A timeout never chooses downtime, so a slow
+ * load balancer keeps a service's only node from applying a change. It may always go back.
+ */
+export function purposeOf(node: PlanNode): Takedown['purpose'] {
+  const goesForward = isUnstarted(node) || node.state === 'applying';
+  return goesForward && node.impact?.type === 'slow-balancer' ? 'avoidable-restart' : 'restart';
 }
 
 /** Whether a changing node may go out of service again. Nodes that are being watched take turns. */
@@ -335,7 +349,8 @@ class Servers {
   /** Decides whether the service can do without `node` while the nodes in `taking` change. */
   verdictOn(node: PlanNode, taking: ReadonlySet<PlanNode>): TakedownVerdict {
     const others = { [Symbol.iterator]: () => this.#othersOf(node, taking) };
-    return mayRestart({ own: ownOf(node), pools: node.pools(node.service), others });
+    const pools = node.pools(node.service);
+    return mayRestart({ purpose: purposeOf(node), own: ownOf(node), pools, others });
   }
 
   witnessesOf(node: PlanNode, taking: ReadonlySet<PlanNode>): PlanNode[] {
@@ -425,11 +440,12 @@ function irreplaceableNode(service: string, servers: readonly PlanNode[]): PlanN
     .map((node) =>
       asOther(node, service, mayRecover(node) ? 'changing' : node.availability(service)),
     );
-  return mayRestart({ own: ownOf(next), others }).answer === 'no' ? next : undefined;
+  const { answer } = mayRestart({ purpose: purposeOf(next), own: ownOf(next), others });
+  return answer === 'no' ? next : undefined;
 }
 
-function mayRestart(takedown: Omit<Takedown, 'purpose' | 'allowDowntime'>): TakedownVerdict {
-  return mayGoDown({ ...takedown, purpose: 'restart', allowDowntime: false });
+function mayRestart(takedown: Omit<Takedown, 'allowDowntime'>): TakedownVerdict {
+  return mayGoDown({ ...takedown, allowDowntime: false });
 }
 
 export function asOther(

@@ -1,4 +1,4 @@
-import { leaseTtlMs, reasonOf, renewMs } from '@tserf/agent/experimental';
+import { leaseTtlMs, reasonOf, renewMs, type Takedown } from '@tserf/agent/experimental';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
@@ -7,7 +7,6 @@ import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { noHolderText } from '../protocol/content.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
-import { isTentative } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
@@ -28,6 +27,7 @@ import {
   type Limits,
   limitsOf,
   overlaps,
+  purposeOf,
   witnessesFor,
 } from './plan.js';
 import { entryOf, pausedUntilMsOf, progressOf, verdictOf } from './report.js';
@@ -109,7 +109,8 @@ export class Rollout {
       watchMs: watchIntervalMs(nodes.length),
       mayStart: (node: Participant) => this.#mayStart(node),
       mayHalt: async (node: Participant) =>
-        (await this.#canSpare(node)) && fitsInBatch(this.#limits, node, this.#roster.all),
+        (await this.#canSpare(node, 'restart')) &&
+        fitsInBatch(this.#limits, node, this.#roster.all),
       isUndoing: () => state.stage === 'undoing' || this.#stop?.outcome.result === 'canceled',
       changed: () => this.#wakeup.notify(),
       interrupt: (error: RolloutError) => this.#stopWith(error),
@@ -396,8 +397,9 @@ export class Rollout {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);
     }
+    // A slow load balancer may yet respond while the node prepares.
     this.#noteDowntime(
-      nodes.filter(({ impact }) => action.type !== 'prepare' || !isTentative(impact)),
+      nodes.filter(({ impact }) => action.type !== 'prepare' || impact?.type !== 'slow-balancer'),
     );
     // Persist before notifying the nodes, so that a restarted coordinator knows which of them may
     // be out of service.
@@ -411,16 +413,16 @@ export class Rollout {
   }
 
   async #mayStart(node: Participant): Promise<boolean> {
-    if (!overlaps(node) && !(await this.#canSpare(node))) return false;
+    if (!overlaps(node) && !(await this.#canSpare(node, purposeOf(node)))) return false;
     this.#noteDowntime([node]);
     return true;
   }
 
-  async #canSpare(node: Participant): Promise<boolean> {
+  async #canSpare(node: Participant, purpose: Takedown['purpose']): Promise<boolean> {
     const { stage, isFirstRelease } = this.#state;
     if (this.#limits.allowDowntime || (stage === 'undoing' && isFirstRelease)) return true;
     await Promise.all(witnessesFor(node, this.#roster.all).map((each) => each.keepLease()));
-    return isSpare(node, this.#roster.all);
+    return isSpare(node, this.#roster.all, purpose);
   }
 
   async #holdForPromotion(): Promise<void> {

@@ -20,6 +20,7 @@ export interface Prediction {
   /** The number of targets that would change after the last listed batch. */
   readonly laterCount: number;
   readonly lastServingNode: string | undefined;
+  readonly slowBalancer: string | undefined;
   readonly downtime: string | undefined;
   readonly hasTooManyFailures: boolean;
 }
@@ -47,11 +48,14 @@ export function predictBatches(
     decision = decideUpdate(limits, nodes);
   }
   const failure = decision.type === 'fail' ? decision : undefined;
+  const lastServingNode = failure?.code === 'last-serving-node' ? failure.node : undefined;
+  const impact = nodes.find(({ name }) => name === lastServingNode)?.impact;
   return {
     batches,
     downtime,
     laterCount: nodes.filter(({ state }) => state === 'waiting').length,
-    lastServingNode: failure?.code === 'last-serving-node' ? failure.node : undefined,
+    lastServingNode,
+    slowBalancer: impact?.type === 'slow-balancer' ? impact.obstacle : undefined,
     hasTooManyFailures: failure?.code === 'node-failed' || failure?.code === 'rejected',
   };
 }

@@ -90,7 +90,7 @@ export class Previews {
       changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());
     return {
       version: executor?.actual?.version,
-      impact: await executor?.impactOf(spec),
+      impact: await executor?.impactOf(spec, { waiting: step }),
       counts: countChanges(changes),
       changes: clipChanges(changes),
       result: isUnchanged ? 'unchanged' : isValidated ? 'validated' : 'accepted',

@@ -10,8 +10,8 @@ import type { Ports } from './change-machine.js';
 
 type OverlapPlan =
   | { readonly ports: Ports }
-  /** There is no obstacle to name if the resource can never overlap, or has no visitors. */
-  | { readonly ports?: undefined; readonly obstacle?: string; readonly isTentative?: boolean };
+  /** There is no impact to name if the resource can never overlap, or has no visitors. */
+  | { readonly ports?: undefined; readonly impact?: Impact };
 
 /** A step that has the time to wait for its load balancers. */
 export type WaitingStep = Pick<EngineStep, 'enter' | 'signal'>;
@@ -34,9 +34,9 @@ export async function planOverlap(
   const untilMs = host.nowMs() + moveLimitMs;
   for (;;) {
     const plan = await planNow(host, resource, spec);
-    if (plan.ports !== undefined || !plan.isTentative) return plan;
+    if (plan.ports !== undefined || plan.impact?.type !== 'slow-balancer') return plan;
     if (step === undefined || step.signal.aborted || host.signal.aborted) return plan;
-    if (host.nowMs() >= untilMs) return { ...plan, isTentative: false };
+    if (host.nowMs() >= untilMs) return plan;
     step.enter('waiting for the load balancer');
     await host.pause(pollMs);
   }
@@ -53,17 +53,20 @@ async function planNow(
   const [routing, plan] = await Promise.all([host.routing(service), overlap.plan(spec)]);
   if (routing.isUnused) return {};
   const obstacle = routingObstacle(routing);
-  const isUnconfirmed = routing.port?.state === 'unknown' || routing.port?.state === 'moving';
-  if (obstacle !== undefined) return { obstacle, isTentative: isUnconfirmed && 'port' in plan };
-  if ('obstacle' in plan) return plan;
+  if (obstacle !== undefined) return inPlace('restart', obstacle);
+  if ('obstacle' in plan) return inPlace('restart', plan.obstacle);
+  if (routing.port?.state === 'unknown' || routing.port?.state === 'moving')
+    return inPlace('slow-balancer', routing.port.reason);
   return from === undefined ? {} : { ports: { from, to: plan.port } };
+}
+
+function inPlace(type: 'restart' | 'slow-balancer', obstacle: string): OverlapPlan {
+  return { impact: { type, obstacle: clipReason(obstacle) } };
 }
 
 export function impactOf({ drainMs }: ManagedResource, plan: OverlapPlan): Impact {
   if (plan.ports !== undefined) return { type: 'overlap' };
-  if (plan.obstacle !== undefined)
-    return { type: 'restart', obstacle: clipReason(plan.obstacle), isTentative: plan.isTentative };
-  return { type: drainMs === undefined ? 'unknown' : 'restart' };
+  return plan.impact ?? { type: drainMs === undefined ? 'unknown' : 'restart' };
 }
 
 /** Predicts the impact of changing a resource to a version. Never rejects. */
@@ -86,7 +89,7 @@ export async function foreseeImpact(
 
 function routingObstacle({ state, reason, port }: Routing): string | undefined {
   if (port === undefined) return 'no load balancer follows its port';
-  if (port.state !== 'followed') return port.reason;
+  if (port.state === 'fixed') return port.reason;
   // A rejection after the switch could not be blamed on the new version.
   return state === 'rejected' || state === 'unreachable' ? reason : undefined;
 }

@@ -82,6 +82,8 @@ export const dryRunSchema = z.object({
    * The last node serving its service, if the rollout would stop to avoid taking that node down.
    */
   lastServingNode: nameSchema.optional(),
+  /** Describes the silent or slow load balancer, if only that keeps its versions from overlapping. */
+  slowBalancer: reasonSchema.optional(),
   /** Where and why the rollout would interrupt a service. */
   downtime: reasonSchema.optional(),
   /** Whether more nodes would fail or reject the spec than the plan allows. */

@@ -12,6 +12,7 @@ import {
   type OtherNode,
   renewMs,
   type ServiceAvailability,
+  type Takedown,
 } from '@tserf/agent/experimental';
 import { nodesWithService, printable } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
@@ -145,17 +146,19 @@ export class ReconciliationLeases {
       ...found.unleased.map((server) => this.#other(server, 'gone')),
     ];
     // The spec's `allowDowntime` applied to its rollout, and not to an unattended restart later on.
-    const verdict = mayGoDown({
-      purpose: 'restart',
-      allowDowntime: false,
-      own: own ?? 'unknown',
-      pools,
-      others,
-    });
-    if (verdict.answer === 'yes') return undefined;
+    const verdictFor = (purpose: Takedown['purpose']) =>
+      mayGoDown({ purpose, allowDowntime: false, own: own ?? 'unknown', pools, others });
+    // With witnesses, it makes no difference whether the versions overlap.
+    if (verdictFor('avoidable-restart').answer === 'yes') return undefined;
     const impact = await foreseeImpact(this.#host, this.#spec.resource, this.#spec);
     this.mustOverlap = impact.type === 'overlap';
     if (this.mustOverlap) return undefined;
+    if (impact.type === 'slow-balancer') {
+      const reason = `waiting, because ${impact.obstacle} (to restart ${service} anyway, roll out ${this.#spec.version} with -allow-downtime)`;
+      return { code: 'last-serving-node', reason: clipReason(reason) };
+    }
+    const verdict = verdictFor('restart');
+    if (verdict.answer === 'yes') return undefined;
     if (verdict.answer === 'wait') return busy(`${service} to settle on another node`);
     const route = verdict.pool === undefined ? '' : ` through ${printable(verdict.pool)}`;
     const reason = `waiting, because this is the last node that serves ${service}${route} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;

@@ -141,14 +141,6 @@ describe('the only node', () => {
     },
   );
 
-  test('announces a restart if its balancer stays silent', async () => {
-    const { deploy, pool, app } = await overlapping(1);
-    pool.become('silent');
-
-    expect((await deploy('2')).downtime).toContain('because proxy on lb is silent');
-    expect(app.started).toEqual(['1', '2']);
-  });
-
   test('is left untouched by a cancel while it waits for its balancer', async () => {
     const { world, client, latest, pool, app, reach } = await overlapping(1);
     world.network.drops = (query) => {
