@@ -24,6 +24,7 @@ import type {
 import { type AppParts, AppState } from './app-state.js';
 import type { AppConsole } from './console.js';
 import { definitionDiff, processProblem } from './definition.js';
+import { lostSecrets } from './lost-secrets.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
 import { AppOverlap } from './overlap.js';
@@ -390,22 +391,7 @@ export class App implements Resource {
 
   /** Describes secrets that the app has had, or may have had, and that no node has a record of. */
   async lostSecrets(): Promise<string | undefined> {
-    const { name, secrets } = this.#context;
-    const unrecorded = await secrets.unrecorded();
-    if (unrecorded === undefined) return undefined;
-    const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
-    const forget = `"tserf deploy forget ${name}/secrets"`;
-    if (unrecorded === 'values') {
-      if (!(await this.#state.runtime.hadSecrets())) return undefined;
-      return `${name} has run with secrets, but data_dir is from before they were set: ${remedy} for all of them (to do without them, run ${forget})`;
-    }
-    const { active } = this.#settings;
-    const names = Object.keys(active?.secrets ?? {});
-    if (names.length > 0)
-      return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
-    if (active !== undefined || unrecorded !== 'app') return undefined;
-    if (!(await this.#state.runtime.mayHaveHadSecrets())) return undefined;
-    return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} for all of them (if it needs none, run ${forget})`;
+    return lostSecrets(this.#context, this.#state.runtime, this.#settings.active);
   }
 
   /** Describes the variables and secrets that have no effect. */

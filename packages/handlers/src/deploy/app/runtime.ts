@@ -19,12 +19,9 @@ export interface Runtime {
   current(): Promise<Current | undefined>;
   /** Whether there is nothing to serve. It is called often. */
   isEmpty(): Promise<boolean>;
-  /**
-   * Whether the machine suggests that the app has run with secrets. It is asked only if the agent has
-   * no record of the app.
-   */
-  mayHaveHadSecrets(): Promise<boolean>;
-  /** Whether a note outside `data_dir` proves that the app has run with secrets. */
+  /** Whether an earlier deploy has left data, which may have been restored without `hadSecrets`. */
+  hasLeftovers?(): Promise<boolean>;
+  /** The record of whether the app has run with secrets. It is kept with the app, not in `data_dir`. */
   hadSecrets(): Promise<boolean>;
   /** Whether the release's directory or image exists. */
   has(release: Release): Promise<boolean>;

@@ -68,7 +68,7 @@ export class ContainerRuntime implements Runtime {
     return this.#emptiness.isEmpty;
   }
 
-  mayHaveHadSecrets(): Promise<boolean> {
+  hasLeftovers(): Promise<boolean> {
     return withSignal([], lookupLimitMs, async (signal) => {
       if (await this.#runningImage(signal)) return true;
       // A volume that was restored has its name, but may have no label.

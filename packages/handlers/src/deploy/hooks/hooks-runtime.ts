@@ -65,10 +65,6 @@ export class HooksRuntime implements Runtime {
     return this.#dirs.isEmpty();
   }
 
-  mayHaveHadSecrets(): Promise<boolean> {
-    return this.hadSecrets();
-  }
-
   async hadSecrets(): Promise<boolean> {
     const current = await this.current();
     return current !== undefined && this.#dirs.hadSecrets(current.version);

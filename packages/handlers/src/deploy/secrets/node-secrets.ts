@@ -73,15 +73,18 @@ export class NodeSecrets implements AppSecrets {
     const { context, rollouts } = this.host;
     // Without operators, there are no secrets.
     if (context.operators === undefined || this.desired !== undefined) return undefined;
-    const stored = (await this.#file()).value;
-    if (stored !== storedSecretsFormat.empty) return stored.hasHeldValues ? undefined : 'values';
+    const { history } = (await this.#file()).value;
+    if (history === 'has-held-values') return undefined;
+    if (history === 'has-prepared-app') return 'values';
     return rollouts.desired(this.app) === undefined ? 'app' : 'secrets';
   }
 
   async recordNone(): Promise<void> {
     const unrecorded = await this.unrecorded();
     if (unrecorded === 'secrets' || unrecorded === 'app')
-      await (await this.#file()).update((stored) => ({ ...stored }));
+      await (await this.#file()).update((stored) =>
+        stored.history === 'blank' ? { ...stored, history: 'has-prepared-app' } : stored,
+      );
   }
 
   async awaitCommit({ enter, signal }: StepContext): Promise<void> {

@@ -32,8 +32,11 @@ const storedSchema = z.object({
   previous: keysSchema.optional(),
   /** Whether the last change includes a restart of the app, which may or may not have happened. */
   restartsApp: z.boolean(),
-  /** Whether this node has ever stored values, even if the change was undone. */
-  hasHeldValues: z.boolean().optional(),
+  /**
+   * What this node has done, which tells whether the file is older than what the app has run with.
+   * It is `has-held-values` even if that change was undone.
+   */
+  history: z.enum(['blank', 'has-prepared-app', 'has-held-values']),
 });
 
 export type StoredSecrets = Readonly<z.output<typeof storedSchema>>;
@@ -43,14 +46,14 @@ export const storedSecretsFormat: StateFormat<StoredSecrets> = {
   version: 1,
   kind: 'cache',
   schema: storedSchema,
-  empty: { restartsApp: false },
+  empty: { restartsApp: false, history: 'blank' },
 };
 
 export type ChangeCause = 'rollout' | 'rollout-without-restart' | 'undo' | 'reconciliation';
 
 /** Replaces all values at once. Without `next`, it also drops the file keys. */
 export function withSecrets(
-  { current, previous, restartsApp, hasHeldValues }: StoredSecrets,
+  { current, previous, restartsApp, history }: StoredSecrets,
   next: OpenedSecrets | undefined,
   cause: ChangeCause,
 ): StoredSecrets {
@@ -65,6 +68,6 @@ export function withSecrets(
       undo: restartsApp,
       reconciliation: restartsApp || hasChanged,
     }[cause],
-    hasHeldValues: hasHeldValues || next !== undefined,
+    history: next === undefined ? history : 'has-held-values',
   };
 }

@@ -63,7 +63,7 @@ export class SystemdRuntime implements Runtime {
     return !((await this.#units.hasUser()) && (await this.#units.hasUnit()));
   }
 
-  mayHaveHadSecrets(): Promise<boolean> {
+  hasLeftovers(): Promise<boolean> {
     return this.#units.exists();
   }
 

@@ -1,0 +1,34 @@
+// See docs/guides/backup.md, "If something is missing".
+
+import { shortList } from '@tserf/agent/experimental';
+import type { AppContext } from './app.js';
+import type { Runtime } from './runtime.js';
+import type { Settings } from './settings.js';
+
+/**
+ * Describes secrets that an app has had, or may have had, and that no node has a record of. Only
+ * the runtime is asked whether it had any, because all of `data_dir` may be lost or outdated.
+ *
+ * @param active The settings that the app runs with, if they are known.
+ */
+export async function lostSecrets(
+  { name, secrets }: AppContext,
+  runtime: Runtime,
+  active: Settings | undefined,
+): Promise<string | undefined> {
+  const unrecorded = await secrets.unrecorded();
+  if (unrecorded === undefined) return undefined;
+  const isUnknownApp = unrecorded === 'app' && active === undefined;
+  const areLost =
+    (await runtime.hadSecrets()) || (isUnknownApp && (await runtime.hasLeftovers?.()));
+  if (!areLost) return undefined;
+
+  const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
+  const forget = `"tserf deploy forget ${name}/secrets"`;
+  if (unrecorded === 'values')
+    return `${name} has run with secrets, but data_dir is from before they were set: ${remedy} for all of them (to do without them, run ${forget})`;
+  const names = Object.keys(active?.secrets ?? {});
+  if (names.length > 0)
+    return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
+  return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} for all of them (if it needs none, run ${forget})`;
+}
