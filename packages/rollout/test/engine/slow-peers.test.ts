@@ -48,3 +48,21 @@ test('a returning node stays out if its agent has joined before the plugin has s
 
   expect(await servesWithin(minute)).toBe(false);
 });
+
+test('nodes that return together do not wait for each other', async () => {
+  const { world, web } = await runningCluster(2);
+  world.network.drops = ({ name }) => name === 'digest' || name === 'survey';
+  for (const machine of web) {
+    // The world's members lack the tags that plugins set.
+    machine.as = (status) => {
+      const drain = machine.agent?.services.isOut('shop') && { drain: 'shop' };
+      return { name: machine.name, status, tags: { ...machine.tags, ...drain } };
+    };
+    machine.crash(second);
+  }
+  const isServed = () => web.some((machine) => machine.service().isServing);
+  await world.until(() => web.every(({ agent }) => agent?.isStarted));
+  expect(isServed()).toBe(false);
+
+  await world.until(isServed, 12 * second);
+});

@@ -19,7 +19,7 @@ async function restartWith(
     else machine.disk.state.deploy.set(path, text);
   }
   const { world } = machines[0];
-  const untilMs = world.clock.nowMs + 2 * minute;
+  const untilMs = world.clock.nowMs + 3 * minute;
   await world.until(() => world.clock.nowMs > untilMs);
 }
 
