@@ -93,7 +93,10 @@ export const steps = {
     'fuzz-commands': { commands: ['npm run fuzz:commands -- 1000000'] },
     soak: { tags: ['needs/serf'], commands: ['npm run soak'] },
     'observe-haproxy': { tags: ['needs/haproxy'], commands: ['npm run observe'] },
-    'observe-caddy': { tags: ['needs/caddy'], commands: ['npm run observe -- --layout=caddy'] },
+    'observe-caddy': {
+      tags: ['needs/debian-servers', 'needs/machines'],
+      commands: ['npm run observe -- --layout=caddy'],
+    },
     'observe-one-server': {
       tags: ['needs/debian-servers'],
       commands: ['npm run observe -- --layout=one-server'],

@@ -1,5 +1,6 @@
 // All that the observer learns from tserf: exit codes, and the documented JSON output.
 import { call, tserf } from '../../harness/agents.ts';
+import { eventually } from '../../harness/eventually.ts';
 import { Running } from '../../harness/processes.ts';
 import type { SiteAgent } from './site.ts';
 import type { Output, StatusSample } from './timeline.ts';
@@ -25,9 +26,8 @@ export async function runCommand(
   const { stdout, stderr } = running;
   if (exitCode > 128)
     throw new Error(`tserf ${args.join(' ')} did not finish:\n${stdout}${stderr}`);
-  const { result, reason, nodes } = stdout.startsWith('{')
-    ? JSON.parse(stdout)
-    : { reason: stdout };
+  const json = stdout.startsWith('{') ? JSON.parse(stdout) : { reason: stdout };
+  const { result, reason, nodes } = (args[0] === 'secret' && json.rollout) || json;
   const message = [reason, stderr].join('\n').trim();
   return { startMs, endMs: Date.now(), exitCode, result, nodes: result ? nodes : [], message };
 }
@@ -38,15 +38,44 @@ export async function readStatus(agent: SiteAgent): Promise<StatusSample | undef
   const { code, stdout } = await call(tserf, 'status', '-rpc-timeout=10s', ...flagsFor(agent));
   if (code !== 0 && !stdout.startsWith('{')) return undefined;
   const { headline, services, rollouts } = JSON.parse(stdout);
+  const shop = services.find(({ name }: { name: string }) => name === 'shop');
   return {
     startMs,
     endMs: Date.now(),
     via: agent.node,
     exitCode: code,
     headline: headline.text,
-    serving: services.find(({ name }: { name: string }) => name === 'shop')?.serving ?? 0,
+    serving: shop?.serving ?? 0,
+    isDown: ['outage', 'maintenance'].includes(shop?.state),
     isRollingOut: rollouts.length > 0,
   };
+}
+
+/** Waits until each of these agents lists all of them as alive. */
+export async function untilAllAlive(agents: readonly SiteAgent[]): Promise<void> {
+  const check = async () => {
+    for (const agent of agents) {
+      const { code, stdout, stderr } = await call(
+        tserf,
+        'members',
+        '-status=alive',
+        ...flagsFor(agent),
+      );
+      if (code !== 0 || JSON.parse(stdout).members.length !== agents.length)
+        throw new Error(`${agent.node} does not list all nodes as alive:\n${stdout}${stderr}`);
+    }
+  };
+  await eventually(check, { withinMs: 120_000, everyMs: 500 });
+}
+
+/** Waits until an agent knows that this many nodes accept the app. */
+export async function untilAccepted(agent: SiteAgent, count: number): Promise<void> {
+  const check = async () => {
+    const { stdout, stderr } = await call(tserf, 'status', ...flagsFor(agent));
+    if (!stdout.startsWith('{') || JSON.parse(stdout).services[0]?.total !== count)
+      throw new Error(`${agent.node} does not list ${count} nodes of the app:\n${stdout}${stderr}`);
+  };
+  await eventually(check, { withinMs: 120_000, everyMs: 500 });
 }
 
 /** Looks up the result of a command that lost its agent, as the operator would have to. */

@@ -8,44 +8,66 @@ export interface Episode {
   readonly disturbance?: Fault | { readonly type: 'cancel' };
   /** When the disturbance starts. Default: at once, just before the command. */
   readonly when?: { readonly afterMs: number } | { readonly inHookOf: string };
+  /** The running workers need 20 s to stop, instead of 2 s. */
+  readonly hasBusyWorkers?: boolean;
 }
 
 export type Command =
   | Rollout
-  | { readonly type: 'maintenance'; readonly node: string }
+  | { readonly type: 'maintenance'; readonly node: string; readonly allowsDowntime?: boolean }
   | { readonly type: 'end-maintenance'; readonly node: string };
 
 export type Rollout = { readonly to?: readonly string[] } & (
   | ({ readonly type: 'deploy'; readonly maxFailures?: number } & Release)
   | { readonly type: 'rollback'; readonly version: string }
-  | { readonly type: 'restart' }
+  /** `setting` is a new value for the `env` in every node's entry. */
+  | { readonly type: 'restart'; readonly setting?: string }
+  | { readonly type: 'set-secret'; readonly value: string }
 );
 
 export interface Release {
   readonly version: string;
   /** A release without a flaw is a good one. */
-  readonly flaw?: 'crashes' | 'fails-late' | 'loopback-only' | 'hook-hangs';
+  readonly flaw?: 'crashes' | 'fails-late' | 'fails-in-use' | 'loopback-only' | 'hook-hangs';
   /** How long a release that fails late works after each start. */
   readonly worksForMs?: number;
   /** How long the `after` hook takes before it restarts the app. */
   readonly hookMs?: number;
+  readonly migrateMs?: number;
 }
 
-/** Ends processes on some nodes, and starts them again after `forMs`. */
+/** Affects some nodes, and is repaired after `forMs`. */
 export interface Fault {
-  readonly type: 'kill-agent' | 'stop-agent' | 'kill-app' | 'kill-balancer';
+  readonly type:
+    | 'kill-agent'
+    | 'stop-agent'
+    /** The agent gets hardly any CPU time. */
+    | 'starve-agent'
+    /** No packet passes between the node and the others. */
+    | 'cut-off'
+    | 'kill-app'
+    /** The running web process answers with errors. A new one works. */
+    | 'break-app'
+    | 'kill-balancer';
   readonly nodes: readonly string[];
   readonly forMs: number;
+  /** It is repaired earlier if the command exits. */
+  readonly endsAtExit?: boolean;
 }
 
-/** The node that runs the load balancer. It has no app. */
-export const balancerNode = 'balancer';
+/** The value of the app's secret, if it has one, until a command changes it. */
+export const firstSecret = 'secret-v0';
 
 export function isRollout(command: Command | undefined): command is Rollout {
-  return command?.type === 'deploy' || command?.type === 'rollback' || command?.type === 'restart';
+  return command !== undefined && !('node' in command);
 }
 
-/** Returns the arguments of `tserf`, apart from the source of a deploy and the common flags. */
+/** Whether a fault keeps agents from doing their work, and leaves all other processes running. */
+export function hitsAgents({ type }: Fault): boolean {
+  return ['kill-agent', 'stop-agent', 'starve-agent', 'cut-off'].includes(type);
+}
+
+/** Returns the arguments of `tserf`, apart from those that name files, and the common flags. */
 export function argumentsOf(command: Command): string[] {
   const to = isRollout(command) && command.to ? [`-to=name=${command.to.join('|')}`] : [];
   switch (command.type) {
@@ -57,8 +79,10 @@ export function argumentsOf(command: Command): string[] {
       return ['deploy', 'rollback', 'shop', command.version, ...to];
     case 'restart':
       return ['deploy', 'restart', 'shop', ...to];
+    case 'set-secret':
+      return ['secret', 'set', 'shop'];
     case 'maintenance':
-      return ['maintenance', command.node];
+      return ['maintenance', command.node, ...(command.allowsDowntime ? ['-allow-downtime'] : [])];
     case 'end-maintenance':
       return ['maintenance', 'end', command.node];
   }

@@ -1,24 +1,42 @@
-import { Haproxy } from '../../harness/haproxy.ts';
+import type { RandomSource } from '@tserf/simulator';
 import type { Episode } from './episode.ts';
-import { OneServer, onOneServer } from './one-server.ts';
-import { createCaddy, ProcessSite } from './process-site.ts';
-import { oneServerScripts, type Scripts, scripts } from './scripts.ts';
+import type { Model } from './model.ts';
+import { ProcessSite } from './process-site.ts';
+import { randomEpisode, randomSystemdEpisode } from './random-episode.ts';
+import { caddyScripts, haproxyScripts, oneServerScripts, type Scripts } from './scripts.ts';
 import type { Site } from './site.ts';
+import { SystemdSite } from './systemd-site.ts';
 
 interface Layout {
+  readonly needs: readonly string[];
   createSite(): Site;
   readonly scripts: Scripts;
-  /** Turns a random episode into one that is possible on this site. */
-  adapt?(episode: Episode): Episode;
+  /** Whether a script continues on the site of the previous one, because a new site takes long. */
+  readonly reusesSite: boolean;
+  randomEpisode(random: RandomSource, model: Model, version: string): Episode;
 }
 
 const layouts: Readonly<Record<string, Layout>> = {
-  haproxy: { createSite: () => new ProcessSite((dir) => new Haproxy(dir)), scripts },
-  caddy: { createSite: () => new ProcessSite(createCaddy), scripts },
+  haproxy: {
+    needs: ['needs/haproxy'],
+    createSite: () => new ProcessSite(),
+    scripts: haproxyScripts,
+    reusesSite: false,
+    randomEpisode,
+  },
+  caddy: {
+    needs: ['needs/debian-servers', 'needs/machines'],
+    createSite: () => new SystemdSite(['web-1', 'web-2', 'web-3'], 'web-3'),
+    scripts: caddyScripts,
+    reusesSite: true,
+    randomEpisode: randomSystemdEpisode,
+  },
   'one-server': {
-    createSite: () => new OneServer(),
+    needs: ['needs/debian-servers'],
+    createSite: () => new SystemdSite(['web-1'], 'web-1'),
     scripts: oneServerScripts,
-    adapt: onOneServer,
+    reusesSite: true,
+    randomEpisode: randomSystemdEpisode,
   },
 };
 

@@ -4,7 +4,7 @@
  *
  * `-- --seconds=300 --seed=1` sets the duration and the random seed. A seed repeats the choices,
  * but not the timing of real processes. Several runs can share a machine.
- * `--layout=caddy` uses Caddy instead, and `--layout=one-server` a single Debian server in Docker.
+ * `--layout=caddy` uses three Debian servers in Docker with Caddy, and `--layout=one-server` one.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,12 +13,13 @@ import { parseArgs } from 'node:util';
 import { RandomSource } from '@tserf/simulator';
 import { remediesFor } from '../../../tools/test/needs.mjs';
 import { killAll } from '../../harness/processes.ts';
-import { harmlessEpisodes, longOutages } from './checks.ts';
+import { harmlessEpisodes } from './checks/harm.ts';
+import { longOutages } from './checks/status.ts';
 import type { Episode } from './episode.ts';
 import { layoutNamed } from './layouts.ts';
 import { modelOf } from './model.ts';
 import { Observer } from './observer.ts';
-import { randomEpisode, randomOutage } from './random-episode.ts';
+import { randomOutage } from './random-episode.ts';
 import { episodeText, storyOf } from './story.ts';
 
 const { values } = parseArgs({
@@ -34,9 +35,7 @@ if (!Number.isInteger(seed) || !(durationMs > 0))
   throw new Error('--seed and --seconds take numbers');
 
 const layout = layoutNamed(values.layout);
-const [remedy] = remediesFor([
-  `needs/${values.layout === 'one-server' ? 'debian-servers' : values.layout}`,
-]);
+const [remedy] = remediesFor(layout.needs);
 if (remedy !== undefined) throw new Error(`This layout needs more software: ${remedy}`);
 const observer = new Observer(layout.createSite());
 const { timeline } = observer;
@@ -57,13 +56,13 @@ async function playRandomly(random: RandomSource): Promise<void> {
   const endMs = Date.now() + durationMs;
   // Each episode has its own generator, so that one different outcome doesn't derail a replay.
   for (let index = 1; Date.now() < endMs; index += 1)
-    await play(randomEpisode(random.fork(index), modelOf(timeline), `v${index}`));
+    await play(layout.randomEpisode(random.fork(index), modelOf(timeline), `v${index}`));
   // Long outages are rare, because they take up so much of a run.
-  if (longOutages(timeline).length === 0) await play(randomOutage(random, timeline.servers));
+  if (longOutages(timeline).length === 0) await play(randomOutage(random, modelOf(timeline)));
 }
 
 async function play(episode: Episode): Promise<void> {
-  const violations = await observer.play(layout.adapt?.(episode) ?? episode);
+  const violations = await observer.play(episode);
   for (const played of timeline.episodes.slice(-1)) console.log(episodeText(played));
   if (violations.length > 0) throw new Error(violations.join('\n'));
 }

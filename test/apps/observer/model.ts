@@ -1,4 +1,4 @@
-import { isRollout, type Release, type Rollout } from './episode.ts';
+import { firstSecret, isRollout, type Release, type Rollout } from './episode.ts';
 import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
 
 /** What an operator believes who has read the output of every command. */
@@ -7,20 +7,30 @@ export interface Model {
   readonly versions: ReadonlyMap<string, readonly string[]>;
   readonly releases: ReadonlyMap<string, Release>;
   readonly inMaintenance: readonly string[];
+  readonly secret: string;
+  readonly balancer: string;
 }
 
 /** Returns the model after the first `count` episodes, or after all of them. */
 export function modelOf(
-  { servers, episodes }: Pick<Timeline, 'servers' | 'episodes'>,
+  { servers, balancer, episodes }: Pick<Timeline, 'servers' | 'balancer' | 'episodes'>,
   count = episodes.length,
 ): Model {
   const versions = new Map(servers.map((node) => [node, []]));
-  const empty: Model = { versions, releases: new Map(), inMaintenance: [] };
+  const empty: Model = {
+    versions,
+    releases: new Map(),
+    inMaintenance: [],
+    secret: firstSecret,
+    balancer,
+  };
   return episodes.slice(0, count).reduce(modelAfter, empty);
 }
 
 export function modelAfter(model: Model, { command, output }: PlayedEpisode): Model {
   if (command === undefined || output === undefined || command.type === 'restart') return model;
+  if (command.type === 'set-secret')
+    return isCommitted(output) ? { ...model, secret: command.value } : model;
   if (!isRollout(command)) {
     if (output.exitCode !== 0) return model;
     const inMaintenance = model.inMaintenance.filter((node) => node !== command.node);

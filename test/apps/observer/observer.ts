@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { unsettled, violationsOf } from './checks.ts';
-import { resultInHistory, runCommand } from './cli.ts';
-import { argumentsOf, balancerNode, type Episode, isRollout } from './episode.ts';
+import { unsettled } from './checks/results.ts';
+import { violationsOf } from './checks/violations.ts';
+import { resultInHistory, runCommand, untilAllAlive } from './cli.ts';
+import { argumentsOf, type Episode, isRollout } from './episode.ts';
 import { desiredOn, isSound, type Model, modelAfter, modelOf } from './model.ts';
 import { Recorder } from './recorder.ts';
 import type { Site } from './site.ts';
@@ -42,8 +43,11 @@ export class Observer {
   /** Plays an episode, and returns all violations so far. */
   async play(episode: Episode): Promise<string[]> {
     const startMs = Date.now();
-    const played = { ...episode, startMs, ...(await this.#act(episode)), endMs: Date.now() };
-    await this.#site.agentsHaveMet();
+    const { balancer, servers } = this.#site;
+    const { via = balancer } = episode;
+    const acted = await this.#act(episode, via);
+    const played = { ...episode, ...acted, via, startMs, endMs: Date.now() };
+    await untilAllAlive([...new Set([balancer, ...servers])].map((node) => this.#site.agent(node)));
     this.#recorder.episodes.push(await this.#settle(played));
     return violationsOf(this.timeline);
   }
@@ -54,19 +58,18 @@ export class Observer {
   }
 
   /** Resolves once the command has exited and the disturbance is over. */
-  async #act(episode: Episode): Promise<Pick<PlayedEpisode, 'output' | 'cancel' | 'fault'>> {
+  async #act(
+    episode: Episode,
+    via: string,
+  ): Promise<Pick<PlayedEpisode, 'output' | 'cancel' | 'fault'>> {
+    const { command } = episode;
+    const files = await this.#site.prepare(episode);
     const exited = new AbortController();
     const [disturbed, output] = await Promise.all([
       this.#disturb(episode, exited.signal),
-      this.#command(episode).finally(() => exited.abort()),
+      command && this.#run(via, [...argumentsOf(command), ...files]).finally(() => exited.abort()),
     ]);
     return { ...disturbed, output };
-  }
-
-  async #command({ command, via = balancerNode }: Episode): Promise<Output | undefined> {
-    if (command === undefined) return undefined;
-    const source = command.type === 'deploy' ? [this.#site.writeRelease(command)] : [];
-    return this.#run(via, [...argumentsOf(command), ...source]);
   }
 
   async #disturb(
@@ -75,15 +78,16 @@ export class Observer {
   ): Promise<Pick<PlayedEpisode, 'cancel' | 'fault'>> {
     if (disturbance === undefined || !(await this.#isDue(when, exited))) return {};
     if (disturbance.type === 'cancel')
-      return { cancel: await this.#run(balancerNode, ['deploy', 'cancel', 'shop']) };
+      return { cancel: await this.#run(this.#site.balancer, ['deploy', 'cancel', 'shop']) };
     const startMs = Date.now();
     await this.#site.inject(disturbance);
-    await sleep(disturbance.forMs);
+    if (disturbance.endsAtExit) await this.#isDue({ afterMs: disturbance.forMs }, exited);
+    else await sleep(disturbance.forMs);
     await this.#site.repair(disturbance);
     return { fault: { ...disturbance, startMs, endMs: Date.now() } };
   }
 
-  /** Waits for the moment of a disturbance. Resolves to false if the command exits first. */
+  /** Waits for a moment to come. Resolves to false if the command exits first. */
   async #isDue(when: Episode['when'], exited: AbortSignal): Promise<boolean> {
     if (when === undefined) return true;
     try {
@@ -110,7 +114,7 @@ export class Observer {
     }
   }
 
-  async #finalOutput({ command, output, fault, via = balancerNode }: PlayedEpisode) {
+  async #finalOutput({ command, output, fault, via }: PlayedEpisode) {
     if (!isRollout(command) || !output || output.result || !fault?.nodes.includes(via))
       return output;
     return { ...output, result: await resultInHistory(this.#site.agent(via), output) };

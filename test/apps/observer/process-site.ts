@@ -1,47 +1,33 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { caddyPaths } from '../../../tools/test/components.mjs';
 import { Agent, type AgentSettings, tserf } from '../../harness/agents.ts';
-import { Caddy } from '../../harness/caddy.ts';
-import { eventually } from '../../harness/eventually.ts';
+import { Haproxy } from '../../harness/haproxy.ts';
 import { freePort } from '../../harness/ports.ts';
 import { App } from './app.ts';
-import { balancerNode, type Fault, type Release } from './episode.ts';
-import { type Address, createOperator, domain, type Site, writeRelease } from './site.ts';
+import { untilAllAlive } from './cli.ts';
+import type { Episode, Fault } from './episode.ts';
+import { type Address, createOperator, type Site, writeRelease } from './site.ts';
 import { appTiming, healthInterval } from './timing.ts';
 
-/** A proxy for the service `shop`. Its servers have the tag `role=web`, and their port in `http`. */
-interface Balancer {
-  /** The entry of `handlers` that drives it. */
-  readonly plugin: object;
-  /** Where visitors reach it on 127.0.0.1, once it has started. */
-  readonly port: number;
-  start(): Promise<void>;
-  kill(): Promise<void>;
-}
-
 /**
- * The processes of a balancer and its servers. Each node has its own loopback address, so an app
+ * The processes of HAProxy and its servers. Each node has its own loopback address, so an app
  * that listens only on 127.0.0.1 passes its health check, but is out of the balancer's reach.
  */
 export class ProcessSite implements Site {
   readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-observed-'));
   readonly identity = join(this.#dir, 'ada');
   readonly servers = ['web-1', 'web-2', 'web-3'];
-  readonly #balancer: Balancer;
+  readonly balancer = 'balancer';
+  readonly #haproxy = new Haproxy(this.#dir);
   readonly #apps = new Map<string, App>();
   readonly #settings = new Map<string, AgentSettings>();
   /** Includes the agents that have exited, for their logs. */
   readonly #agents: Agent[] = [];
 
-  constructor(createBalancer: (dir: string) => Balancer) {
-    this.#balancer = createBalancer(this.#dir);
-  }
-
   async start(): Promise<void> {
     writeFileSync(join(this.#dir, 'operators'), await createOperator(this.identity));
-    const nodes = [balancerNode, ...this.servers];
+    const nodes = [this.balancer, ...this.servers];
     for (const [index, node] of nodes.entries()) {
       const host = `127.0.0.${10 + index}`;
       this.#settings.set(node, {
@@ -50,23 +36,12 @@ export class ProcessSite implements Site {
         gossipPort: await freePort(),
         rpcPort: await freePort(),
       });
-      if (node !== balancerNode)
+      if (node !== this.balancer)
         this.#apps.set(node, await App.create(node, host, join(this.#dir, `shop-${node}`)));
     }
-    await this.#balancer.start();
+    await this.#haproxy.start();
     for (const node of nodes) await this.#startAgent(node);
-    await this.agentsHaveMet();
-  }
-
-  async agentsHaveMet(): Promise<void> {
-    const check = async () => {
-      for (const node of this.#settings.keys()) {
-        const statuses = await this.agent(node).statuses();
-        const missing = [...this.#settings.keys()].find((other) => statuses[other] !== 'alive');
-        if (missing !== undefined) throw new Error(`${node} does not list ${missing} as alive`);
-      }
-    };
-    await eventually(check, { withinMs: 120_000, everyMs: 500 });
+    await untilAllAlive(this.runningAgents);
   }
 
   get runningAgents(): Agent[] {
@@ -91,42 +66,44 @@ export class ProcessSite implements Site {
     return app;
   }
 
-  addressOf(node: string): Address {
-    return node === balancerNode
-      ? { host: '127.0.0.1', port: this.#balancer.port }
-      : this.#app(node);
+  get entrance(): Address {
+    return { host: '127.0.0.1', port: this.#haproxy.port };
+  }
+
+  addressesOf(node: string): Address[] {
+    return [this.#app(node)];
   }
 
   hookStarted(node: string, signal: AbortSignal): Promise<void> {
     return this.#app(node).hookStarted(signal);
   }
 
-  writeRelease(release: Release): string {
-    return writeRelease(this.#dir, release);
+  async prepare({ command }: Episode): Promise<string[]> {
+    return command?.type === 'deploy' ? [writeRelease(this.#dir, command)] : [];
   }
 
   async inject({ type, nodes }: Fault): Promise<void> {
     for (const node of nodes) {
-      if (type === 'kill-balancer') await this.#balancer.kill();
+      if (type === 'kill-balancer') await this.#haproxy.kill();
       else if (type === 'kill-app') await this.#app(node).kill();
-      else {
+      else if (type === 'kill-agent' || type === 'stop-agent') {
         const { process } = this.agent(node);
         process.signal(type === 'kill-agent' ? 'SIGKILL' : 'SIGTERM');
         await process.exited;
-      }
+      } else throw new Error(`${type} needs servers with systemd`);
     }
   }
 
   async repair({ type, nodes }: Fault): Promise<void> {
     for (const node of nodes) {
-      if (type === 'kill-balancer') await this.#balancer.start();
+      if (type === 'kill-balancer') await this.#haproxy.start();
       else if (type === 'kill-app') this.#app(node).start();
       else await this.#startAgent(node);
     }
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#agents, this.#balancer].map((each) => each.kill()));
+    await Promise.all([...this.#agents, this.#haproxy].map((each) => each.kill()));
     await Promise.all([...this.#apps.values()].map((app) => app.close()));
     rmSync(this.#dir, { recursive: true, force: true });
   }
@@ -149,25 +126,11 @@ export class ProcessSite implements Site {
         ({ host, gossipPort }) => `${host}:${gossipPort}`,
       ),
       tags: app ? { role: 'web', http: `${app.port}` } : {},
-      handlers: app ? [deploy] : [deploy, this.#balancer.plugin],
+      handlers: app ? [deploy] : [deploy, this.#haproxy.plugin],
     };
     const file = join(this.#dir, `${node}.json`);
     writeFileSync(file, JSON.stringify(config));
     const flags = [`-config-file=${file}`, '-log-level=info'];
     this.#agents.push(await Agent.start(tserf, { node, ...this.#settings.get(node), flags }));
   }
-}
-
-export function createCaddy(dir: string): Balancer {
-  const caddy = new Caddy(dir, caddyPaths.stable);
-  return {
-    get plugin() {
-      return caddy.plugin({ [`http://${domain}`]: 'shop' });
-    },
-    get port() {
-      return caddy.httpPort;
-    },
-    start: () => caddy.start(),
-    kill: () => caddy.kill(),
-  };
 }

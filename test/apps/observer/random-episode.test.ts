@@ -5,14 +5,17 @@ import { expect, test } from 'vitest';
 import type { Episode } from './episode.ts';
 import { type Model, modelOf } from './model.ts';
 import { randomEpisode } from './random-episode.ts';
-import { scripts } from './scripts.ts';
+import { haproxyScripts } from './scripts.ts';
 
-test.each(Object.entries(scripts))('a random run can reach the case that %s', (_, episodes) => {
-  for (const [index, episode] of episodes.entries()) {
-    const model = afterSuccessOf(episodes.slice(0, index));
-    expect(canBeDrawn(episode, model, `v${index + 1}`), JSON.stringify(episode)).toBe(true);
-  }
-});
+test.each(Object.entries(haproxyScripts))(
+  'a random run can reach the case that %s',
+  (_, episodes) => {
+    for (const [index, { outcome: _outcome, ...episode }] of episodes.entries()) {
+      const model = afterSuccessOf(episodes.slice(0, index));
+      expect(canBeDrawn(episode, model, `v${index + 1}`), JSON.stringify(episode)).toBe(true);
+    }
+  },
+);
 
 function afterSuccessOf(episodes: readonly Episode[]): Model {
   const span = { startMs: 0, endMs: 0 };
@@ -20,7 +23,13 @@ function afterSuccessOf(episodes: readonly Episode[]): Model {
   const first: Episode = { command: { type: 'deploy', version: 'v0' } };
   return modelOf({
     servers: ['web-1', 'web-2', 'web-3'],
-    episodes: [first, ...episodes].map((episode) => ({ ...episode, ...span, output })),
+    balancer: 'balancer',
+    episodes: [first, ...episodes].map((episode) => ({
+      ...episode,
+      ...span,
+      via: 'balancer',
+      output,
+    })),
   });
 }
 

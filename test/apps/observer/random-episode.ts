@@ -1,19 +1,12 @@
 import type { RandomSource } from '@tserf/simulator';
-import {
-  balancerNode,
-  type Command,
-  type Episode,
-  type Fault,
-  type Release,
-  type Rollout,
-} from './episode.ts';
+import type { Command, Episode, Fault, Release, Rollout } from './episode.ts';
 import { desiredOn, isSound, type Model, previousOn } from './model.ts';
-import { provingOutageMs } from './timing.ts';
+import { beyondLeaseMs, provingOutageMs, withinLeaseMs } from './timing.ts';
 
 /** Chooses what happens next. `version` names the new release, if there is one. */
 export function randomEpisode(random: RandomSource, model: Model, version: string): Episode {
   const servers = [...model.versions.keys()];
-  const via = random.pick([balancerNode, balancerNode, ...servers]);
+  const via = random.pick([model.balancer, model.balancer, ...servers]);
   const rollout = () => randomRollout(random, model, version);
   const when = () =>
     random.chance(0.5)
@@ -22,13 +15,10 @@ export function randomEpisode(random: RandomSource, model: Model, version: strin
   return weighted<Episode>(random, [
     [8, () => ({ via, command: rollout() })],
     [2, () => ({ via, command: rollout(), disturbance: { type: 'cancel' }, when: when() })],
-    [
-      4,
-      () => ({ via, command: rollout(), disturbance: randomFault(random, servers), when: when() }),
-    ],
-    [1, () => ({ command: rollout(), ...faultBeforehand(random, servers) })],
+    [4, () => ({ via, command: rollout(), disturbance: randomFault(random, model), when: when() })],
+    [1, () => ({ command: rollout(), ...faultBeforehand(random, model) })],
     [3, () => ({ via, command: rollout(), ...interruptedHook(random, servers) })],
-    [1, () => randomOutage(random, servers)],
+    [1, () => randomOutage(random, model)],
     [
       2 + 4 * model.inMaintenance.length,
       () => ({ via, command: randomMaintenance(random, model) }),
@@ -38,13 +28,56 @@ export function randomEpisode(random: RandomSource, model: Model, version: strin
   ]);
 }
 
+/** The same for servers with systemd, which have more that can go wrong. */
+export function randomSystemdEpisode(random: RandomSource, model: Model, version: string): Episode {
+  const episode = randomEpisode(random, model, version);
+  // Without Caddy, nobody could see which of two instances a command has chosen.
+  if (episode.disturbance?.type === 'kill-balancer') return { disturbance: episode.disturbance };
+  if (episode.command === undefined) return episode;
+  return {
+    ...episode,
+    ...(episode.when && random.chance(0.5) && randomSystemdFault(random, model)),
+    command: systemdCommand(random, episode.command, version),
+    hasBusyWorkers: random.chance(0.15),
+  };
+}
+
 /** Takes the whole site down for so long that `tserf status` has to notice. */
-export function randomOutage(random: RandomSource, servers: readonly string[]): Episode {
+export function randomOutage(random: RandomSource, model: Model): Episode {
+  const servers = [...model.versions.keys()];
   const disturbance = random.pick<Fault>([
-    { type: 'kill-balancer', nodes: [balancerNode], forMs: provingOutageMs },
+    { type: 'kill-balancer', nodes: [model.balancer], forMs: provingOutageMs },
     { type: 'kill-app', nodes: servers, forMs: provingOutageMs },
   ]);
   return { disturbance };
+}
+
+function systemdCommand(random: RandomSource, command: Command, version: string): Command {
+  if (command.type === 'restart') return { ...command, setting: `setting-${version}` };
+  if (command.type !== 'deploy') return command;
+  // On Caddy's own node, this is no flaw, so a command that only these servers have takes its turn.
+  if (command.flaw === 'loopback-only' || random.chance(0.05))
+    return { type: 'set-secret', value: `secret-${version}` };
+  return command;
+}
+
+function randomSystemdFault(random: RandomSource, { versions, balancer }: Model): Episode {
+  const node = random.pick([...versions.keys()]);
+  const nodes = [node];
+  const later = { afterMs: random.integer(0, 20_000) };
+  const length = random.pick([
+    { forMs: withinLeaseMs },
+    { forMs: beyondLeaseMs },
+    { forMs: 60_000, endsAtExit: true },
+  ]);
+  return weighted<Episode>(random, [
+    [1, () => ({ disturbance: { type: 'starve-agent', nodes, ...length }, when: later })],
+    [1, () => ({ disturbance: { type: 'break-app', nodes, ...length }, when: later })],
+    [
+      node === balancer ? 0 : 3,
+      () => ({ disturbance: { type: 'cut-off', nodes, ...length }, when: { inHookOf: node } }),
+    ],
+  ]);
 }
 
 function randomRollout(random: RandomSource, model: Model, version: string): Rollout {
@@ -79,27 +112,30 @@ function randomRelease(random: RandomSource, version: string): Release {
       }),
     ],
     [2, () => ({ ...good, flaw: 'loopback-only' })],
+    [2, () => ({ ...good, flaw: 'fails-in-use' })],
     [1, () => ({ ...good, flaw: 'crashes' })],
     [1, () => ({ version, flaw: 'hook-hangs' })],
   ]);
 }
 
-function randomFault(random: RandomSource, servers: readonly string[]): Fault {
+function randomFault(random: RandomSource, model: Model): Fault {
+  const servers = [...model.versions.keys()];
   // From too short for anyone to notice, to longer than a lease.
-  const forMs = random.pick([0, 3_000, 10_000, provingOutageMs, 40_000]);
+  const forMs = random.pick([0, 3_000, 10_000, provingOutageMs, beyondLeaseMs, 40_000]);
   const type = random.pick(['kill-agent', 'stop-agent'] as const);
   return random.pick<Fault>([
     { type, nodes: [random.pick(servers)], forMs },
-    { type, nodes: [balancerNode], forMs },
+    { type, nodes: [model.balancer], forMs },
     { type: 'kill-app', nodes: random.sample(servers, random.pick([1, 1, 2, 3])).sort(), forMs },
-    { type: 'kill-balancer', nodes: [balancerNode], forMs },
+    { type: 'kill-balancer', nodes: [model.balancer], forMs },
   ]);
 }
 
-function faultBeforehand(random: RandomSource, servers: readonly string[]): Episode {
-  const disturbance = randomFault(random, servers);
-  const spared = [balancerNode, ...servers].filter((node) => !disturbance.nodes.includes(node));
-  return { disturbance, via: random.pick(spared) };
+function faultBeforehand(random: RandomSource, model: Model): Episode {
+  const servers = [...model.versions.keys()];
+  const disturbance = randomFault(random, model);
+  const spared = [model.balancer, ...servers].filter((node) => !disturbance.nodes.includes(node));
+  return { disturbance, via: spared.length > 0 ? random.pick(spared) : model.balancer };
 }
 
 function interruptedHook(random: RandomSource, servers: readonly string[]): Episode {

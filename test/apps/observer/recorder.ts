@@ -1,8 +1,14 @@
-import { get } from '../../harness/traffic.ts';
+import { type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { readStatus } from './cli.ts';
-import { balancerNode } from './episode.ts';
 import { type Address, domain, type Site } from './site.ts';
-import type { PlayedEpisode, StatusSample, Timeline, Visit } from './timeline.ts';
+import {
+  entrance,
+  type PlayedEpisode,
+  type StatusSample,
+  type Timeline,
+  type Visit,
+} from './timeline.ts';
 
 const intervalsMs = { balancer: 100, server: 250, status: 1_000 };
 
@@ -12,24 +18,27 @@ const patienceMs = 10_000;
 /** Keeps visiting the balancer and each server, and runs `tserf status` on each agent in turn. */
 export class Recorder implements Timeline {
   readonly servers: readonly string[];
+  readonly balancer: string;
   readonly episodes: PlayedEpisode[] = [];
   readonly visits: Visit[] = [];
   readonly statuses: StatusSample[] = [];
   readonly #site: Site;
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #pending = new Set<Promise<void>>();
+  /** The agents that have yet to answer. More questions would only swamp a slow one. */
+  readonly #asked = new Set<string>();
   #turn = 0;
 
   constructor(site: Site) {
     this.#site = site;
     this.servers = site.servers;
+    this.balancer = site.balancer;
   }
 
   start(): void {
-    const balancer = this.#site.addressOf(balancerNode);
-    this.#repeat(intervalsMs.balancer, () => this.#visit(balancerNode, balancer, '/slow'));
+    this.#repeat(intervalsMs.balancer, () => this.#visitEntrance());
     for (const node of this.servers)
-      this.#repeat(intervalsMs.server, () => this.#visit(node, this.#site.addressOf(node), '/'));
+      this.#repeat(intervalsMs.server, () => this.#visitServer(node));
     this.#repeat(intervalsMs.status, () => this.#sampleStatus());
   }
 
@@ -57,26 +66,49 @@ export class Recorder implements Timeline {
     this.#timers.push(timer);
   }
 
-  async #visit(to: string, { host, port }: Address, path: string) {
-    const atMs = Date.now();
-    try {
-      const body = await get(port, path, {
-        host,
-        headers: { host: domain },
-        signal: AbortSignal.timeout(patienceMs),
-      });
-      this.visits.push({ atMs, to, answer: JSON.parse(body) });
-    } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
-      this.visits.push({ atMs, to, error: code ?? message });
-    }
+  async #visitEntrance(): Promise<void> {
+    const visit = await post(this.#site.entrance, '/order');
+    this.visits.push({ ...visit, to: entrance });
+    const node = (visit.answer ?? visit.failedIn)?.node;
+    if (node !== undefined) this.visits.push({ ...visit, to: node });
+  }
+
+  /** While a server runs two instances, only its visitors can tell which one counts. */
+  async #visitServer(node: string): Promise<void> {
+    const tried = await Promise.all(this.#site.addressesOf(node).map((each) => post(each, '/')));
+    const [visit = tried[0], second] = tried.filter(({ error }) => error !== 'ECONNREFUSED');
+    if (visit !== undefined && second === undefined) this.visits.push({ ...visit, to: node });
   }
 
   async #sampleStatus(): Promise<void> {
     const agents = this.#site.runningAgents;
     this.#turn += 1;
     const agent = agents[this.#turn % agents.length];
-    const sample = agent && (await readStatus(agent));
+    if (agent === undefined || this.#asked.has(agent.node)) return;
+    this.#asked.add(agent.node);
+    const sample = await readStatus(agent);
+    this.#asked.delete(agent.node);
     if (sample !== undefined) this.statuses.push(sample);
+  }
+}
+
+/** A proxy could hide the loss of a GET by repeating it. */
+async function post({ host, port }: Address, path: string): Promise<Omit<Visit, 'to'>> {
+  const atMs = Date.now();
+  const options = { host, port, path, method: 'POST', agent: false, headers: { host: domain } };
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const signal = AbortSignal.timeout(patienceMs);
+      request({ ...options, signal }, resolve)
+        .on('error', reject)
+        .end('a book');
+    });
+    const body = await text(response);
+    if (response.statusCode === 200) return { atMs, answer: JSON.parse(body) };
+    const error = `status ${response.statusCode}`;
+    return { atMs, error, ...(body.startsWith('{') && { failedIn: JSON.parse(body) }) };
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    return { atMs, error: code ?? message };
   }
 }

@@ -1,14 +1,18 @@
-import { balancerNode, type Episode } from './episode.ts';
-import { provingOutageMs } from './timing.ts';
+// Sequences in which it is easy to report something untrue, or to do harm.
+import type { Episode } from './episode.ts';
+import { provingOutageMs, withinLeaseMs } from './timing.ts';
 
-export type Scripts = Readonly<Record<string, readonly Episode[]>>;
+export type Scripts = Readonly<Record<string, readonly ScriptedEpisode[]>>;
 
-/**
- * Sequences in which it is easy to report something untrue. Each starts with `v0` on three servers.
- * The last episode is the test, and any others must succeed.
- */
-export const scripts: Scripts = {
-  // Refusing every command would satisfy the checks, but not this sequence.
+export interface ScriptedEpisode extends Episode {
+  /** How the command must end. Default: with success. */
+  readonly outcome?: 'failure' | 'either';
+}
+
+const untilExit = { forMs: 90_000, endsAtExit: true };
+
+/** Each starts with `v0` on three servers. */
+export const haproxyScripts: Scripts = {
   'nothing goes wrong': [
     { command: { type: 'deploy', version: 'v1' } },
     { command: { type: 'deploy', version: 'v2', to: ['web-3'] } },
@@ -28,25 +32,27 @@ export const scripts: Scripts = {
         worksForMs: 8_000,
         hookMs: 4_000,
       },
+      outcome: 'failure',
     },
   ],
   'a release listens only on 127.0.0.1': [
-    { command: { type: 'deploy', version: 'v1', flaw: 'loopback-only' } },
+    { command: { type: 'deploy', version: 'v1', flaw: 'loopback-only' }, outcome: 'failure' },
   ],
   'the balancer dies': [
-    { disturbance: { type: 'kill-balancer', nodes: [balancerNode], forMs: provingOutageMs } },
+    { disturbance: { type: 'kill-balancer', nodes: ['balancer'], forMs: provingOutageMs } },
   ],
   'an agent stops during its hook': [
     {
       command: { type: 'deploy', version: 'v1', hookMs: 5_000 },
       disturbance: { type: 'stop-agent', nodes: ['web-2'], forMs: 0 },
       when: { inHookOf: 'web-2' },
+      outcome: 'either',
     },
   ],
   'a rollback names a version that only one node had': [
     { command: { type: 'deploy', version: 'v1', to: ['web-3'] } },
     { command: { type: 'deploy', version: 'v2' } },
-    { command: { type: 'rollback', version: 'v1' } },
+    { command: { type: 'rollback', version: 'v1' }, outcome: 'failure' },
   ],
   'a rollback follows a deploy that was repeated on one node': [
     { command: { type: 'deploy', version: 'v1' } },
@@ -55,24 +61,126 @@ export const scripts: Scripts = {
   ],
 };
 
-/** The same for a single server, which is also the balancer. */
-export const oneServerScripts: Scripts = {
-  'the only agent is killed while a release boots': [
+/**
+ * For three servers with Caddy on `web-3`. They change in the order of their names. Each script
+ * starts and ends with a good release on all of them, and has versions of its own.
+ */
+export const caddyScripts: Scripts = {
+  'nothing goes wrong': [
     { command: { type: 'deploy', version: 'v1' } },
-    { command: { type: 'rollback', version: 'v0' } },
-    { command: { type: 'restart' } },
+    { command: { type: 'maintenance', node: 'web-1' } },
+    { command: { type: 'deploy', version: 'v2' } },
+    { command: { type: 'end-maintenance', node: 'web-1' } },
+    { command: { type: 'set-secret', value: 'secret-v2' } },
+    { command: { type: 'rollback', version: 'v1' } },
+  ],
+  'a release fails after the canary has passed': [
     {
-      via: 'web-1',
-      command: { type: 'deploy', version: 'v4', hookMs: 5_000 },
-      disturbance: { type: 'kill-agent', nodes: ['web-1'], forMs: 0 },
+      command: {
+        type: 'deploy',
+        version: 'v3',
+        flaw: 'fails-late',
+        worksForMs: 14_000,
+        hookMs: 4_000,
+      },
+      outcome: 'failure',
+    },
+  ],
+  'a release listens only on 127.0.0.1': [
+    { command: { type: 'deploy', version: 'v4', flaw: 'loopback-only' }, outcome: 'failure' },
+  ],
+  'the balancer dies': [
+    { disturbance: { type: 'kill-balancer', nodes: ['web-3'], forMs: provingOutageMs } },
+  ],
+  "the balancer's agent is stopped": [
+    { disturbance: { type: 'stop-agent', nodes: ['web-3'], forMs: 5_000 } },
+  ],
+  'an agent stops while a release boots': [
+    {
+      command: { type: 'deploy', version: 'v5', hookMs: 3_000 },
+      disturbance: { type: 'stop-agent', nodes: ['web-2'], forMs: 0 },
+      when: { inHookOf: 'web-2' },
+      outcome: 'either',
+    },
+  ],
+  'the canary is cut off until just before its lease ends': [
+    {
+      command: { type: 'deploy', version: 'v6', hookMs: 3_000 },
+      disturbance: { type: 'cut-off', nodes: ['web-1'], forMs: withinLeaseMs },
       when: { inHookOf: 'web-1' },
     },
   ],
-  'a broken app is repaired during maintenance': [
-    { command: { type: 'deploy', version: 'v1', flaw: 'fails-late', worksForMs: 25_000 } },
-    { command: { type: 'maintenance', node: 'web-1' } },
-    { command: { type: 'deploy', version: 'v3' } },
+  'the canary is cut off until just after its lease has ended': [
+    {
+      command: { type: 'deploy', version: 'v7', hookMs: 3_000 },
+      hasBusyWorkers: true,
+      disturbance: { type: 'cut-off', nodes: ['web-1'], ...untilExit },
+      when: { inHookOf: 'web-1' },
+      outcome: 'failure',
+    },
+  ],
+  'the canary of a restart with new settings breaks after it has passed': [
+    {
+      command: { type: 'restart', setting: 'second' },
+      disturbance: { type: 'break-app', nodes: ['web-1'], ...untilExit },
+      when: { inHookOf: 'web-2' },
+      outcome: 'failure',
+    },
+  ],
+};
+
+/** The same for a single server. */
+export const oneServerScripts: Scripts = {
+  'the only agent is killed while a release boots': [
+    { command: { type: 'deploy', version: 'v1' } },
+    { command: { type: 'deploy', version: 'v2' } },
+    { command: { type: 'set-secret', value: 'secret-v2' } },
+    { command: { type: 'rollback', version: 'v1' } },
+    { command: { type: 'restart', setting: 'second' } },
+    {
+      command: { type: 'deploy', version: 'v3', hookMs: 5_000 },
+      disturbance: { type: 'kill-agent', nodes: ['web-1'], forMs: 0 },
+      when: { inHookOf: 'web-1' },
+      outcome: 'either',
+    },
+  ],
+  'the only server is in maintenance': [
+    { command: { type: 'maintenance', node: 'web-1', allowsDowntime: true } },
     { command: { type: 'deploy', version: 'v4' } },
+    { command: { type: 'end-maintenance', node: 'web-1' } },
+  ],
+  'a release never starts': [
+    { command: { type: 'deploy', version: 'v5', flaw: 'crashes' }, outcome: 'failure' },
+  ],
+  'a release fails in use while the old worker is busy': [
+    {
+      command: { type: 'deploy', version: 'v6', flaw: 'fails-in-use' },
+      hasBusyWorkers: true,
+      outcome: 'failure',
+    },
+  ],
+  'a deploy is canceled while the old worker is busy': [
+    {
+      command: { type: 'deploy', version: 'v7' },
+      hasBusyWorkers: true,
+      disturbance: { type: 'cancel' },
+      when: { afterMs: 12_000 },
+      outcome: 'failure',
+    },
+  ],
+  'the only agent is starved of CPU': [
+    {
+      // The fault starts in the migration, just before the node decides how to switch.
+      command: { type: 'deploy', version: 'v8', migrateMs: 5_000 },
+      when: { afterMs: 6_000 },
+      disturbance: { type: 'starve-agent', nodes: ['web-1'], ...untilExit },
+      outcome: 'either',
+    },
+  ],
+  'a broken app is repaired during maintenance': [
+    { command: { type: 'deploy', version: 'v9', flaw: 'fails-late', worksForMs: 25_000 } },
+    { command: { type: 'maintenance', node: 'web-1' } },
+    { command: { type: 'deploy', version: 'v10' } },
     { command: { type: 'end-maintenance', node: 'web-1' } },
   ],
   'the only app dies': [

@@ -1,7 +1,7 @@
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../../harness/processes.ts';
-import type { Fault, Release } from './episode.ts';
+import type { Episode, Fault, Release } from './episode.ts';
 
 /** The name that visitors ask for. */
 export const domain = 'shop.localhost';
@@ -22,18 +22,20 @@ export interface Site {
   /** The operator's private key. */
   readonly identity: string;
   readonly servers: readonly string[];
+  /** The node that runs the load balancer. */
+  readonly balancer: string;
+  /** Where visitors reach the load balancer. */
+  readonly entrance: Address;
   readonly runningAgents: readonly SiteAgent[];
   readonly logs: string;
   start(): Promise<void>;
-  /** Waits until every agent lists all nodes as alive. */
-  agentsHaveMet(): Promise<void>;
   agent(node: string): SiteAgent;
-  /** Where to visit a server or the balancer. */
-  addressOf(node: string): Address;
+  /** Where a server's app may listen. There are two addresses if its releases overlap. */
+  addressesOf(node: string): Address[];
   /** Resolves when a server's next hook starts. */
   hookStarted(node: string, signal: AbortSignal): Promise<void>;
-  /** Returns the release's directory. */
-  writeRelease(release: Release): string;
+  /** Writes the files that an episode needs, and returns the arguments that name them. */
+  prepare(episode: Episode): Promise<string[]>;
   inject(fault: Fault): Promise<void>;
   repair(fault: Fault): Promise<void>;
   close(): Promise<void>;
@@ -51,8 +53,7 @@ export function writeRelease(
   { version, flaw, worksForMs, hookMs }: Release,
 ): string {
   const dir = join(parent, 'sources', version);
-  mkdirSync(dir, { recursive: true });
-  copyFileSync(new URL('fixtures/shop.mjs', import.meta.url), join(dir, 'shop.mjs'));
+  cpSync(new URL('fixtures', import.meta.url), dir, { recursive: true });
   writeFileSync(join(dir, 'release.json'), JSON.stringify({ version, flaw, worksForMs, hookMs }));
   return dir;
 }

@@ -1,5 +1,13 @@
-import { argumentsOf, balancerNode, type Command } from './episode.ts';
-import { type Output, type PlayedEpisode, seconds, type Timeline, visitsTo } from './timeline.ts';
+import { argumentsOf, type Command } from './episode.ts';
+import {
+  entrance,
+  type Instance,
+  type Output,
+  type PlayedEpisode,
+  seconds,
+  type Timeline,
+  visitsTo,
+} from './timeline.ts';
 
 type Line = readonly [atMs: number, text: string];
 
@@ -7,7 +15,10 @@ type Line = readonly [atMs: number, text: string];
 export function storyOf(timeline: Timeline, detailsFromMs = 0): string {
   const ofServers = timeline.servers.map((node) =>
     visitsTo(timeline, node).map(
-      ({ atMs, answer, error }): Line => [atMs, `    ${node} answers: ${answer?.version ?? error}`],
+      ({ atMs, answer, error }): Line => [
+        atMs,
+        `    ${node} answers: ${answer ? instanceText(answer) : error}`,
+      ],
     ),
   );
   const ofStatus = timeline.statuses.map(
@@ -26,14 +37,7 @@ export function episodeText(episode: PlayedEpisode): string {
   return format(episodeLines(episode));
 }
 
-function episodeLines({
-  command,
-  via = balancerNode,
-  output,
-  cancel,
-  fault,
-  when,
-}: PlayedEpisode): Line[] {
+function episodeLines({ command, via, output, cancel, fault, when }: PlayedEpisode): Line[] {
   const moment = when && 'inHookOf' in when ? `, during the hook of ${when.inHookOf}` : '';
   const lines: Line[] = [];
   if (command && output)
@@ -49,13 +53,15 @@ function episodeLines({
   if (fault)
     lines.push(
       [fault.startMs, `! ${fault.type} on ${fault.nodes.join(', ')}${moment}`],
-      [fault.endMs, '! started again'],
+      [fault.endMs, '! repaired'],
     );
   return lines;
 }
 
 function commandText(command: Command): string {
   const text = `tserf ${argumentsOf(command).join(' ')}`;
+  if (command.type === 'set-secret') return `${text}  # ${command.value}`;
+  if (command.type === 'restart' && command.setting) return `${text}  # ${command.setting}`;
   if (command.type !== 'deploy') return text;
   const { flaw = 'good', worksForMs, hookMs } = command;
   const notes = [
@@ -64,6 +70,11 @@ function commandText(command: Command): string {
     hookMs && `hook takes ${seconds(hookMs)}`,
   ];
   return `${text}  # ${notes.filter(Boolean).join(', ')}`;
+}
+
+function instanceText({ version, secret, setting, worker }: Instance): string {
+  if (worker === undefined) return version;
+  return `${version} ${secret} (setting: ${setting}, worker: ${worker || 'none'})`;
 }
 
 function outputText(name: string, { exitCode, result, nodes, message }: Output): string {
@@ -85,7 +96,7 @@ function outputText(name: string, { exitCode, result, nodes, message }: Output):
 /** Sums up each second, because the balancer alternates between its servers. */
 function visitorLines(timeline: Timeline): Line[] {
   const bySecond = new Map<number, Set<string | undefined>>();
-  for (const { atMs, answer, error } of visitsTo(timeline, balancerNode)) {
+  for (const { atMs, answer, error } of visitsTo(timeline, entrance)) {
     const endMs = Math.ceil(atMs / 1_000) * 1_000;
     const text = answer ? `${answer.node} ${answer.version}` : error;
     bySecond.set(endMs, (bySecond.get(endMs) ?? new Set<string>()).add(text));

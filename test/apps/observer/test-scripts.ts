@@ -1,31 +1,46 @@
-import { test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { layoutNamed } from './layouts.ts';
 import { Observer } from './observer.ts';
+import type { ScriptedEpisode } from './scripts.ts';
 import { storyOf } from './story.ts';
 
 /** Declares a test for each script of a layout. */
 export function testScripts(layout: string): void {
-  const { createSite, scripts } = layoutNamed(layout);
+  const { createSite, scripts, reusesSite } = layoutNamed(layout);
+  let observer: Observer | undefined;
+  const close = async () => {
+    await observer?.close();
+    observer = undefined;
+  };
+  afterAll(close);
+
   for (const [name, episodes] of Object.entries(scripts))
-    test(`${layout}: tserf tells the truth when ${name}`, async ({ expect, onTestFinished }) => {
-      const observer = new Observer(createSite());
-      const { timeline } = observer;
-      onTestFinished(() => observer.close());
-      await observer.start();
-
-      for (const episode of episodes) {
-        expect(timeline.episodes.at(-1)?.output?.exitCode, storyOf(timeline)).toBe(0);
-        const startMs = Date.now();
-        expect(await observer.play(episode), storyOf(timeline, startMs)).toEqual([]);
+    test(`${layout}: tserf tells the truth when ${name}`, async ({ onTestFailed }) => {
+      onTestFailed(close);
+      if (observer === undefined) {
+        observer = new Observer(createSite());
+        await observer.start();
       }
-
-      // A sequence that ended early has not tested what its name says.
-      const { command, output, disturbance, fault } = timeline.episodes.at(-1) ?? {};
-      expect(fault?.type, storyOf(timeline)).toBe(disturbance?.type);
-      if (command?.type !== 'deploy') return;
-      expect(output?.result, storyOf(timeline)).toBeDefined();
-      if (command.flaw !== 'fails-late') return;
-      const changed = output?.nodes.filter(({ state }) => state !== 'waiting');
-      expect(changed?.length, storyOf(timeline)).toBeGreaterThan(1);
+      for (const episode of episodes) await play(observer, episode);
+      if (!reusesSite) await close();
     });
+}
+
+async function play(observer: Observer, episode: ScriptedEpisode): Promise<void> {
+  const { command, disturbance, outcome = 'success' } = episode;
+  const startMs = Date.now();
+  const violations = await observer.play(episode);
+  const story = storyOf(observer.timeline, startMs);
+  expect(violations, story).toEqual([]);
+
+  // An episode that took another course has not tested what its script's name says.
+  const { output, fault, cancel } = observer.timeline.episodes.at(-1) ?? {};
+  expect(cancel ? 'cancel' : fault?.type, story).toBe(disturbance?.type);
+  if (output !== undefined && outcome !== 'either')
+    expect(output.exitCode === 0 ? 'success' : 'failure', story).toBe(outcome);
+  if (command?.type !== 'deploy') return;
+  expect(output?.result, story).toBeDefined();
+  if (command.flaw !== 'fails-late' || outcome === 'success') return;
+  const changed = output?.nodes.filter(({ state }) => state !== 'waiting');
+  expect(changed?.length, story).toBeGreaterThan(1);
 }

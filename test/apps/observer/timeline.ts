@@ -4,6 +4,8 @@ import type { Episode, Fault } from './episode.ts';
 export interface Timeline {
   /** The nodes that run the app. */
   readonly servers: readonly string[];
+  /** The node that runs the load balancer. It may be one of the servers. */
+  readonly balancer: string;
   readonly episodes: readonly PlayedEpisode[];
   readonly visits: readonly Visit[];
   readonly statuses: readonly StatusSample[];
@@ -16,6 +18,7 @@ export interface Span {
 
 /** It ends when the site has settled, or has run out of time to do so. */
 export interface PlayedEpisode extends Episode, Span {
+  readonly via: string;
   readonly output?: Output | undefined;
   /** These two are missing if the command exited before the disturbance was due. */
   readonly cancel?: Output;
@@ -34,10 +37,26 @@ export interface Output extends Span {
 /** One HTTP request. It has either an answer or an error. */
 export interface Visit {
   readonly atMs: number;
-  /** The node that it was sent to: the balancer, or a server. */
+  /** A server, or `entrance`. */
   readonly to: string;
-  readonly answer?: { readonly node: string; readonly version: string; readonly startedMs: number };
+  readonly answer?: Instance;
   readonly error?: string;
+  /** Set if the error came from the app. */
+  readonly failedIn?: Instance;
+}
+
+/** Where visitors go: to the load balancer. */
+export const entrance = 'entrance';
+
+/** What a web process says about itself. The optional fields exist only under systemd. */
+export interface Instance {
+  readonly node: string;
+  readonly version: string;
+  readonly startedMs: number;
+  readonly secret?: string;
+  readonly setting?: string;
+  /** The version and the secret of the node's worker. Empty if none is working. */
+  readonly worker?: string;
 }
 
 /** One run of `tserf status`. */
@@ -47,6 +66,8 @@ export interface StatusSample extends Span {
   readonly headline: string;
   /** How many nodes are said to serve the app. */
   readonly serving: number;
+  /** Whether the app is said to be down, be it for maintenance. */
+  readonly isDown: boolean;
   readonly isRollingOut: boolean;
 }
 

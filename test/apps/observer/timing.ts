@@ -18,6 +18,22 @@ export const healthInterval = '500ms';
 export const rolloutDetectionMs = 5_000;
 
 /**
+ * How long a release may keep its visitors after its first error or a `cancel`, while the process
+ * that it replaced is still running. The balancer has to move as well.
+ */
+export const returnMs = rolloutDetectionMs + 2_000;
+
+/** If all requests fail for this long, it is an outage, and not bad luck with one of the servers. */
+export const shortestOutageMs = 2_000;
+
+/** A lease lasts 30 s from its last renewal, which may precede a fault by a few seconds. */
+export const withinLeaseMs = 22_000;
+export const beyondLeaseMs = 32_000;
+
+/** A starved agent gets this share of each second, so every wait for I/O may cost it a second. */
+export const starvedCpuPercent = 2;
+
+/**
  * How long visitors may get only errors before `tserf status` says so, on any node. The slowest
  * case is a dead agent, which gossip takes about 10 s to probe, suspect and declare failed.
  */

@@ -1,5 +1,5 @@
-// The observer's three checks. They compare what tserf said with what visitors saw.
-import { balancerNode, isRollout, type Rollout } from './episode.ts';
+// Compares what a command said with what visitors saw.
+import { hitsAgents, isRollout, type Rollout } from '../episode.ts';
 import {
   desiredOn,
   isCommitted,
@@ -11,28 +11,20 @@ import {
   modelOf,
   previousOn,
   targetsOf,
-} from './model.ts';
+} from '../model.ts';
 import {
+  entrance,
+  type Instance,
   lengthMs,
   type Output,
   outagesIn,
   type PlayedEpisode,
-  type Span,
-  type StatusSample,
   seconds,
   type Timeline,
   type Visit,
   visitsTo,
-} from './timeline.ts';
-import { recoveryMs, rolloutDetectionMs, settledForMs, statusDelayMs } from './timing.ts';
-
-export function violationsOf(timeline: Timeline): string[] {
-  return [
-    ...untrueResults(timeline).map((text) => `Untrue result: ${text}`),
-    ...unreportedOutages(timeline).map((text) => `Unreported outage: ${text}`),
-    ...lostRequests(timeline).map((text) => `Lost requests: ${text}`),
-  ];
-}
+} from '../timeline.ts';
+import { rolloutDetectionMs, settledForMs, statusDelayMs } from '../timing.ts';
 
 /**
  * At exit 0, every live target answers with the requested version, and none has been failing. After
@@ -50,44 +42,15 @@ export function untrueResults(timeline: Timeline): string[] {
   });
 }
 
-/** When visitors get only errors, `tserf status` says so within `statusDelayMs`. */
-export function unreportedOutages(timeline: Timeline): string[] {
-  return longOutages(timeline).flatMap(({ startMs, samples }) => {
-    const wrong = samples.find((sample) => !admitsOutage(sample, timeline));
-    if (wrong === undefined) return [];
-    const { via, headline, serving, exitCode } = wrong;
-    return `after ${seconds(wrong.startMs - startMs)} of errors, status on ${via} said "${headline}" (${serving} serving, exit ${exitCode})`;
-  });
-}
-
-/** With a good release and no injected fault, no command makes a request fail. */
-export function lostRequests(timeline: Timeline): string[] {
-  return harmlessEpisodes(timeline).flatMap((episode) => {
-    const lost = visitsTo(timeline, balancerNode, episode).filter(({ answer }) => !answer);
-    if (lost.length === 0) return [];
-    return `${lost.length} failed during a ${episode.command?.type} without any fault (${lost[0]?.error})`;
-  });
-}
-
-/** Returns the outages that `status` had time to notice, and what it said once that time was up. */
-export function longOutages(timeline: Timeline): { startMs: number; samples: StatusSample[] }[] {
-  // There is no site until the first episode has deployed it.
-  const span = { startMs: timeline.episodes[0]?.endMs ?? Infinity, endMs: Infinity };
-  return outagesIn(visitsTo(timeline, balancerNode, span)).flatMap(({ startMs, endMs }) => {
-    const samples = timeline.statuses.filter(
-      (sample) => sample.startMs >= startMs + statusDelayMs && sample.endMs <= endMs - recoveryMs,
-    );
-    return samples.length > 0 ? { startMs, samples } : [];
-  });
-}
-
-/** Returns the episodes in which nothing but tserf could have made a request fail. */
-export function harmlessEpisodes(timeline: Timeline): PlayedEpisode[] {
-  return timeline.episodes.filter((episode, index) => {
-    const { command, fault } = episode;
+/** Without a fault, a good release can be deployed and restarted, and its secret changed. */
+export function needlessFailures(timeline: Timeline): string[] {
+  return timeline.episodes.flatMap(({ command, output, fault, cancel }, index) => {
     const before = modelOf(timeline, index);
-    if (command === undefined || fault !== undefined || !isSound(before)) return false;
-    return !('version' in command) || isGood(modelAfter(before, episode), command.version);
+    if (!isRollout(command) || !output || output.exitCode === 0 || fault || cancel) return [];
+    // A rollback is refused if it is ambiguous, and any change if it needs the last node of several.
+    if (command.type === 'rollback' || before.inMaintenance.length > 1) return [];
+    if (!isSound(before) || (command.type === 'deploy' && command.flaw)) return [];
+    return `${command.type} exited with ${output.exitCode} without any fault: ${output.message}`;
   });
 }
 
@@ -96,7 +59,7 @@ export function unsettled(timeline: Timeline, model: Model, endMs: number): stri
   const span = { startMs: endMs - settledForMs, endMs };
   const good = timeline.servers.filter((node) => isGood(model, desiredOn(model, node)));
   const inService = good.filter((node) => !model.inMaintenance.includes(node));
-  const balanced = visitsTo(timeline, balancerNode, span);
+  const balanced = visitsTo(timeline, entrance, span);
   const problems = good.flatMap((node) => {
     const desired = desiredOn(model, node);
     const visits = visitsTo(timeline, node, span);
@@ -105,14 +68,23 @@ export function unsettled(timeline: Timeline, model: Model, endMs: number): stri
     const wrong = visits.find(({ answer }) => !answer || (answer.version !== desired && !mayLag));
     if (wrong !== undefined || visits.length === 0)
       return `in the end, ${node} should run ${desired}, but ${seen(wrong)}`;
+    const [stale] = visits.flatMap(({ answer }) => (answer && stalePart(answer, model)) ?? []);
+    if (stale !== undefined) return `in the end, ${node} ${stale}`;
     const isUsed = balanced.some(({ answer }) => answer?.node === node);
     if (inService.includes(node)) return isUsed ? [] : `in the end, ${node} gets no visitors`;
-    // A pool keeps its last servers, even if they are drained.
+    // A pool keeps its last servers, even if they are drained. `falseAlarms` has status admit that.
     const isSpare = isSound(model) && inService.length > 0;
     return isUsed && isSpare ? `${node} gets visitors during its maintenance` : [];
   });
   const failed = isSound(model) && balanced.find(({ answer }) => !answer);
   return failed ? [...problems, `in the end, the balancer ${seen(failed)}`] : problems;
+}
+
+function stalePart({ version, secret, worker }: Instance, model: Model): string | undefined {
+  if (worker === undefined) return undefined;
+  if (secret !== model.secret) return `has ${secret}, not ${model.secret}`;
+  const expected = `${version} ${secret}`;
+  return worker === expected ? undefined : `has the worker "${worker}", not "${expected}"`;
 }
 
 /** A finished rollout command, and what led up to it. */
@@ -152,7 +124,7 @@ function notUpdated(exit: Exit, node: string): string | undefined {
   const visits = visitsTo(timeline, node, { startMs: 0, endMs: atExit?.atMs ?? output.endMs });
   const answered = visits.filter(({ answer }) => answer);
   const running = answered.findLast(({ atMs }) => atMs < output.startMs)?.answer?.version;
-  const version = command.type === 'restart' ? running : command.version;
+  const version = 'version' in command ? command.version : running;
   const last = answered.at(-1)?.answer;
   if (last === undefined || last.version !== version)
     return `${node} ${seen(atExit)}, not ${version}`;
@@ -169,18 +141,22 @@ function notUpdated(exit: Exit, node: string): string | undefined {
   // Only a node's own agent checks its app.
   if (outage !== undefined && !lostAgent(episode, node))
     return `${node} had been failing for ${seconds(lengthMs(outage))}`;
-  const isStale = command.type === 'restart' && last.startedMs < output.startMs;
-  return isStale ? `${node} was not restarted` : undefined;
+  if ('version' in command) return undefined;
+  if (last.startedMs < output.startMs) return `${node} was not restarted`;
+  const setting = (command.type === 'restart' && command.setting) || last.setting;
+  return last.setting === setting
+    ? undefined
+    : `${node} has the setting ${last.setting}, not ${setting}`;
 }
 
 /** Only the balancer can tell that a release is unreachable, and a dead one blocks no deploy. */
-function isHiddenFromTserf({ episode, before, output }: Exit, node: string): boolean {
+function isHiddenFromTserf({ timeline, episode, before, output }: Exit, node: string): boolean {
   const after = modelAfter(before, episode);
   const isUnreachable = after.releases.get(desiredOn(after, node) ?? '')?.flaw === 'loopback-only';
   const isOutOfPool = before.inMaintenance.includes(node);
   const { fault } = episode;
   const isSilent =
-    fault?.nodes.includes(balancerNode) && output.endMs < fault.endMs + statusDelayMs;
+    fault?.nodes.includes(timeline.balancer) && output.endMs < fault.endMs + statusDelayMs;
   return isUnreachable && (isOutOfPool || isSilent === true);
 }
 
@@ -190,53 +166,25 @@ function notRestored(exit: Exit, node: string): string | undefined {
   const state = stateOf(output, node);
   // In these cases, the output promises only that the node will go back, which `unsettled` checks.
   if (output.result === 'interrupted' || ['done', 'undo_failed'].includes(state)) return undefined;
-  if (output.nodes.length === 0 && lostAgent(episode, episode.via ?? balancerNode))
-    return undefined;
+  if (output.nodes.length === 0 && lostAgent(episode, episode.via)) return undefined;
   if (lostAgent(episode, node) && state !== 'undone') return undefined;
 
   const desired = desiredOn(before, node);
   if (!isGood(before, desired)) return undefined;
   const atExit = visitAtExit(exit, node);
-  const running = visitsTo(timeline, node, episode)[0]?.answer?.version;
-  const wasKilled = episode.fault?.type === 'kill-app' && episode.fault.nodes.includes(node);
-  const isRestored = atExit?.answer
-    ? [desired, running].includes(atExit.answer.version)
-    : wasKilled;
-  return isRestored ? undefined : `${node} (${state}) ${seen(atExit)}, not ${desired}`;
-}
-
-/**
- * `status` must fail, and count no node as serving. Without the balancer or one of the agents, it
- * can't know which nodes serve, so failing is enough. Maintenance doesn't affect the exit code, so
- * the count is enough while it covers all servers.
- */
-function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
-  const { exitCode, serving, startMs, endMs } = sample;
-  if (exitCode === 0) return serving === 0 && areAllInMaintenance(timeline, sample);
-  const isPartlyBlind = timeline.episodes.some(
-    ({ fault }) =>
-      fault !== undefined &&
-      fault.type !== 'kill-app' &&
-      endMs >= fault.startMs &&
-      startMs <= fault.endMs + statusDelayMs,
-  );
-  return serving === 0 || isPartlyBlind;
-}
-
-/** A maintenance includes the episodes that start and end it. */
-function areAllInMaintenance(timeline: Timeline, span: Span): boolean {
-  const { servers, episodes } = timeline;
-  const finished = episodes.filter(({ endMs }) => endMs < span.startMs);
-  const started = episodes.filter(({ startMs }) => startMs <= span.endMs);
-  return [finished, started].some(
-    (played) => modelOf(timeline, played.length).inMaintenance.length === servers.length,
-  );
+  const running = visitsTo(timeline, node, episode)[0]?.answer;
+  const { fault } = episode;
+  const wasHit =
+    (fault?.type === 'kill-app' || fault?.type === 'break-app') && fault.nodes.includes(node);
+  const answer = atExit?.answer;
+  const isRestored = answer ? [desired, running?.version].includes(answer.version) : wasHit;
+  if (!isRestored) return `${node} (${state}) ${seen(atExit)}, not ${desired}`;
+  if (!answer || !running || answer.setting === running.setting) return undefined;
+  return `${node} (${state}) has the setting ${answer.setting}, not ${running.setting}`;
 }
 
 function lostAgent({ fault }: PlayedEpisode, node: string): boolean {
-  return (
-    (fault?.type === 'kill-agent' || fault?.type === 'stop-agent') && fault.nodes.includes(node)
-  );
+  return fault !== undefined && hitsAgents(fault) && fault.nodes.includes(node);
 }
 
 function stateOf({ nodes }: Output, node: string): string {

@@ -1,8 +1,17 @@
 // @module-tag ci
 import { describe, expect, test } from 'vitest';
-import { lostRequests, unreportedOutages, untrueResults } from './checks.ts';
-import type { Command, Fault } from './episode.ts';
-import type { PlayedEpisode, StatusSample, Timeline, Visit } from './timeline.ts';
+import { type Command, type Fault, firstSecret } from '../episode.ts';
+import {
+  entrance,
+  type Instance,
+  type PlayedEpisode,
+  type StatusSample,
+  type Timeline,
+  type Visit,
+} from '../timeline.ts';
+import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { needlessFailures, untrueResults } from './results.ts';
+import { falseAlarms, unreportedOutages } from './status.ts';
 
 const v1 = { type: 'deploy', version: 'v1' } as const;
 const late = { ...v1, flaw: 'fails-late' } as const;
@@ -78,6 +87,26 @@ describe('untrueResults', () => {
     ]);
   });
 
+  test('holds a restart to the new settings, and a failed one to the old', () => {
+    const command = { type: 'restart', setting: 'new', to: ['a'] } as const;
+    const changed = { command, a: { 5: { setting: 'new' } } };
+    expect(judge(changed)).toEqual([]);
+    expect(judge({ command, a: { 5: 'v0' } })).toHaveLength(1);
+    expect(judge({ ...changed, exitCode: 1, states: { a: 'failed' } })).toEqual([
+      'restart exited with 1, but a (failed) has the setting new, not old',
+    ]);
+  });
+
+  test('reports a web process or a worker that has kept the old secret', () => {
+    const worker = `v0 ${firstSecret}`;
+    const a = { 5: { secret: firstSecret, worker } };
+    const b = { 5: { secret: 'new', worker } };
+    expect(judge({ command: { type: 'set-secret', value: 'new' }, a, b })).toEqual([
+      'in the end, a has secret-v0, not new',
+      'in the end, b has the worker "v0 secret-v0", not "v0 new"',
+    ]);
+  });
+
   test('holds a failed deploy to what it says about each node', () => {
     const failed = { command: v1, exitCode: 1, a: { 5: 'v1', 40: 'v0' } };
     expect(judge({ ...failed, states: { a: 'undone' } })).toEqual([
@@ -129,11 +158,11 @@ describe('unreportedOutages', () => {
     expect(judge({ ...outage, status: { 5: down, 40: up } })).toHaveLength(1);
   });
 
-  test('accepts a mere warning only if tserf cannot know more', () => {
+  test('accepts a mere warning only if no node counts as serving', () => {
     const warned = { ...outage, status: { 5: { exitCode: 1, serving: 1 } } };
     expect(judge(warned)).toHaveLength(1);
-    expect(judge({ ...warned, fault: ['kill-balancer', 'balancer'] })).toEqual([]);
-    expect(judge({ ...outage, fault: ['kill-balancer', 'balancer'] })).toHaveLength(1);
+    expect(judge({ ...warned, fault: ['stop-agent', 'balancer'] })).toHaveLength(1);
+    expect(judge({ ...outage, status: { 5: { exitCode: 1, serving: 0 } } })).toEqual([]);
   });
 
   test('accepts exit code 0 only while all servers are in maintenance, and none counts as serving', () => {
@@ -159,15 +188,60 @@ describe('lostRequests', () => {
   const lossy = { command: v1, a: { 4: error, 5: 'v1' } };
 
   test('reports a single failed request', () => {
-    expect(judge(lossy)).toEqual(['1 failed during a deploy without any fault (status 500)']);
+    expect(judge(lossy)).toEqual(['1 failed with deploy and no fault (status 500)']);
   });
 
-  test('does not blame tserf for a fault or a bad release', () => {
+  test('excuses neither a release that never starts nor a stopped agent', () => {
+    expect(judge({ ...lossy, command: { ...v1, flaw: 'crashes' } })).toHaveLength(1);
+    expect(judge({ ...lossy, fault: ['stop-agent', 'a'] })).toHaveLength(1);
+    expect(judge({ a: lossy.a, fault: ['stop-agent', 'balancer'] })).toHaveLength(1);
+  });
+
+  test("lets a rollout without the balancer's agent lose some requests, but not all", () => {
+    const undrained: Sketch = { ...lossy, fault: ['stop-agent', 'balancer'] };
+    const down = { 4: error, 8: 'v1' };
+    expect(judge(undrained)).toEqual([]);
+    expect(judge({ ...undrained, a: down, b: down })).toHaveLength(1);
+  });
+
+  test('does not blame tserf for a dead app or a release that fails late', () => {
     expect(judge({ ...lossy, fault: ['kill-app', 'a'] })).toEqual([]);
     expect(judge({ ...lossy, command: late })).toEqual([]);
     expect(judge({ command: { ...late, version: 'bad' } }, lossy)).toEqual([]);
   });
 });
+
+test('needlessFailures reports a failed deploy, unless a fault or a flaw explains it', () => {
+  const judge = (sketch: Sketch) => needlessFailures(timelineOf([{ ...sketch, exitCode: 1 }]));
+  expect(judge({ command: v1 })).toHaveLength(1);
+  expect(judge({ command: v1, fault: ['kill-agent', 'a'] })).toEqual([]);
+  expect(judge({ command: late })).toEqual([]);
+});
+
+test('falseAlarms reports a site that is said to be down for maintenance, but answers', () => {
+  const down = { ...maintain('b'), status: { 5: { exitCode: 0, serving: 0 } } };
+  const judge = (sketch: Sketch) => falseAlarms(timelineOf([maintain('a'), sketch]));
+  expect(judge(down)).toHaveLength(1);
+  expect(judge({ ...down, a: { 6: error }, b: { 6: error } })).toEqual([]);
+});
+
+test('slowReturns reports lasting errors only if the old process was still running', () => {
+  const judge = (back: Changes) =>
+    slowReturns(timelineOf([{ command: late, a: { 5: 'v1', 6: error, ...back } }]));
+  expect(judge({ 26: { startedMs: 0 } })).toHaveLength(1);
+  expect(judge({ 10: { startedMs: 0 } })).toEqual([]);
+  expect(judge({ 26: 'v0' })).toEqual([]);
+});
+
+test('lateSwitches reports a version that gets its first visitor after it has failed', () => {
+  const judge = (a: Changes) =>
+    lateSwitches(timelineOf([{ command: v1, exitCode: 1, states: { a: 'failed' }, a }]));
+  expect(judge({ 32: 'v1', 40: 'v0' })).toHaveLength(1);
+  expect(judge({ 5: 'v1', 40: 'v0' })).toEqual([]);
+});
+
+/** By second: a new process, given by its version or by how it differs from `v0`, or errors. */
+type Changes = Readonly<Record<number, string | Partial<Instance> | typeof error>>;
 
 /** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and its fault ends at 45 s. */
 interface Sketch {
@@ -176,8 +250,8 @@ interface Sketch {
   readonly states?: Readonly<Record<string, string>>;
   readonly fault?: readonly [Fault['type'], node: string];
   /** These three hold what changes, by second. */
-  readonly a?: Readonly<Record<number, string | typeof error>>;
-  readonly b?: Readonly<Record<number, string | typeof error>>;
+  readonly a?: Changes;
+  readonly b?: Changes;
   readonly status?: Readonly<Record<number, typeof up>>;
 }
 
@@ -192,18 +266,23 @@ function timelineOf(later: readonly Sketch[]): Timeline {
   const servers = ['a', 'b'] as const;
   const visits: Visit[] = [];
   const statuses: StatusSample[] = [];
-  const answers = new Map<string, Visit['answer']>();
+  const outcomes = new Map<string, Omit<Visit, 'atMs' | 'to'>>();
   let status = up;
   for (const [index, sketch] of sketches.entries())
     for (let second = 0; second < 60; second += 1) {
       const atMs = (index * 60 + second) * 1_000;
       for (const node of servers) {
-        const version = sketch[node]?.[second];
-        if (version !== undefined)
-          answers.set(node, version === error ? undefined : { node, version, startedMs: atMs });
-        const answer = answers.get(node);
-        const outcome = answer ? { answer } : { error: 'status 500' };
-        visits.push({ atMs, to: node, ...outcome }, { atMs, to: 'balancer', ...outcome });
+        const change = sketch[node]?.[second];
+        const failedIn = outcomes.get(node)?.answer;
+        if (change === error)
+          outcomes.set(node, { error: 'status 500', ...(failedIn && { failedIn }) });
+        else if (change !== undefined) {
+          const usual = { node, version: 'v0', startedMs: atMs, setting: 'old' };
+          const own = typeof change === 'string' ? { version: change } : change;
+          outcomes.set(node, { answer: { ...usual, ...own } });
+        }
+        const outcome = outcomes.get(node) ?? { error: 'ECONNREFUSED' };
+        visits.push({ atMs, to: node, ...outcome }, { atMs, to: entrance, ...outcome });
       }
       status = sketch.status?.[second] ?? status;
       statuses.push({
@@ -212,10 +291,11 @@ function timelineOf(later: readonly Sketch[]): Timeline {
         endMs: atMs,
         via: 'a',
         headline: '',
+        isDown: status.serving === 0,
         isRollingOut: false,
       });
     }
-  return { servers, episodes: sketches.map(episodeOf), visits, statuses };
+  return { servers, balancer: 'balancer', episodes: sketches.map(episodeOf), visits, statuses };
 }
 
 function episodeOf(
@@ -224,9 +304,14 @@ function episodeOf(
 ): PlayedEpisode {
   const lasting = (ms: number) => ({ startMs: index * 60_000, endMs: index * 60_000 + ms });
   const nodes = Object.entries(states).map(([name, state]) => ({ name, state }));
+  const result = exitCode === 0 ? 'succeeded' : 'failed';
   return {
     ...lasting(59_000),
-    ...(command && { command, output: { ...lasting(30_000), exitCode, nodes, message: '' } }),
+    via: 'balancer',
+    ...(command && {
+      command,
+      output: { ...lasting(30_000), exitCode, result, nodes, message: '' },
+    }),
     ...(fault && {
       fault: { ...lasting(45_000), type: fault[0], nodes: [fault[1]], forMs: 45_000 },
     }),

@@ -1,7 +1,5 @@
 // @module-tag nightly
-// @module-tag needs/caddy
 // @module-tag needs/haproxy
 import { testScripts } from './test-scripts.ts';
 
 testScripts('haproxy');
-testScripts('caddy');

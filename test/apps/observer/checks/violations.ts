@@ -1,0 +1,20 @@
+import type { Timeline } from '../timeline.ts';
+import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { needlessFailures, untrueResults } from './results.ts';
+import { falseAlarms, unreportedOutages } from './status.ts';
+
+const checks = {
+  'Untrue result': untrueResults,
+  'Needless failure': needlessFailures,
+  'Unreported outage': unreportedOutages,
+  'False alarm': falseAlarms,
+  'Lost requests': lostRequests,
+  'Slow return': slowReturns,
+  'Late switch': lateSwitches,
+};
+
+export function violationsOf(timeline: Timeline): string[] {
+  return Object.entries(checks).flatMap(([title, check]) =>
+    check(timeline).map((text) => `${title}: ${text}`),
+  );
+}
