@@ -7,7 +7,11 @@ export interface Episode {
   readonly via?: string;
   readonly disturbance?: Fault | { readonly type: 'cancel' };
   /** When the disturbance starts. Default: at once, just before the command. */
-  readonly when?: { readonly afterMs: number } | { readonly inHookOf: string };
+  readonly when?: {
+    readonly inHookOf?: string;
+    /** Counts from the start of that hook, or else of the command. */
+    readonly afterMs?: number;
+  };
   /** The running workers need 20 s to stop, instead of 2 s. */
   readonly hasBusyWorkers?: boolean;
 }

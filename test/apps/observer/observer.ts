@@ -91,8 +91,8 @@ export class Observer {
   async #isDue(when: Episode['when'], exited: AbortSignal): Promise<boolean> {
     if (when === undefined) return true;
     try {
-      if ('afterMs' in when) await sleep(when.afterMs, undefined, { signal: exited });
-      else await this.#site.hookStarted(when.inHookOf, exited);
+      if (when.inHookOf) await this.#site.hookStarted(when.inHookOf, exited);
+      await sleep(when.afterMs ?? 0, undefined, { signal: exited });
       return true;
     } catch (error) {
       if (exited.aborted) return false;

@@ -37,7 +37,7 @@ export function randomSystemdEpisode(random: RandomSource, model: Model, version
   return {
     ...episode,
     ...(episode.when && random.chance(0.5) && randomSystemdFault(random, model)),
-    command: systemdCommand(random, episode.command, version),
+    command: systemdCommand(random, model, episode.command, version),
     hasBusyWorkers: random.chance(0.15),
   };
 }
@@ -52,7 +52,14 @@ export function randomOutage(random: RandomSource, model: Model): Episode {
   return { disturbance };
 }
 
-function systemdCommand(random: RandomSource, command: Command, version: string): Command {
+function systemdCommand(
+  random: RandomSource,
+  model: Model,
+  command: Command,
+  version: string,
+): Command {
+  if (command.type === 'maintenance')
+    return { ...command, allowsDowntime: model.versions.size === 1 };
   if (command.type === 'restart') return { ...command, setting: `setting-${version}` };
   if (command.type !== 'deploy') return command;
   // On Caddy's own node, this is no flaw, so a command that only these servers have takes its turn.

@@ -164,7 +164,7 @@ export const oneServerScripts: Scripts = {
       command: { type: 'deploy', version: 'v7' },
       hasBusyWorkers: true,
       disturbance: { type: 'cancel' },
-      when: { afterMs: 12_000 },
+      when: { inHookOf: 'web-1', afterMs: 6_000 },
       outcome: 'failure',
     },
   ],
@@ -179,7 +179,7 @@ export const oneServerScripts: Scripts = {
   ],
   'a broken app is repaired during maintenance': [
     { command: { type: 'deploy', version: 'v9', flaw: 'fails-late', worksForMs: 25_000 } },
-    { command: { type: 'maintenance', node: 'web-1' } },
+    { command: { type: 'maintenance', node: 'web-1', allowsDowntime: true } },
     { command: { type: 'deploy', version: 'v10' } },
     { command: { type: 'end-maintenance', node: 'web-1' } },
   ],

@@ -38,7 +38,7 @@ export function episodeText(episode: PlayedEpisode): string {
 }
 
 function episodeLines({ command, via, output, cancel, fault, when }: PlayedEpisode): Line[] {
-  const moment = when && 'inHookOf' in when ? `, during the hook of ${when.inHookOf}` : '';
+  const moment = when?.inHookOf && !when.afterMs ? `, during the hook of ${when.inHookOf}` : '';
   const lines: Line[] = [];
   if (command && output)
     lines.push(

@@ -91,7 +91,10 @@ export class SystemdSite implements Site {
     const accept = `echo '${JSON.parse(created).invitation}' | tserf init -join`;
     await untilAccepted(this.agent(this.balancer), 1);
     for (const node of this.#othersThan(this.balancer))
-      await this.#run(node, `${accept}; ${this.#configure(node, 'first')}; systemctl restart tserf`);
+      await this.#run(
+        node,
+        `${accept}; ${this.#configure(node, 'first')}; systemctl restart tserf`,
+      );
     await untilAccepted(this.agent(this.balancer), this.servers.length);
     const command = { type: 'set-secret', value: firstSecret } as const;
     const args = [...argumentsOf(command), ...(await this.prepare({ command }))];

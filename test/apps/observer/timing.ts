@@ -30,8 +30,8 @@ export const shortestOutageMs = 2_000;
 export const withinLeaseMs = 22_000;
 export const beyondLeaseMs = 32_000;
 
-/** A starved agent gets this share of each second, so every wait for I/O may cost it a second. */
-export const starvedCpuPercent = 2;
+/** A starved agent gets this share of each second. A deploy then takes about five times as long. */
+export const starvedCpuPercent = 3;
 
 /**
  * How long visitors may get only errors before `tserf status` says so, on any node. The slowest
