@@ -92,6 +92,7 @@ export async function startHandlers(
     inventory: (options) => status.nodes(options),
     services,
     leases,
+    reconnect: (member) => void agent.reconnect(member),
     localNode: () => agent.local,
     rpc(script) {
       const address = agent.rpcAddress;

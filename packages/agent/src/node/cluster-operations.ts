@@ -11,7 +11,7 @@ import {
   type QueryResponder,
   type SerfMember,
 } from '@tserf/core';
-import { errorText, goQuote, printable } from '@tserf/core/internal';
+import { errorText, goQuote, joinHostPort, printable } from '@tserf/core/internal';
 import { unwrapPayload } from '@tserf/signing';
 import type { Log } from '../system/log/log-record.js';
 import { limitedLog } from '../system/log/rare-log.js';
@@ -81,6 +81,18 @@ export class ClusterOperations {
     this.#hasJoined ||= count > 0;
     if (count > 0) this.log('INFO', `agent: joined: ${count} nodes`);
     return count;
+  }
+
+  /** Contacts a failed member ahead of the next periodic attempt. Never rejects. */
+  async reconnect(name: string): Promise<void> {
+    const member = this.#cluster.member(name);
+    if (member?.status !== 'failed') return;
+    // Without `replay`, this node would ignore the events that it has missed.
+    await this.#cluster
+      .join([joinHostPort(member.address, member.port)], { replay: true })
+      .catch((error) =>
+        this.log('DEBUG', `agent: Cannot reconnect to ${printable(name)}: ${errorText(error)}`),
+      );
   }
 
   /** Marks a failed member as left. `prune` also removes it from the member list immediately. */

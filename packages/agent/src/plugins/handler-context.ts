@@ -126,6 +126,13 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    */
   readonly leases?: LocalLeases | undefined;
   /**
+   * Tries to reach a failed member now. Gossip tries only about every 30 seconds, which is as long
+   * as a lease lasts. Undefined with `thread: true`.
+   *
+   * @experimental
+   */
+  readonly reconnect?: ((member: string) => void) | undefined;
+  /**
    * Adds an entry to the dashboard's timeline.
    *
    * @throws {TypeError} For a missing title or an unknown level.

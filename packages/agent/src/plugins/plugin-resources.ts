@@ -42,6 +42,7 @@ export interface ResourceHost {
   status(): Promise<ClusterStatus>;
   inventory(options?: InventoryOptions): Promise<readonly InventoryNode[]>;
   readonly leases?: LocalLeases;
+  readonly reconnect?: HandlerContext['reconnect'];
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
   log(level: LogLevel, text: string): void;
@@ -154,6 +155,7 @@ export class PluginResources {
       status: () => host.status(),
       inventory: (options) => host.inventory(options),
       leases: host.leases,
+      reconnect: host.reconnect,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);
         host.timeline?.(entry);

@@ -59,6 +59,18 @@ test('a failed restart returns to the instance with the old secrets, even if a s
   expect(running).toEqual(new Map([[23_000, '1 old']]));
 });
 
+test('after a switch back, the workers start with the committed secrets', async () => {
+  await replace(await open(), '1');
+  const context = appContext({ secrets });
+  context.secrets.committed = async () => ({ spec: { id: 'b', atMs: 2 }, values: { KEY: 'new' } });
+  const app = await open({}, context);
+  await overlap(app, '2');
+
+  await app.overlap?.switchBack(23_000, step);
+
+  expect(selected).toMatchObject({ version: '1', secrets: { KEY: 'new' } });
+});
+
 test('a change or a rollback without an overlap stays on the port that the balancers know', async () => {
   await replace(await open(), '1');
   const app = await open();
@@ -86,10 +98,10 @@ test.each([
 });
 
 /** Opens the app as a freshly started agent would. */
-async function open(given: object = {}): Promise<App> {
+async function open(given: object = {}, base = appContext({ secrets })): Promise<App> {
   const shop = { image: 'shop', docker_options: '-p $PORT:80', health: '/up', ...given };
   const entry = optionsSchema.parse({ apps: { shop } }).apps['shop'] ?? {};
-  const context = { ...appContext({ secrets }), assignedPort: 23_000 };
+  const context = { ...base, assignedPort: 23_000 };
   const files = await appFiles(dir);
   return new App(context, entry, {
     list: new ReleaseList(files.releases),

@@ -14,6 +14,9 @@ const replyLimitMs = 3_000;
  */
 const parallelLimit = 100;
 
+/** The least time between two attempts to reach a failed member. */
+const reconnectMs = 2_000;
+
 type Query = Protocol['queries'][string];
 
 /** Sends the engine's messages to individual members. */
@@ -29,6 +32,7 @@ export class Network {
     plugin: pLimit(parallelLimit),
     agent: pLimit(parallelLimit),
   };
+  #reconnectAtMs = 0;
   #members: { list: readonly Member[]; byName: Map<string, Member> } | undefined;
 
   constructor(context: HandlerContext, { queries }: RolloutProtocol) {
@@ -41,11 +45,19 @@ export class Network {
     // Messages to this node bypass the limit, so that a client following a rollout does not have to
     // wait behind the messages to thousands of targets.
     if (member === this.#context.self.name) return send();
+    if (name === 'poll') this.#reconnectIfFailed(member);
     return this.#limits[name === 'poll' ? 'poll' : 'plugin'](send);
   };
 
   readonly askAgent: RolloutHost['askAgent'] = (member, name, input) =>
     this.#limits.agent(() => this.#send(member, leaseProtocol.queries[name], input));
+
+  /** A node that was briefly cut off during its step must be found again before its lease expires. */
+  #reconnectIfFailed(member: string): void {
+    if (this.member(member)?.status !== 'failed' || performance.now() < this.#reconnectAtMs) return;
+    this.#reconnectAtMs = performance.now() + reconnectMs;
+    this.#context.reconnect?.(member);
+  }
 
   async #send(member: string, query: Query, input: object): Promise<Answer<never>> {
     const { ask, log, signal } = this.#context;
