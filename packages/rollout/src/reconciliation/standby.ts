@@ -255,8 +255,10 @@ export class Standby {
 
   #peers(service: string, nodes: readonly InventoryNode[]): InventoryNode[] {
     const host = this.#host;
+    // A maintenance expires by its node's clock, so only that node's reply tells whether it serves.
+    const isRetired = (name: string) => host.leases.recordOf(name)?.type === 'retired';
     return nodesWithRelease(nodes, service).filter(
-      ({ name, isAlive }) => isAlive && name !== host.self.name && !host.leases.recordOf(name),
+      ({ name, isAlive }) => isAlive && name !== host.self.name && !isRetired(name),
     );
   }
 

@@ -147,6 +147,19 @@ test('nodes that are behind serve only while no current node does', async () => 
   expect(web.map(isServing)).toEqual([true, false, false]);
 });
 
+test('a node with a slow clock drains as soon as the maintenance of its substitute expires', async () => {
+  const { world, clock, web, ops } = await laggingCluster(2);
+  web[1].clockErrorMs = -2 * minute;
+  const intent = { verb: 'start', node: 'web-1', forMs: minute, allowDowntime: true } as const;
+  await world.finish(submitMaintenance(ops, intent));
+  await clock.run(30 * second);
+  expect(web.map(isServing)).toEqual([false, true]);
+
+  await clock.run(45 * second);
+
+  expect(web.map(isServing)).toEqual([true, false]);
+});
+
 test('a deploy repairs a node that is behind, and then relies on it', async () => {
   const { web, deploy, clock } = await laggingCluster(2);
   web[1].service().settings = 'bad';
