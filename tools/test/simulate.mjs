@@ -3,12 +3,14 @@
 // seeds. `--rollouts` simulates deploys instead of clusters, and adding `--story` prints a full
 // trace of the first seed.
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { prepare } from '../build/setup.mjs';
+import { install, prepare, root } from '../build/setup.mjs';
 
 if (isMainThread) await runAll();
+else if (workerData.tracedSeed !== undefined) await printTrace(workerData.tracedSeed);
 else await runWorker();
 
 async function runAll() {
@@ -23,8 +25,16 @@ async function runAll() {
   const commit = execFileSync('git', ['rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
   const first = Number(values.from ?? Number.parseInt(commit, 16));
   const count = Number(values.seeds ?? 100);
-  await prepare();
-  if (values.rollouts && values.story) return printTrace(first);
+  if (values.rollouts) install(root);
+  else await prepare();
+  // The engine and the deploy plugin must share their error classes, so both run from source.
+  const execArgv = values.rollouts ? ['--conditions', '@tserf/source'] : [];
+  const startWorker = (workerData) =>
+    new Worker(new URL(import.meta.url), { workerData, execArgv });
+  if (values.rollouts && values.story) {
+    [process.exitCode] = await once(startWorker({ tracedSeed: first }), 'exit');
+    return;
+  }
   console.log(`Running ${count} seeds, starting at ${first} …`);
 
   let next = first;
@@ -39,7 +49,7 @@ async function runAll() {
     console.log(`${finished} of ${count} done, ${failed.length} failed, about ${minutes} min left`);
   }, 15_000);
   const workers = Array.from({ length: availableParallelism() }, async () => {
-    const worker = new Worker(new URL(import.meta.url), { workerData: values });
+    const worker = startWorker(values);
     worker.on('message', ({ seed, failure }) => {
       if (seed !== undefined) finished += 1;
       if (failure !== undefined) {

@@ -206,14 +206,16 @@ test('settings are a warning while they are pending, and while they differ', asy
   web[1].service().settings = 'tuned';
   web[1].reload();
   await clock.run(second);
-  expect(warnings(web[1])).toEqual(['shop: its settings have changed']);
+  expect(warnings(web[1])).toEqual([
+    'shop: restart pending: env MODE changed (run "tserf deploy restart shop")',
+  ]);
 
   await restart();
   await clock.run(5 * second);
 
   expect(warnings(web[1])).toEqual([]);
   expect(ops.agent?.inventory.status().services[0]?.warnings).toEqual([
-    { name: 'settings', message: 'settings differ on web-2: env' },
+    { name: 'settings', message: 'settings differ on web-2: env MODE' },
   ]);
   const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
   expect(statusResult(resources, 'shop', new Map())).toMatchObject({

@@ -139,9 +139,14 @@ describe('a migration', () => {
   });
 
   test.for(['web-1', 'ops'])('does not start if %s cannot persist its record', async (name) => {
-    const { world, begin, latest, later } = await migratingCluster(2);
+    const { world, web, begin, latest, later } = await migratingCluster(2);
     const progress = begin('shop', '2');
     await world.until(() => latest()?.version === '2' && latest()?.nodes[0]?.state === 'preparing');
+    await world.until(
+      () =>
+        !web[0].engine().parts.executors.find('shop')?.isRunning &&
+        web[0].service().releases.has('2'),
+    );
 
     world.machine(name).exhaustDisk();
 

@@ -86,7 +86,8 @@ describe('the only node', () => {
     const { world, clock, web, begin, app, pool, reach } = await overlapping(1);
     const rollout = begin('shop', '2');
     await reach('activate');
-    await clock.run(30);
+    // This leaves time for the journal's write, but not for the app's own record of the switch.
+    await clock.run(7);
 
     web[0].crash(second);
     Object.assign(app.spare ?? {}, { healthyUntilMs: 0 });

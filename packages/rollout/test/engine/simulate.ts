@@ -67,8 +67,21 @@ class Simulation {
     const isSigned = seed % 4 !== 0;
     const undrained = this.#services.filter(() => dice.chance(0.3));
     const migrateMs = seed % 3 === 0 ? undefined : dice.pick([2, 10, 40]) * second;
-    const overlapping = (seed % 13) % 3 === 1 ? ['shop'] : [];
-    this.#world = new World({ seed, machines, isSigned, undrained, overlapping, migrateMs, tell });
+    const overlapping = (seed % 13) % 2 === 1 ? ['shop'] : [];
+    const workerStopMs = dice.pick([0.3, 8, 20]) * second;
+    const balancer = dice.pick(['ops', undefined]);
+    this.#world = new World({
+      seed,
+      machines,
+      isSigned,
+      undrained,
+      overlapping,
+      workerStopMs,
+      balancer,
+      migrateMs,
+      tell,
+    });
+    this.#world.tell(JSON.stringify({ undrained, overlapping, workerStopMs, balancer }));
     this.#convergence = new Convergence(this.#world);
     this.#lagging = new Lagging(this.#world);
     // Signed commands need clocks that agree within five minutes.
@@ -134,7 +147,7 @@ class Simulation {
   /**
    * Crashes all servers but one, in half of the runs after taking the app off them. Whatever has come
    * and gone before, a rollout must be refused exactly if a crashed server still has the app,
-   * unless its versions overlap.
+   * unless its versions overlap. If they would, a silent balancer must cause a refusal too.
    */
   async #deployToLastServer(): Promise<void> {
     const world = this.#world;
@@ -151,6 +164,8 @@ class Simulation {
     await this.#watch(30 * second);
     const isExpectedBack = others.some(({ services }) => services.has('shop'));
     const client = new Client(world.machine('ops'));
+    const { pool } = world.machine('web-1').service();
+    if (world.clock.chance(0.5)) pool?.become('silent');
     const started =
       this.#features.secrets && world.clock.chance(0.3)
         ? client.setSecrets('shop', this.#newVersion())
@@ -159,7 +174,12 @@ class Simulation {
           });
     const { end } = await world.finish(client.follow(started));
     const detail = `${end?.result}: ${end?.reason}`;
-    if (world.canOverlap('shop')) {
+    if (pool?.state === 'silent') {
+      world.count('last server kept for its balancer');
+      if (!detail.includes('-allow-downtime')) world.violate('a refusal names no remedy', detail);
+      return;
+    }
+    if (pool !== undefined) {
       world.count('last server overlapped');
       if (end?.result !== 'succeeded') world.violate('an overlapping change is held up', detail);
       return;

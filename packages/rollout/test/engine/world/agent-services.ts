@@ -114,8 +114,12 @@ export class AgentServices {
   announce(): void {
     for (const entry of this.#entries.values()) {
       const isOut = this.#isDrained(entry) || (entry.state?.isDown ?? false);
-      if (entry.isOut && !isOut) entry.returnedMs = this.#agent.clock.nowMs;
+      const isReturning = entry.isOut && !isOut;
       entry.isOut = isOut;
+      if (!isReturning) continue;
+      entry.returnedMs = this.#agent.clock.nowMs;
+      const { visited, machine } = entry.service;
+      if (visited !== undefined) machine.world.switches.gotTraffic(entry.service, visited);
     }
   }
 

@@ -143,7 +143,7 @@ export class Agent {
     const resources = new Map(
       [...machine.services.values()].map((service) => [
         resourceOf(plugin, service.name),
-        service.resource(this, plugin),
+        service.resource(this, plugin, stateFiles),
       ]),
     );
     const configured = [...resources.keys()];

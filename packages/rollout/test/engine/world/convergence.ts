@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { resourceKey } from '../../../src/leases/keys.js';
 import { isInEffect } from '../../../src/protocol/history.js';
 import type { Progress } from '../../../src/protocol/progress.js';
@@ -5,7 +6,6 @@ import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
 import { differs } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
-import { secretsOf } from './secrets.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -105,6 +105,9 @@ export class Convergence {
       const { machine, service, plugin, resource, desired } = place;
       const installed = service.installed[plugin];
       const detail = `${resource} on ${machine.name} is ${installed}, not ${desired?.version}`;
+      const { worker, selected, unstarted } = service;
+      if (worker && unstarted.size === 0 && !isDeepStrictEqual(worker, selected))
+        problems.push(['a worker runs another release', `${service}`]);
       if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
@@ -117,8 +120,7 @@ export class Convergence {
   #unsettledSecrets(): [string, string][] {
     const apps = this.#places().filter(({ plugin }) => plugin === 'deploy');
     return apps.flatMap(({ machine, service }): [string, string][] => {
-      const { stored, applied } = service.secrets;
-      const committed = machine.engine().parts.store.newest(secretsOf(service.name))?.version;
+      const { stored, applied, committed } = service.secrets;
       const detail = `${service.name} on ${machine.name} has ${stored} and uses ${applied}, not ${committed}`;
       if (stored !== committed) return [['a node lacks the committed secrets', detail]];
       const mustWait = service.installed.deploy === undefined || this.#isLastServing(service);

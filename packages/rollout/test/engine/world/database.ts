@@ -4,7 +4,7 @@ import type { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { minute } from './clock.js';
 import type { Machine } from './machine.js';
-import type { Service, SwitchStep } from './service.js';
+import type { Service } from './service.js';
 import type { World } from './world.js';
 
 interface Run {
@@ -44,10 +44,10 @@ export class Database {
     if (failure !== undefined) throw failure;
   }
 
-  /** Called when an app switches to a version. */
-  activating({ name, machine }: Service, spec: Spec | undefined, step: SwitchStep): void {
+  /** Called when an app goes forward to a version. */
+  activating({ name, machine }: Service, spec: Spec | undefined): void {
     const world = this.#world;
-    if (world.migrateMs === undefined || spec === undefined || step.isRollingBack) return;
+    if (world.migrateMs === undefined || spec === undefined) return;
     const runs = this.runs.filter(
       (run) => isSameVersion(run.spec, spec) && run.result === 'succeeded',
     );

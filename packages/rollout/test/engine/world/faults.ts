@@ -1,3 +1,4 @@
+import { leaseTtlMs } from '@tserf/agent/experimental';
 import { RolloutKey } from '../../../src/protocol/rollout-key.js';
 import { type Envelope, specIdOf } from '../../../src/protocol/spec.js';
 import { minute, second } from './clock.js';
@@ -45,6 +46,7 @@ export class Faults {
     for (const [name, fault] of Object.entries(this.#catalog()))
       if (clock.chance(0.7)) this.#repeat(name, fault);
     if (clock.chance(0.7)) world.monitor.onSwitched = (service) => this.#failLate(service);
+    if (clock.chance(0.7)) world.monitor.onSwitching = (service) => this.#disturbSwitch(service);
   }
 
   /** Clears all faults, and starts the machines that are down. */
@@ -64,17 +66,55 @@ export class Faults {
       if (this.#isHealed) return;
       const machine = clock.pick(world.remaining);
       world.count(`fault: ${name}`, machine.name);
-      fault.inject(machine, (undo) => {
-        const end = () => {
-          if (!this.#endings.delete(end)) return;
-          world.tell(`the end of: ${name} ${machine.name}`);
-          undo();
-        };
-        this.#endings.add(end);
-        clock.after(this.#durationMs(), end);
-      });
+      fault.inject(machine, (undo) =>
+        this.#endAfter(this.#durationMs(), `${name} ${machine.name}`, undo),
+      );
       this.#repeat(name, fault);
     });
+  }
+
+  #endAfter(ms: number, what: string, undo: () => void): void {
+    const end = () => {
+      if (!this.#endings.delete(end)) return;
+      this.#world.tell(`the end of: ${what}`);
+      undo();
+    };
+    this.#endings.add(end);
+    this.#world.clock.after(ms, end);
+  }
+
+  /** Aims faults at the few seconds of a switch, which the others rarely hit. */
+  #disturbSwitch(service: Service): void {
+    const world = this.#world;
+    const { clock } = world;
+    if (clock.chance(0.25))
+      clock.after(clock.between(0, 5) * second, () => this.#takeAway(service.machine));
+    else if (clock.chance(0.35))
+      clock.after(clock.between(3, 8) * second, () => {
+        if (this.#isHealed || !service.isWorkerStopping) return;
+        world.count('fault: failure while a worker stops', `${service}`);
+        service.sicken('until restarted');
+      });
+  }
+
+  /** The outage is short, or ends around the time when the lease does, or when the node gives up. */
+  #takeAway(machine: Machine): void {
+    if (this.#isHealed) return;
+    const world = this.#world;
+    const { clock } = world;
+    const aroundMs = clock.pick([9 * second, leaseTtlMs, leaseTtlMs, leaseTtlMs + 20 * second]);
+    const ms = aroundMs + clock.between(-8, 4) * second;
+    const kind = clock.pick(['partition', 'crash', 'cutPower'] as const);
+    world.count('fault: outage during a switch', `${kind} ${machine.name} ${Math.round(ms)} ms`);
+    if (kind === 'partition') {
+      world.partition([machine]);
+      this.#endAfter(ms, `outage ${machine.name}`, () => world.partition([]));
+    } else this.#stop(machine, kind, ms);
+  }
+
+  #stop(machine: Machine, how: 'crash' | 'cutPower' | 'leave', ms: number): void {
+    if (machine.disk.wasFull) this.onDataLoss(machine);
+    machine[how](ms);
   }
 
   /** Lets some services fail soon after they have passed their step. */
@@ -97,23 +137,20 @@ export class Faults {
   #catalog(): Record<string, Fault> {
     const world = this.#world;
     const { clock, machines } = world;
-    const crash = (machine: Machine, ms: number) => {
-      if (machine.disk.wasFull) this.onDataLoss(machine);
-      machine.crash(ms);
-    };
     return {
-      crash: { everyMs: 2 * minute, inject: (machine) => crash(machine, this.#durationMs()) },
+      crash: {
+        everyMs: 2 * minute,
+        inject: (machine) => this.#stop(machine, 'crash', this.#durationMs()),
+      },
       restart: {
         everyMs: 4 * minute,
-        inject: (machine) => {
-          if (machine.disk.wasFull) this.onDataLoss(machine);
-          machine.leave(clock.between(1, 15) * second);
-        },
+        inject: (machine) => this.#stop(machine, 'leave', clock.between(1, 15) * second),
       },
       'power cut': {
         everyMs: 20 * minute,
-        inject() {
-          for (const machine of machines) crash(machine, clock.between(10, 50) * second);
+        inject: () => {
+          for (const machine of machines)
+            this.#stop(machine, 'cutPower', clock.between(10, 50) * second);
         },
       },
       'recreated machine': {
@@ -192,9 +229,9 @@ export class Faults {
       },
       reload: { everyMs: 3 * minute, inject: (machine) => machine.reload() },
       'changed settings': {
-        everyMs: 4 * minute,
+        everyMs: 2 * minute,
         inject(machine) {
-          const settings = clock.pick(['initial', 'tuned']);
+          const settings = clock.pick(['initial', 'tuned', 'verbose']);
           for (const each of clock.chance(0.5) ? machines : [machine]) {
             for (const service of each.services.values()) service.settings = settings;
             each.reload();

@@ -1,6 +1,5 @@
 import { second } from './clock.js';
 import type { PluginName } from './machine.js';
-import { secretsOf } from './secrets.js';
 import { resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -40,9 +39,8 @@ export class Lagging {
 
 /** Whether a service runs with anything but the desired state that its node knows. */
 export function differs(service: Service): boolean {
-  const { machine, name, secrets } = service;
-  const committed = machine.agent?.engines.get('deploy')?.parts.store.newest(secretsOf(name));
-  const hasSecrets = [secrets.stored, secrets.applied].every((each) => each === committed?.version);
+  const { machine, secrets } = service;
+  const hasSecrets = [secrets.stored, secrets.applied].every((each) => each === secrets.committed);
   return !hasSecrets || machine.plugins.some((plugin) => lacks(service, plugin));
 }
 
@@ -82,7 +80,7 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
   if (executorOf(service, 'deploy')?.actual === undefined) return;
   const isPending = service.settings !== service.appliedSettings;
   // A spare instance that a silent balancer keeps running is drift too.
-  if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift', 'settings')))
+  if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift', 'env MODE')))
     yield 'the warning about pending settings is wrong';
   // The status takes time to compute, so only one node's is checked.
   if (service !== peers[0]) return;
@@ -98,7 +96,8 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
 function lacks(service: Service, plugin: PluginName): boolean {
   const desired = executorOf(service, plugin)?.desired;
   if (desired === undefined) return false;
-  const isUnstarted = service.unstarted.has(plugin) && !executorOf(service, plugin)?.isRunning;
+  const isUnstarted =
+    service.unstarted.has(plugin) && !service.machine.world.monitor.isChanging(service, plugin);
   return desired.version !== service.installed[plugin] || isUnstarted;
 }
 
@@ -106,6 +105,6 @@ function executorOf({ machine, name }: Service, plugin: PluginName) {
   return machine.agent?.engines.get(plugin)?.parts.executors.find(resourceOf(plugin, name));
 }
 
-function isLeased({ machine, name }: Service): boolean {
-  return machine.agent?.leases.holderOf([`service:${name}`]) !== undefined;
+function isLeased(service: Service): boolean {
+  return service.machine.world.wiretap.holderOf(service) !== undefined;
 }

@@ -4,7 +4,7 @@ import type { SharedEntry } from '../../../../agent/src/status/inventory/protoco
 import type { Engine } from '../../../src/engine/engine.js';
 import type { Member } from '../../../src/host/host.js';
 import { Agent } from './agent.js';
-import { epochMs } from './clock.js';
+import { epochMs, second } from './clock.js';
 import { Service } from './service.js';
 import type { World } from './world.js';
 
@@ -53,6 +53,7 @@ export class Machine {
   hasLeft = false;
   /** Whether it is gone for good, and never starts again. */
   isTerminated = false;
+  hasPower = true;
   /** Which side of a partition it is on. */
   side = 0;
   /** Machines whose gossip still reaches this machine, but whose queries and replies do not. */
@@ -97,6 +98,10 @@ export class Machine {
     if (this.#isDrained !== isDrained) this.#disturb();
     this.#isDrained = isDrained;
     this.agent?.services.announce();
+  }
+
+  get isHeardByBalancer(): boolean {
+    return this.side === (this.world.balancer ?? this).side;
   }
 
   service(name = 'shop'): Service {
@@ -181,6 +186,8 @@ export class Machine {
     for (const other of this.world.machines)
       if (other !== this && !this.missing.has(other)) this.missing.set(other, 'failed');
     this.hasLeft = false;
+    if (!this.hasPower) for (const service of this.services.values()) service.reboot(2 * second);
+    this.hasPower = true;
     this.#disturb();
     this.boot();
     this.world.gossip();
@@ -190,6 +197,12 @@ export class Machine {
   crash(ms?: number): void {
     this.agent?.kill();
     this.#goDown(ms);
+  }
+
+  /** Like `crash`, but the services stop too, and start again with the agent. */
+  cutPower(ms?: number): void {
+    this.hasPower = false;
+    this.crash(ms);
   }
 
   /** Like `shutDown`. Without `ms`, the node is not expected back, as after `tserf leave`. */

@@ -1,13 +1,10 @@
-import type { LeaseHolder } from '@tserf/agent/experimental';
 import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
-import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
+import { batchSize, type Spec } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
-import type { Query } from './network.js';
-import { secretsOf } from './secrets.js';
-import type { SwitchStep } from './service.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
+import type { ObservedRollout, Order } from './wiretap.js';
 import type { World } from './world.js';
 
 /**
@@ -22,13 +19,22 @@ const cachedMs = second;
 /** The same for a survey, which relies on scheduled checks. */
 const noticeMs = 15 * second;
 
+/** A call with which the engine puts a version in place. */
+export interface Activation {
+  readonly plugin: PluginName;
+  /** A switch to a port names no spec, so it has only the version that runs there. */
+  readonly spec: { readonly id?: string; readonly version: string | undefined } | undefined;
+  readonly direction: 'forward' | 'back';
+  readonly way: 'in place' | 'overlapping';
+}
+
 /** The period during which one plugin declares a service as changing. */
 interface Change {
   readonly service: Service;
   readonly plugin: PluginName;
   readonly beganMs: number;
-  /** The last rollout that the node had admitted by then. */
-  readonly admitted: Spec | undefined;
+  /** Whether the node had leased the service to itself, as it does to reconcile. */
+  readonly isOwn: boolean;
   /**
    * Whether the change is exempt from further checks, because it resumes an interrupted change or
    * has already been checked.
@@ -41,12 +47,8 @@ interface Change {
   hasPassed?: boolean;
 }
 
-/** The observed history of a rollout. */
-interface Trace {
-  readonly beganMs: number;
-  readonly targets: Set<Machine>;
-  /** The send time of the message that started each node's latest step. */
-  readonly decided: Map<Machine, number>;
+/** What a rollout has done to the services. */
+interface Trace extends ObservedRollout {
   /** When each service finished its change. */
   readonly switched: Map<Service, number>;
   firstChangeMs?: number;
@@ -70,6 +72,8 @@ export class Monitor {
   readonly guardedCommands = new Map<string, { readonly agent: Agent; readonly sinceMs: number }>();
   /** Called when a service has finished a rollout's step. */
   onSwitched: (service: Service) => void = () => {};
+  /** Called when an app begins to apply a rollout's step. */
+  onSwitching: (service: Service) => void = () => {};
   readonly #world: World;
   readonly #changes = new Map<Service, Change[]>();
   readonly #traces = new Map<string, Trace>();
@@ -77,9 +81,8 @@ export class Monitor {
   readonly #abortedMs = new Map<string, number>();
   /** The rollout that last changed each service. */
   readonly #lastRollouts = new Map<string, Trace>();
-  /** The nodes that have granted their lease to each rollout. */
-  readonly #leased = new Map<string, Set<Machine>>();
-  readonly #steps = new Set<string>();
+  /** The version that each app was last asked to go back to, until it next goes forward. */
+  readonly #returns = new WeakMap<Service, string | undefined>();
   /**
    * Files and secrets that were sent to a node whose app had no release. They may be committed
    * without any health check.
@@ -106,7 +109,7 @@ export class Monitor {
   }
 
   storedSecrets(service: Service, version: string | undefined): void {
-    this.#world.tell(`${nameOf(service)} stores the secrets ${version}`);
+    this.#world.tell(`${service} stores the secrets ${version}`);
     if (service.installed.deploy === undefined) this.#unchecked.add(version);
   }
 
@@ -114,34 +117,9 @@ export class Monitor {
     return this.#fetched.get(service)?.has(id) ?? false;
   }
 
-  /** Called when a node grants a lease. */
-  leased({ to, input }: Query): void {
-    const { id, isPreemptible } = input['holder'] as LeaseHolder;
-    if (!isPreemptible) this.#leased.set(id, (this.#leased.get(id) ?? new Set<Machine>()).add(to));
-  }
-
-  /** Called when a target admits a rollout. */
-  admitted({ to, input, sentMs }: Query): void {
-    const rollout = specIdOf((input['envelope'] as Envelope).spec);
-    const trace = this.#traces.get(rollout) ?? {
-      beganMs: sentMs,
-      targets: new Set(),
-      decided: new Map(),
-      switched: new Map(),
-    };
-    this.#traces.set(rollout, trace);
-    trace.targets.add(to);
-  }
-
-  /** Called when a target reports that it has started a step, which may have happened earlier. */
-  started({ from, to, input, sentMs }: Query): void {
-    const { rollout, step, resource } = input as Record<'rollout' | 'step' | 'resource', string>;
-    const decided = this.#traces.get(rollout)?.decided;
-    const key = `${to.name} ${step}`;
-    if (decided === undefined || this.#steps.has(`${rollout} ${key}`)) return;
-    this.#steps.add(`${rollout} ${key}`);
-    decided.set(to, sentMs);
-    this.#world.tell(`${from.name} tells ${key} ${resource} (${rollout.slice(0, 6)})`);
+  /** Whether a plugin has declared that it is changing a service. */
+  isChanging(service: Service, plugin: PluginName): boolean {
+    return this.#changeOf(service, plugin) !== undefined;
   }
 
   announced(machine: Machine, entry: HistoryEntry): void {
@@ -165,7 +143,7 @@ export class Monitor {
     const lastMs = Math.max(...switched.map(([, atMs]) => atMs));
     for (const [service] of switched)
       if ((service.failingSinceMs ?? lastMs) < lastMs - cachedMs)
-        this.#world.violate('a rollout succeeds over a failing node', nameOf(service));
+        this.#world.violate('a rollout succeeds over a failing node', `${service}`);
   }
 
   fetching(service: Service, { id }: Spec): void {
@@ -180,17 +158,12 @@ export class Monitor {
     }
     const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
     const isJudged = !service.machine.agent?.isStarted;
-    const { executors } = service.machine.engine(plugin).parts;
-    const own = executors.find(resourceOf(plugin, service.name));
-    const secrets = executors.find(secretsOf(service.name));
-    const stepMs = (spec: Spec | undefined) =>
-      this.#traces.get(spec?.id ?? '')?.decided.get(service.machine) ?? 0;
-    const isForSecrets =
-      secrets?.isRunning && stepMs(secrets.admission?.spec) > stepMs(own?.admission?.spec);
-    const admitted = (isForSecrets ? secrets : own)?.admission?.spec;
-    const change = { service, plugin, admitted, beganMs: this.#world.clock.nowMs, isJudged };
+    const { wiretap, switches, clock } = this.#world;
+    if (plugin === 'deploy' && !isChanging) switches.ended(service);
+    const isOwn = wiretap.holderOf(service)?.isPreemptible ?? false;
+    const change = { service, plugin, isOwn, beganMs: clock.nowMs, isJudged };
     if (isChanging && others.length > 0 && !isJudged)
-      this.#world.violate('two plugins change a service at once', nameOf(service));
+      this.#world.violate('two plugins change a service at once', `${service}`);
     if (isChanging || others.length > 0)
       this.#changes.set(service, isChanging ? [...others, change] : others);
     else this.#changes.delete(service);
@@ -225,7 +198,7 @@ export class Monitor {
     const all = world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
     if (!all.some((other) => other !== service && other.isServing))
-      world.violate(`${cause} takes the last serving node`, nameOf(service));
+      world.violate(`${cause} takes the last serving node`, `${service}`);
   }
 
   /** Called when the service is drained or stopped. */
@@ -243,79 +216,93 @@ export class Monitor {
     if (change?.rollout !== undefined) change.hasPassed = true;
   }
 
-  activating(service: Service, plugin: PluginName, spec: Spec | undefined, step: SwitchStep): void {
+  activating(service: Service, activation: Activation): void {
     const world = this.#world;
+    const { plugin, spec, direction, way } = activation;
+    const change = this.#changeOf(service, plugin);
+    const verb = direction === 'back' ? 'returns to' : change?.isOwn ? 'reconciles to' : 'applies';
     const resource = resourceOf(plugin, service.name);
-    const kind = step.isRollingBack
-      ? 'returns to'
-      : step.isReconciling
-        ? 'reconciles to'
-        : 'applies';
-    world.tell(`${service.machine.name} ${kind} ${resource} ${spec?.version}`);
+    world.tell(`${service.machine.name} ${verb} ${resource} ${spec?.version} (${way})`);
     if (plugin === 'files' && service.installed.deploy === undefined)
       this.#unchecked.add(spec?.version);
-    if (step.toPort === undefined) this.takingOut(service, plugin);
-    const change = this.#changeOf(service, plugin);
-    if (change === undefined) world.violate('an undeclared change', nameOf(service));
+    if (way === 'in place') this.takingOut(service, plugin);
+    if (change === undefined) world.violate('an undeclared change', `${service}`);
     // Only check the first switch of a change. Later switches are not decisions, since they just
     // roll back a failed step.
-    if (change === undefined || change.isJudged) return;
-    change.isJudged = true;
-    this.noteNetwork();
-    const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
-    const isRestart =
-      !step.isReconciling && (change.admitted?.isRestart || change.admitted?.restartsOwner);
-    // If a rollback's spare instance never passed, the failed version is still the one that runs.
-    const executor = service.machine.agent?.engines.get(plugin)?.parts.executors.find(resource);
-    const finishesRollback =
-      executor?.condition.startProblem !== undefined && spec?.version === executor.desired?.version;
-    if (isRestart && !finishesRollback && spec?.version !== service.installed[plugin])
-      world.violate('a restart changes the version', `${spec?.version} on ${nameOf(service)}`);
-    const { applied, stored } = service.secrets;
-    const isRefresh = applied !== stored && spec?.version === service.installed[plugin];
-    const isForward = !step.isRollingBack && !isRestart && !isRefresh;
-    if (isForward && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
-      world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
-    if (step.isReconciling) {
-      world.count('reconciliation');
-      this.#checkAvailability(change, change.beganMs - blindMs);
-    } else this.#checkStep(change, spec, step);
+    else if (!change.isJudged) this.#judge(change, activation);
+    if (plugin !== 'deploy') return;
+    if (direction === 'back') this.#returns.set(service, spec?.version);
+    else this.#returns.delete(service);
+    world.switches.activating(service, activation);
   }
 
-  #checkStep(change: Change, spec: Spec | undefined, step: SwitchStep): void {
+  #judge(change: Change, activation: Activation): void {
     const world = this.#world;
-    const { service, plugin, admitted: rollout } = change;
-    const trace = this.#traces.get(rollout?.id ?? '');
-    const decidedMs = trace?.decided.get(service.machine);
-    if (rollout === undefined || trace === undefined || decidedMs === undefined) {
-      world.violate('a change that no coordinator has asked for', nameOf(service));
-      return;
-    }
+    const { service, plugin, isOwn } = change;
+    const { spec, direction } = activation;
+    const order = isOwn ? undefined : world.wiretap.lastOrder(service, plugin);
+    change.isJudged = true;
+    this.noteNetwork();
+    if (plugin === 'deploy') world.switches.began(service, order);
+    const isInstalled = spec?.version === service.installed[plugin];
+    const isRestart = order?.rollout.spec.isRestart || order?.rollout.spec.restartsOwner;
+    // If a rollback's spare instance never passed, the failed version is still the one that runs.
+    if (isRestart && !isInstalled && spec?.version !== this.#returns.get(service))
+      world.violate('a restart changes the version', `${spec?.version} on ${service}`);
+    const isRefresh = isInstalled && service.secrets.applied !== service.secrets.stored;
+    const isUpdate = direction === 'forward' && !isRestart && !isRefresh;
+    const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
+    if (isUpdate && (isOwn ? 0 : minute) < change.beganMs - abortedMs)
+      world.violate('a failed version returns', `${spec?.version} on ${service}`);
+    if (isOwn) {
+      world.count('reconciliation');
+      this.#checkAvailability(change, change.beganMs - blindMs, direction);
+    } else if (order !== undefined) this.#checkStep(change, activation, order);
+    else world.violate('a change that no coordinator has asked for', `${service}`);
+  }
+
+  #checkStep(change: Change, { spec, direction }: Activation, order: Order): void {
+    const world = this.#world;
+    const { service, plugin } = change;
+    const rollout = order.rollout.spec;
+    const trace = this.#traces.get(rollout.id) ?? { ...order.rollout, switched: new Map() };
+    this.#traces.set(rollout.id, trace);
     change.rollout = rollout.id;
-    if (step.isRollingBack) world.count('undo');
+    if (direction === 'back') world.count('undo');
+    else if (plugin === 'deploy') this.onSwitching(service);
     if (rollout.restartsOwner) world.count('restart for secrets');
     const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
     if (!rollout.plan.allowDowntime && !undoesFirstRelease)
-      this.#checkAvailability(change, decidedMs - blindMs);
+      this.#checkAvailability(
+        change,
+        order.sentMs - blindMs,
+        order.step === 'apply' ? 'forward' : 'back',
+      );
     if (this.splitMs < trace.beganMs - minute) this.#checkBatch(change, rollout, trace);
     this.#checkExclusion(service.name, trace);
     const isBadStep = rollout.restartsOwner
       ? this.isHarmful(service.secrets.stored)
       : isBad(rollout.version);
-    if (isBadStep && !step.isRollingBack && rollout.plan.canary === 1)
-      this.#checkCanary(change, trace, decidedMs);
+    if (isBadStep && direction === 'forward' && rollout.plan.canary === 1)
+      this.#checkCanary(change, trace, order.sentMs);
   }
 
-  #checkAvailability({ service, outage }: Change, sinceMs: number): void {
+  #checkAvailability(
+    { service, plugin, outage }: Change,
+    sinceMs: number,
+    direction: Activation['direction'],
+  ): void {
     if (!outage?.wasServing) return;
     this.#world.count('serving node taken out');
     if (!outage.isLast) return;
     const all = this.#world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
+    if (plugin === 'deploy' && direction === 'forward' && service.couldOverlap)
+      this.#world.violate('a slow balancer causes downtime', `${service}`);
     const others = all.filter(
       (other) => other !== service && this.#isKnownServer(other, service.machine),
     );
-    if (others.length > 0) this.#world.violate('the last serving node is taken', nameOf(service));
+    if (others.length > 0) this.#world.violate('the last serving node is taken', `${service}`);
   }
 
   /**
@@ -331,19 +318,21 @@ export class Monitor {
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
     // Count every target that has granted its lease, even if it then restarts and misses the
     // admission.
-    const leased = [...(this.#leased.get(id) ?? [])].filter(
-      (machine) =>
-        machine.matches(to) &&
-        machine.plugins.includes(plugin) &&
-        machine.services.has(service.name),
-    );
+    const leased = this.#world.wiretap
+      .grantorsOf(id)
+      .filter(
+        (machine) =>
+          machine.matches(to) &&
+          machine.plugins.includes(plugin) &&
+          machine.services.has(service.name),
+      );
     const changing = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
     const out = changing.filter(({ hasPassed }) => !hasPassed);
     if (out.length < changing.length) this.#world.count('started while another is watched');
     if (out.length > batchSize(plan, new Set([...targets, ...leased]).size))
       this.#world.violate(
         'more than a batch is out',
-        out.map(({ service }) => nameOf(service)).join(),
+        out.map(({ service }) => `${service}`).join(),
       );
   }
 
@@ -365,14 +354,10 @@ export class Monitor {
     const { victim } = trace;
     trace.victim = { service, atMs: decidedMs };
     if (victim && Math.max(victim.service.disturbedMs, this.splitMs) < victim.atMs)
-      this.#world.violate('a bad version gets past its canary', nameOf(service));
+      this.#world.violate('a bad version gets past its canary', `${service}`);
   }
 
   #changeOf(service: Service, plugin: PluginName): Change | undefined {
     return this.#changes.get(service)?.find((change) => change.plugin === plugin);
   }
-}
-
-function nameOf({ name, machine }: Service): string {
-  return `${name} on ${machine.name}`;
 }

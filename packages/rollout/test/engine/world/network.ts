@@ -76,9 +76,7 @@ export class Network {
       const text = encode(input, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
-      if (reply?.status === 'granted') this.#world.monitor.leased(query);
-      if (['admitted', 'verifying'].includes(reply?.status)) this.#world.monitor.admitted(query);
-      if (reply?.status === 'started') this.#world.monitor.started(query);
+      this.#world.wiretap.replied(agent, query, reply?.status);
       if (to.agent === agent) checkReply(query, reply);
       const replyText = encode(reply, sizeLimits.replyBytes);
       const traffic = this.traffic.get(name) ?? { count: 0, replyBytes: 0 };

@@ -1,12 +1,14 @@
-import { abortable } from '@tserf/agent/experimental';
+import { abortable, type StateFiles } from '@tserf/agent/experimental';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
 import type { Spec } from '../../../src/protocol/spec.js';
-import { StepError } from '../../../src/resource/resource.js';
+import { type Preview, type ResourceHealth, StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
+import { appResource } from './app.js';
 import { minute, second } from './clock.js';
+import { fileResource } from './file.js';
 import type { Machine, PluginName } from './machine.js';
 import { Pool, ports } from './pool.js';
-import { Secrets, secretsOf } from './secrets.js';
+import { Secrets } from './secrets.js';
 
 /**
  * Versions that start with `bad` either never become healthy, like `bad-at-once`, or stay healthy only
@@ -23,17 +25,15 @@ export const resourceOf = (plugin: PluginName, service: string) =>
 export const pluginOf = (resource: string): PluginName =>
   resource.endsWith('.conf') ? 'files' : 'deploy';
 
-export type SwitchStep = EngineStep & {
-  readonly isRollingBack?: boolean;
-  readonly toPort?: number;
-};
-
-type Step = (spec: Spec | undefined, step: SwitchStep) => Promise<void>;
-
-/** A process of the app. */
-interface Instance {
+/** What a process is started with. */
+export interface Program {
   readonly version: string | undefined;
-  spec?: Spec | undefined;
+  readonly settings: string;
+  readonly secrets: string | undefined;
+}
+
+/** A process of the app that takes requests. */
+export interface Instance extends Program {
   readonly port: number;
   healthyFromMs: number;
   healthyUntilMs: number;
@@ -50,10 +50,15 @@ export class Service {
   readonly machine: Machine;
   /** The installed versions of the app and of its file. */
   readonly installed: Partial<Record<PluginName, string | undefined>> = {};
-  readonly secrets = new Secrets();
+  readonly secrets = new Secrets(this);
+  /** The versions of the app that are on disk. */
+  readonly releases = new Set<string>();
   /** Set if the app's versions can overlap. */
   readonly pool: Pool | undefined;
+  active: Instance;
   spare: Instance | undefined;
+  /** What the app's worker runs, or will run once its predecessor has stopped. */
+  worker: Program | undefined;
   /** Why they cannot overlap at the moment. */
   obstacle: string | undefined;
   /** The versions that were started, in order. */
@@ -89,26 +94,45 @@ export class Service {
    * have detected that, so it is treated as good.
    */
   #uncheckedFile: string | undefined;
-  #settingsBefore = 'initial';
+  #workerStartMs = 0;
   #sickness: 'lasting' | 'until restarted' | undefined;
   #sickenedMs = 0;
-  #active: Instance = {
-    version: undefined,
-    port: ports[0],
-    healthyFromMs: 0,
-    healthyUntilMs: Number.POSITIVE_INFINITY,
-    isFit: true,
-  };
 
   constructor(machine: Machine, name: string) {
     this.machine = machine;
     this.name = name;
     this.pool = machine.world.canOverlap(name) ? new Pool(this) : undefined;
     if (!machine.plugins.includes('deploy')) this.installed.deploy = 'installed by hand';
+    const life = { healthyFromMs: 0, healthyUntilMs: Number.POSITIVE_INFINITY };
+    this.active = { ...this.selected, ...life, port: ports[0], isFit: true };
+  }
+
+  /** What the next start or boot runs. */
+  get selected(): Program {
+    const { installed, appliedSettings, secrets } = this;
+    return { version: installed.deploy, settings: appliedSettings, secrets: secrets.applied };
+  }
+
+  /** The instance that the load balancer sends visitors to, if any. */
+  get visited(): Instance | undefined {
+    const { agent, isHeardByBalancer } = this.machine;
+    if (!agent?.isStarted || !isHeardByBalancer || agent.services.isOut(this.name))
+      return undefined;
+    return this.pool === undefined ? this.active : this.instanceOn(this.pool.port);
+  }
+
+  /** Whether nothing but a silent or slow balancer could keep its versions from overlapping. */
+  get couldOverlap(): boolean {
+    const { pool, obstacle, damage } = this;
+    return pool !== undefined && pool.state !== 'fixed' && (obstacle ?? damage) === undefined;
+  }
+
+  get isWorkerStopping(): boolean {
+    return this.machine.world.clock.nowMs < this.#workerStartMs;
   }
 
   get isHealthy(): boolean {
-    const isRunning = this.#works(this.#active);
+    const isRunning = this.works(this.active);
     return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
   }
 
@@ -138,13 +162,21 @@ export class Service {
   }
 
   instanceOn(port: number): Instance | undefined {
-    return [this.#active, this.spare].find((each) => each?.port === port);
+    return [this.active, this.spare].find((each) => each?.port === port);
   }
 
   /** Lets the processes start again after a power cut, which takes this long. */
   reboot(ms: number): void {
-    for (const instance of [this.#active, this.spare])
+    if (this.installed.deploy === undefined) return;
+    if (this.active.healthyFromMs === Number.POSITIVE_INFINITY) this.#restart(ms);
+    for (const instance of [this.active, this.spare])
       if (instance !== undefined) instance.healthyFromMs = this.machine.world.clock.nowMs + ms;
+    this.worker &&= this.selected;
+    this.#workerStartMs = 0;
+  }
+
+  toString(): string {
+    return `${this.name} on ${this.machine.name}`;
   }
 
   disturb(): void {
@@ -154,200 +186,140 @@ export class Service {
   /**
    * Returns this service's app or file, as one of the agent's plugins presents it to the engine.
    */
-  resource(agent: Agent, plugin: PluginName): ManagedResource {
-    const { machine } = this;
-    const { clock, monitor, database, verifyMs, migrateMs } = machine.world;
-    const content = agent.contentOf(plugin);
-    const verify = async () => {
-      const { damage } = this;
-      this.verifications += 1;
-      await agent.pause(verifyMs ?? 0);
-      return damage;
-    };
-    const committedSecrets = () =>
-      agent.engines.get('deploy')?.parts.store.newest(secretsOf(this.name))?.version;
-    const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
-    const digests = () => (plugin === 'deploy' ? { env: this.settings } : undefined);
-    const activate = async (spec: Spec | undefined, step: SwitchStep) => {
-      monitor.activating(this, plugin, spec, step);
-      if (plugin === 'deploy') database.activating(this, spec, step);
-      const { toPort } = step;
-      if (!this.hasBrokenStart && toPort === undefined)
-        this.#active.healthyFromMs = Number.POSITIVE_INFINITY;
-      await agent.pause(clock.between(50, 500));
-      if (toPort === this.#active.port) return;
-      if (toPort !== undefined) this.#swap();
-      this.installed[plugin] = spec?.version;
-      this.unstarted.add(plugin);
-      if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
-      this.isChangedByHand = false;
-      if (plugin !== 'deploy') return;
-      this.#active.spec = spec;
-      this.damage = undefined;
-      this.secrets.apply(step.isRollingBack ?? false);
-      if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
-      this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
-    };
-    const start = async (
-      spec: Spec | undefined,
-      { signal, enter, restartMarkerOf, toPort }: SwitchStep,
-    ) => {
-      const { restartMarkers } = machine.disk;
-      const marker = restartMarkerOf?.('start') ?? '';
-      if (restartMarkers.has(marker)) return;
-      enter('starting');
-      if (this.hasBrokenStart) throw new StepError('the hook failed');
-      if (toPort !== undefined) {
-        await abortable(signal, () => agent.pause(300));
-        this.unstarted.delete(plugin);
-        return;
-      }
-      const startMs = clock.between(0.3, 3) * second;
-      this.started.push(spec?.version);
-      this.#restart(startMs);
-      if (this.restartsAgent) {
-        restartMarkers.add(marker);
-        this.unstarted.delete(plugin);
-        if (this.abruptRestartMs === undefined) machine.shutDown(second);
-        else machine.crash(this.abruptRestartMs);
-      }
-      const hangs = spec !== undefined && spec.version === this.hangsOn;
-      await abortable(signal, () => agent.pause(hangs ? 5 * minute : startMs));
-      this.unstarted.delete(plugin);
-    };
-    const overlap =
-      this.pool && plugin === 'deploy' ? this.#overlap(agent, activate, start) : undefined;
-    const port = () => overlap && this.#active.port;
-    return {
-      service: this.name,
-      overlap,
-      get port() {
-        return port();
-      },
-      get settings() {
-        return digests();
-      },
-      drainMs: machine.world.drainMsOf(this.name),
-      refuses: async () => machine.refusal ?? this.refusals[plugin],
-      prepare: async (spec, step) => {
-        monitor.fetching(this, spec);
-        await content.fetch(spec);
-        step.signal.throwIfAborted();
-      },
-      migrate:
-        plugin === 'deploy' && migrateMs !== undefined
-          ? (spec) => database.migrate(agent, spec)
-          : undefined,
-      activate,
-      restore: (spec, step) => activate(spec, { ...step, isRollingBack: true }),
-      start,
-      health: {
-        timeoutMs: 3 * second,
-        healthyForMs: 4 * second,
-        watch: { every: 5 * second, failures: 2, recoveries: 2 },
-        check: async () => {
-          if (!this.isHealthy) throw new StepError('connection refused');
-          monitor.passed(this, plugin);
-        },
-        output: async () => 'no such table',
-      },
-      prune: async (specs) => content.prune(specs),
-      find: async () => undefined,
-      ...(plugin === 'deploy' && { isEmpty: async () => this.installed.deploy === undefined }),
-      difference: async () => {
-        if (hasNewSettings()) return 'its settings have changed';
-        return this.isChangedByHand ? 'changed by hand' : undefined;
-      },
-      isStale: async () =>
-        (this.refreshesSettings && hasNewSettings()) ||
-        (plugin === 'deploy' && this.secrets.isStale(committedSecrets())),
-      ...(plugin === 'deploy' && verifyMs !== undefined && { verify }),
-      preview: async ({ version }) => ({
-        changes:
-          version === this.installed[plugin]
-            ? []
-            : [{ path: 'version', type: 'changed', diff: `-${this.installed[plugin]}` }],
-        isValidated: true,
-        problem: isBad(version) ? new StepError('syntax error') : undefined,
-      }),
-    };
+  resource(agent: Agent, plugin: PluginName, files: StateFiles): ManagedResource {
+    return plugin === 'deploy' ? appResource(this, agent, files) : fileResource(this, agent);
   }
 
-  #overlap(agent: Agent, activate: Step, start: Step): ManagedResource['overlap'] {
-    const { clock, monitor, database } = this.machine.world;
-    const health = {
-      timeoutMs: 4 * second,
-      healthyForMs: 0,
+  health(plugin: PluginName): ResourceHealth {
+    return {
+      timeoutMs: 3 * second,
+      healthyForMs: 4 * second,
+      watch: { every: 5 * second, failures: 2, recoveries: 2 },
       check: async () => {
-        if (!this.spare || !this.#works(this.spare) || this.#sickness === 'lasting')
-          throw new StepError('connection refused');
-        this.spare.isFit = true;
+        if (!this.isHealthy) throw new StepError('connection refused');
+        this.machine.world.monitor.passed(this, plugin);
       },
       output: async () => 'no such table',
     };
-    const specOn = (port: number) => this.instanceOn(port)?.spec;
-    const spare = () => this.spare && { version: this.spare.version ?? '', health };
+  }
+
+  preview(plugin: PluginName, { version }: Spec): Preview {
+    const installed = this.installed[plugin];
     return {
-      plan: async () =>
-        this.obstacle === undefined
-          ? { port: this.#active.port === ports[0] ? ports[1] : ports[0] }
-          : { obstacle: this.obstacle },
-      restoreSpare(spec, port, step) {
-        return this.startSpare(spec, port, { ...step, isRollingBack: true } as SwitchStep);
-      },
-      switchTo: (toPort, step) => activate(specOn(toPort), { ...step, toPort }),
-      switchBack: (toPort, step) =>
-        activate(specOn(toPort), { ...step, toPort, isRollingBack: true }),
-      startCompanions: (spec, step) => start(spec, { ...step, toPort: this.#active.port }),
-      startSpare: async (spec, port, step: SwitchStep) => {
-        const { version } = spec;
-        monitor.activating(this, 'deploy', spec, { ...step, toPort: port });
-        database.activating(this, spec, step);
-        step.enter('starting the spare');
-        this.#stop(port);
-        this.started.push(version);
-        const hasBadSettings = monitor.isHarmful(this.secrets.stored) || isBad(this.settings);
-        const isBroken = isBad(version) || (hasBadSettings && !step.isRollingBack);
-        const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
-        this.spare = { version, spec, port, isFit: false, ...life };
-        await abortable(step.signal, () => agent.pause(200));
-      },
-      get spare() {
-        return spare();
-      },
-      stopSpare: async () => {
-        if (this.spare !== undefined) this.#stop(this.spare.port);
-        await agent.pause(200);
-        this.spare = undefined;
-      },
+      changes:
+        version === installed ? [] : [{ path: 'version', type: 'changed', diff: `-${installed}` }],
+      isValidated: true,
+      problem: isBad(version) ? new StepError('syntax error') : undefined,
     };
   }
 
-  #stop(port: number): void {
-    const { world, name } = this.machine;
-    if (port === this.pool?.port || port === this.#active.port)
-      world.violate('the port in use is stopped', `${this.name} on ${name}:${port}`);
-    if (this.spare !== undefined) this.spare.healthyUntilMs = 0;
+  /** Changes files under the running process, which then fails until it is restarted. */
+  interrupt(agent: Agent): Promise<void> {
+    if (!this.hasBrokenStart) this.active.healthyFromMs = Number.POSITIVE_INFINITY;
+    return agent.pause(agent.clock.between(50, 500));
   }
 
-  #swap(): void {
-    if (this.spare === undefined) throw new StepError('nothing runs on that port');
-    [this.#active, this.spare] = [this.spare, this.#active];
+  install(plugin: PluginName, version: string | undefined): void {
+    this.installed[plugin] = version;
+    this.unstarted.add(plugin);
+    if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
+    this.isChangedByHand = false;
+  }
+
+  select({ version, settings, secrets }: Program): void {
+    if (version !== this.installed.deploy) this.damage = undefined;
+    this.install('deploy', version);
+    this.appliedSettings = settings;
+    this.secrets.applied = secrets;
+  }
+
+  /** Stops all processes, and leaves the app without a release. */
+  deselect(): void {
+    this.select({ version: undefined, settings: 'initial', secrets: undefined });
+    this.unstarted.delete('deploy');
+    this.active = { ...this.active, ...this.selected };
+    this.worker = undefined;
+  }
+
+  /** Restarts the service in place. Only a deploy also restarts the worker. */
+  async runStartCommand(agent: Agent, plugin: PluginName, step: EngineStep): Promise<void> {
+    const { machine } = this;
+    const { restartMarkers } = machine.disk;
+    const marker = step.restartMarkerOf?.('start') ?? '';
+    if (restartMarkers.has(marker)) return;
+    step.enter('starting');
+    if (this.hasBrokenStart) throw new StepError('the hook failed');
+    const version = this.installed[plugin];
+    const startMs = agent.clock.between(0.3, 3) * second;
+    const workerMs = plugin === 'deploy' ? this.restartWorker() : 0;
+    if (plugin === 'deploy') machine.world.switches.starting(this, this.selected);
+    this.started.push(version);
+    this.#restart(startMs);
+    if (this.restartsAgent) {
+      restartMarkers.add(marker);
+      this.unstarted.delete(plugin);
+      if (this.abruptRestartMs === undefined) machine.shutDown(second);
+      else machine.crash(this.abruptRestartMs);
+    }
+    const hangs = version !== undefined && version === this.hangsOn;
+    const commandMs = hangs ? 5 * minute : Math.max(startMs, workerMs);
+    await abortable(step.signal, () => agent.pause(commandMs));
+    this.unstarted.delete(plugin);
+  }
+
+  /** Returns how long it takes. The restart goes on even if nobody waits for it. */
+  restartWorker(): number {
+    const { clock, workerStopMs } = this.machine.world;
+    if (!this.isWorkerStopping)
+      this.#workerStartMs = clock.nowMs + (this.worker === undefined ? 0 : workerStopMs);
+    this.worker = this.selected;
+    return this.#workerStartMs - clock.nowMs;
+  }
+
+  startSpare(program: Program, port: number): void {
+    const { clock, monitor, switches } = this.machine.world;
+    const { version, settings, secrets } = program;
+    this.stop(port);
+    switches.starting(this, program);
+    this.started.push(version);
+    const isBroken = isBad(version) || isBad(settings) || monitor.isHarmful(secrets);
+    const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
+    this.spare = { ...program, ...life, port, isFit: false };
+  }
+
+  checkSpare(port: number): void {
+    const instance = this.instanceOn(port);
+    if (instance === undefined || !this.works(instance)) throw new StepError('connection refused');
+    instance.isFit = true;
+  }
+
+  /** Makes the instance on a port the active one, and the other one the spare. */
+  activatePort(port: number): void {
+    if (port === this.active.port) return;
+    if (this.spare?.port !== port) throw new StepError('nothing runs on that port');
+    [this.active, this.spare] = [this.spare, this.active];
     if (this.#sickness !== 'until restarted') return;
     this.#sickness = undefined;
     this.spare.healthyUntilMs = 0;
   }
 
-  #works({ healthyFromMs, healthyUntilMs }: Instance): boolean {
-    const { nowMs } = this.machine.world.clock;
-    return nowMs >= healthyFromMs && nowMs < healthyUntilMs;
+  stop(port: number): void {
+    if (port === this.pool?.port || port === this.active.port)
+      this.machine.world.violate('the port in use is stopped', `${this}:${port}`);
+    if (this.spare !== undefined) this.spare.healthyUntilMs = 0;
+  }
+
+  works({ healthyFromMs, healthyUntilMs }: Instance): boolean {
+    const { world, hasPower } = this.machine;
+    const isUp = world.clock.nowMs >= healthyFromMs && world.clock.nowMs < healthyUntilMs;
+    return isUp && hasPower && this.#sickness !== 'lasting';
   }
 
   #restart(startMs: number): void {
     if (this.#sickness === 'until restarted') this.#sickness = undefined;
-    const version = this.installed.deploy;
-    const life = this.#lifeOf(version, startMs, this.hasBadVersion || isBad(this.appliedSettings));
-    this.#active = { ...this.#active, version, ...life };
+    const { selected, hasBadVersion } = this;
+    const life = this.#lifeOf(selected.version, startMs, hasBadVersion || isBad(selected.settings));
+    this.active = { ...this.active, ...selected, ...life };
   }
 
   #lifeOf(version: string | undefined, startMs: number, isBroken: boolean) {

@@ -4,6 +4,7 @@ import { second } from './clock.js';
 import type { PluginName } from './machine.js';
 import type { Query } from './network.js';
 import { resourceOf } from './service.js';
+import { serviceOf } from './wiretap.js';
 
 /** Checks that what a target has just replied is true. */
 export function checkReply(query: Query, reply: MessageReply<'poll' | 'commit'> | null): void {
@@ -25,27 +26,28 @@ function checkDurability({ to, plugin, input }: Query): void {
 function checkHalt(query: Query): void {
   const { to, input } = query;
   const { agent, world } = to;
-  const executor = executorOf(query);
-  const admission = executor?.admission;
-  if (input['type'] !== 'halt' || !executor?.isRunning) return;
+  const plugin = query.plugin as PluginName;
+  const service = serviceOf(query);
+  if (input['type'] !== 'halt' || !service || !world.monitor.isChanging(service, plugin)) return;
   world.count('halt');
+  const order = world.wiretap.lastOrder(service, plugin);
+  if (order?.step !== 'apply') return;
   world.clock.after(second, () => {
-    if (to.agent !== agent || admission?.outcomeOf('apply') !== undefined) return;
-    if (executor.phase?.startsWith('healthy for')) world.violate('a halted step goes on', to.name);
+    if (to.agent !== agent || world.wiretap.lastOrder(service, plugin) !== order) return;
+    const executor = to.engine(plugin).parts.executors.find(String(input['resource']));
+    if (executor?.phase?.startsWith('healthy for')) world.violate('a halted step goes on', to.name);
   });
 }
 
 function checkCompletion(query: Query): void {
-  const { to, input } = query;
+  const { world } = query.to;
+  const { step, rollout, resource } = query.input;
   const plugin = query.plugin as PluginName;
-  const executor = executorOf(query);
-  if (input['step'] !== 'apply' || executor?.isRunning) return;
-  if (executor?.actual?.id !== input['rollout']) return;
-  for (const { name, unstarted } of to.services.values())
-    if (resourceOf(plugin, name) === input['resource'] && unstarted.has(plugin))
-      to.world.violate('an interrupted command counts as done', `${name} on ${to.name}`);
-}
-
-function executorOf({ to, plugin, input }: Query) {
-  return to.engine(plugin as PluginName).parts.executors.find(String(input['resource']));
+  const service = serviceOf(query);
+  if (step !== 'apply' || !service || world.monitor.isChanging(service, plugin)) return;
+  const order = world.wiretap.lastOrder(service, plugin);
+  if (order?.step !== 'apply' || resource !== resourceOf(plugin, service.name)) return;
+  const { id, version } = order.rollout.spec;
+  if (id === rollout && version === service.installed[plugin] && service.unstarted.has(plugin))
+    world.violate('an interrupted command counts as done', `${service}`);
 }

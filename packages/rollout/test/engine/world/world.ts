@@ -4,7 +4,9 @@ import { Database } from './database.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
 import { Network } from './network.js';
+import { SwitchMonitor } from './switch-monitor.js';
 import { trust } from './trust.js';
+import { Wiretap } from './wiretap.js';
 
 export interface WorldOptions {
   readonly seed?: number;
@@ -17,6 +19,13 @@ export interface WorldOptions {
   readonly undrained?: readonly string[];
   /** Services whose versions can overlap, behind a pool that follows their ports. */
   readonly overlapping?: readonly string[];
+  /**
+   * The machine next to the load balancer, which doesn't hear the other side of a partition.
+   * Default: each server has its own.
+   */
+  readonly balancer?: string | undefined;
+  /** How long the worker of an app takes to stop. Default: 0.3 s. */
+  readonly workerStopMs?: number | undefined;
   /** How long it takes to verify an app. Default: apps cannot be verified. */
   readonly verifyMs?: number;
   /** How long a migration takes. Default: apps have none. */
@@ -33,6 +42,8 @@ export class World {
   readonly clock: Clock;
   readonly network = new Network(this);
   readonly monitor = new Monitor(this);
+  readonly wiretap = new Wiretap();
+  readonly switches = new SwitchMonitor(this);
   readonly database = new Database(this);
   readonly machines: Machine[];
   readonly isSigned: boolean;
@@ -97,6 +108,14 @@ export class World {
     return running.some(isImpaired);
   }
 
+  get balancer(): Machine | undefined {
+    return this.#byName.get(this.#options.balancer ?? '');
+  }
+
+  get workerStopMs(): number {
+    return this.#options.workerStopMs ?? 300;
+  }
+
   get verifyMs(): number | undefined {
     return this.#options.verifyMs;
   }
@@ -133,6 +152,8 @@ export class World {
   /** Partitions these machines from the others. An empty list heals the partition. */
   partition(cutOff: readonly Machine[]): void {
     for (const machine of this.machines) machine.side = Number(cutOff.includes(machine));
+    for (const { services } of this.machines)
+      for (const { pool } of services.values()) pool?.followSoon();
     this.gossip();
   }
 

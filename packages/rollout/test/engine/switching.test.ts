@@ -1,0 +1,136 @@
+// @module-tag ci
+
+import { describe, expect, test } from 'vitest';
+import { minute, second } from './world/clock.js';
+import { runningCluster } from './world/cluster.js';
+import type { Machine } from './world/machine.js';
+
+const ways = [
+  { way: 'overlapping', overlapping: ['shop'] },
+  { way: 'in place', overlapping: [] },
+];
+
+describe('while the old worker takes 20 s to stop, the traffic returns within seconds', () => {
+  async function switched() {
+    const options = { overlapping: ['shop'], workerStopMs: 20 * second };
+    const { world, web, client } = await runningCluster(1, options);
+    const app = web[0].service();
+    const rollout = await world.finish(client.update('shop', '2'));
+    await world.until(() => app.visited?.version === '2' && app.isWorkerStopping);
+
+    async function expectReturn(result: string) {
+      await world.until(() => app.visited?.version === '1', 4 * second);
+      expect((await world.finish(client.follow(rollout))).end?.result).toBe(result);
+      expect(app).toMatchObject({ started: ['1', '2'], worker: { version: '1' } });
+    }
+    return { app, client, rollout, expectReturn };
+  }
+
+  test('of a failure', async () => {
+    const { app, expectReturn } = await switched();
+
+    app.sicken('until restarted');
+
+    await expectReturn('failed');
+  });
+
+  test('of a cancel', async () => {
+    const { client, rollout, expectReturn } = await switched();
+
+    void client.operator.control('cancel', 'shop', rollout);
+
+    await expectReturn('canceled');
+  });
+});
+
+/** Each takes a machine away, and returns the function that brings it back. */
+const outages = {
+  partition(machine: Machine) {
+    machine.world.partition([machine]);
+    return () => machine.world.partition([]);
+  },
+  'killed agent'(machine: Machine) {
+    machine.crash();
+    return () => machine.start();
+  },
+  'power cut'(machine: Machine) {
+    machine.cutPower();
+    return () => machine.start();
+  },
+};
+
+describe.for(ways)('a canary that is away while its new process starts ($way)', (options) => {
+  const kinds = Object.keys(outages) as (keyof typeof outages)[];
+
+  async function interrupted(kind: keyof typeof outages) {
+    const cluster = await runningCluster(3, { ...options, balancer: 'ops' });
+    const app = cluster.web[0].service();
+    const rollout = cluster.begin('shop', '2');
+    await cluster.world.until(() => app.started.includes('2'));
+    // The coordinator would skip a node whose reply to the step is lost.
+    await cluster.clock.run(200);
+    return { ...cluster, app, rollout, comeBack: outages[kind](cluster.web[0]) };
+  }
+
+  test.for(kinds)('never serves a release that has failed during its %s', async (kind) => {
+    const { world, clock, app, rollout, comeBack, versions } = await interrupted(kind);
+    expect((await world.finish(rollout)).end?.result).toBe('failed');
+
+    comeBack();
+
+    await clock.run(minute, () => app.visited?.version === '2');
+    expect(app.visited?.version).toBe('1');
+    expect(versions()).toEqual(['1', '1', '1']);
+  });
+
+  test.for(kinds)('finishes the deploy after a short %s', async (kind) => {
+    const { world, clock, app, rollout, comeBack } = await interrupted(kind);
+    await clock.run(12 * second);
+
+    comeBack();
+
+    expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+    expect(app.visited?.version).toBe('2');
+  });
+});
+
+describe.for(ways)('new settings ($way)', (options) => {
+  test.for(['restart', 'deploy', 'secret'] as const)(
+    'are undone if the canary of a %s hangs after its step',
+    async (command) => {
+      const { world, clock, web, client, latest } = await runningCluster(3, options);
+      const app = web[0].service();
+      for (const machine of web) machine.service().settings = 'new';
+      const plan = { pauseMs: minute };
+      const commands = {
+        restart: () => client.restart('shop', { plan }),
+        deploy: () => client.update('shop', '2', { plan }),
+        secret: () => client.setSecrets('shop', 's1', { plan }),
+      };
+      const rollout = await world.finish(commands[command]());
+      await world.until(() => latest()?.pausedUntilMs);
+      await clock.run(5 * second);
+      expect(app.visited?.settings).toBe('new');
+
+      app.sicken('until restarted');
+
+      expect((await world.finish(client.follow(rollout))).end?.result).toBe('failed');
+      expect(app.visited).toMatchObject({ version: '1', settings: 'initial', secrets: undefined });
+      const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+      for (const { problem } of resources[0]?.nodes ?? expect.unreachable())
+        expect(problem).toContain('restart pending: env MODE changed');
+    },
+  );
+
+  test('are what a later failure returns to, once their restart has succeeded', async () => {
+    const { web, restart, deploy } = await runningCluster(1, options);
+    const app = web[0].service();
+    app.settings = 'new';
+    await restart();
+    app.settings = 'newer';
+
+    await deploy('bad-later');
+
+    expect(app.visited).toMatchObject({ version: '1', settings: 'new' });
+  });
+});
