@@ -28,6 +28,9 @@ const graceMs = 20_000;
  */
 const silenceMs = renewMs;
 
+/** Most apps start in less than `silenceMs`, so giving one traffic takes more recent contact. */
+const doubtMs = 2_000;
+
 const savedSchema = z.object({
   envelope: storedEnvelopeSchema,
   outcomes: z.partialRecord(z.enum(stepNames), stepOutcomeSchema),
@@ -93,7 +96,8 @@ export class Admission {
   get mandate(): Mandate {
     const silentMs = this.#host.nowMs() - this.#heardMs;
     if (this.#isFinished || silentMs > silenceMs + leaseTtlMs) return 'revoked';
-    return this.isLeased && silentMs <= silenceMs ? 'granted' : 'suspended';
+    if (!this.isLeased || silentMs > silenceMs) return 'suspended';
+    return silentMs > doubtMs ? 'doubtful' : 'granted';
   }
 
   /** Call this when the coordinator sends a step, or asks about one. */

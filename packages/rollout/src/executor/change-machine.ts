@@ -167,11 +167,13 @@ export type ChangeEvent =
  * What a rollout allows at the moment.
  *
  * - `granted`: it holds the lease, or the version is committed, a file or a first release.
+ * - `doubtful`: the coordinator has just missed some polls. The phase goes on, but no further one
+ *   gives the version traffic.
  * - `suspended`: its lease or its coordinator is gone, but may come back.
  * - `revoked`: it has ended without a commit, or was suspended for a lease's time.
  * - `halted`: it has told this node to go back.
  */
-export type Mandate = 'granted' | 'suspended' | 'revoked' | 'halted';
+export type Mandate = 'granted' | 'doubtful' | 'suspended' | 'revoked' | 'halted';
 
 export interface Facts {
   readonly mandate: Mandate;
@@ -250,6 +252,8 @@ function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | 
       if (change.phase !== 'hold') return change;
       // The version may have died during the wait.
       return change.mode === 'overlap' ? at(change, 'verify') : at(change, 'check');
+    case 'doubtful':
+      return change;
     case 'suspended':
       if (change.phase === 'switch') return at(change, 'withdraw');
       // By the time the lease is back, the service may no longer be able to spare this node.

@@ -176,7 +176,7 @@ export class Executor {
     if (pending !== undefined)
       return (
         (pending.mode === 'in-place' || hasTraffic(pending)) &&
-        this.#mandateFor(pending) !== 'granted'
+        !['granted', 'doubtful'].includes(this.#mandateFor(pending))
       );
     if (confirmation?.due !== 'after-rollout' || !this.#hasRelease) return false;
     const executor = this.#parts.open(confirmation.rollout.resource);

@@ -35,6 +35,8 @@ const everyChange = [
 
 test.for([
   [inPlace('drain'), 'granted', 'drain activate start check watch completed'],
+  [inPlace('drain'), 'doubtful', 'drain activate start check hold'],
+  [overlap('switch'), 'doubtful', 'switch companions check watch linger'],
   [inPlace('drain'), 'suspended', 'declined'],
   [inPlace('start'), 'suspended', 'start check hold'],
   [inPlace('hold'), 'granted', 'check watch completed'],

@@ -67,6 +67,7 @@ describe.for(ways)('a canary that is away while its new process starts ($way)', 
     const app = cluster.web[0].service();
     const rollout = cluster.begin('shop', '2');
     await cluster.world.until(() => app.started.includes('2'));
+    (app.spare ?? app.active).healthyFromMs = cluster.clock.nowMs + 3 * second;
     // The coordinator would skip a node whose reply to the step is lost.
     await cluster.clock.run(200);
     return { ...cluster, app, rollout, comeBack: outages[kind](cluster.web[0]) };
