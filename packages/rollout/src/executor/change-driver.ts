@@ -172,8 +172,7 @@ export class ChangeDriver {
       case 'switch':
         return this.#switch(change, step);
       case 'withdraw':
-        await this.#parts.spare.verify(step.resource, change.ports.from, step, change.course);
-        return this.#swap('switchBack', change.ports.from, step);
+        return this.#withdraw(change, step);
       case 'companions':
         return this.#watched(step, (step) => this.#startCompanions(change, step));
       case 'check':
@@ -244,6 +243,14 @@ export class ChangeDriver {
     // A recovery has nowhere else to go. Both instances run until the pool has moved.
     if (problem !== undefined && !isRecovery(course))
       throw new StepError(`the traffic did not move to port ${ports.to}: ${problem}`);
+  }
+
+  async #withdraw(change: OverlappingChange, step: ChangeContext): Promise<void> {
+    const { spare, journal } = this.#parts;
+    await spare.verify(step.resource, change.ports.from, step, change.course);
+    await this.#swap('switchBack', change.ports.from, step);
+    // A worker that has started since the switch, as after a reboot, runs the new version.
+    await this.#startCompanions({ ...change, spec: journal.actual }, step);
   }
 
   async #swap(operation: 'switchTo' | 'switchBack', port: number, step: ChangeContext) {

@@ -53,7 +53,7 @@ export const overlapPhases = [
   'hold',
   /** Publishes the port, and waits for the pools to move. */
   'switch',
-  /** Publishes the old port again, so that no pool makes the move later. */
+  /** Publishes the old port again, so that no pool makes the move later, and restarts the workers. */
   'withdraw',
   /** Restarts the workers. */
   'companions',

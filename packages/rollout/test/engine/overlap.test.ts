@@ -79,7 +79,8 @@ describe('the only node', () => {
 
     expect((await world.finish(rollout)).end?.result).toBe('succeeded');
     await untilSpareStops();
-    expect(pool.moves).toEqual(['2']);
+    // Until it has the lease again, the node withdraws a port that the pool has not confirmed.
+    expect(phase === 'move' ? pool.moves.slice(-1) : pool.moves).toEqual(['2']);
   });
 
   test('does not switch to a spare that has died while the agent was down', async () => {

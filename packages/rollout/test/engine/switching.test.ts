@@ -95,6 +95,21 @@ describe.for(ways)('a canary that is away while its new process starts ($way)', 
   });
 });
 
+test('a worker that has booted with a withdrawn release returns to the old one', async () => {
+  const { world, clock, web, begin } = await runningCluster(3, { overlapping: ['shop'] });
+  const app = web[0].service();
+  const rollout = begin('shop', '2');
+  await world.until(() => app.installed.deploy === '2');
+  web[0].cutPower();
+  await world.finish(rollout);
+
+  web[0].start();
+  expect(app.worker?.version).toBe('2');
+  await clock.run(minute);
+
+  expect([app.visited?.version, app.worker?.version]).toEqual(['1', '1']);
+});
+
 describe.for(ways)('new settings ($way)', (options) => {
   test.for(['restart', 'deploy', 'secret'] as const)(
     'are undone if the canary of a %s hangs after its step',
