@@ -73,8 +73,12 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
     const hasVersion = service.installed[plugin] !== undefined;
     if (hasVersion && lacks(service, plugin) && !isWarning)
       yield 'a node is behind without a warning';
+    // Only a change that succeeds makes up for a failed rollback. A later rollback doesn't.
+    const awaitsRepair =
+      machine.world.monitor.hasReturned(service) &&
+      warns(`${plugin} behind`, 'the rollback did not finish');
     // A node that could not write its journal doesn't know what it has.
-    if (isWarning && !differs(service) && !machine.disk.wasFull)
+    if (isWarning && !differs(service) && !machine.disk.wasFull && !awaitsRepair)
       yield 'a current node warns that it is behind';
   }
   if (executorOf(service, 'deploy')?.actual === undefined) return;

@@ -117,6 +117,11 @@ export class Monitor {
     return this.#fetched.get(service)?.has(id) ?? false;
   }
 
+  /** Whether an app has gone back since it last went forward. */
+  hasReturned(service: Service): boolean {
+    return this.#returns.has(service);
+  }
+
   /** Whether a plugin has declared that it is changing a service. */
   isChanging(service: Service, plugin: PluginName): boolean {
     return this.#changeOf(service, plugin) !== undefined;
