@@ -232,7 +232,7 @@ export class ResourceChanger {
         await journal.end(spec, { startFailure: hasStarted ? startFailure : end.failure.message });
         const what =
           spec === undefined || from === 'restart' ? 'undoing it' : 'the previous version';
-        const note = spec && (await resource.describeUndo?.(spec).catch(() => undefined));
+        const note = hasStarted && spec ? await noteOn(spec, resource) : undefined;
         const subject = note === undefined ? what : `${what}, ${note},`;
         const reason = `${cause.message} (${subject} also failed: ${end.failure.message})`;
         if (isBlameless(end.recovery)) throw new HaltedError('undo-failed', reason);
@@ -259,10 +259,14 @@ async function describeRollback(
   resource: ManagedResource,
 ): Promise<string> {
   if (outcome === 'still-serving') return `${spec?.version} is still serving`;
-  const note = await resource.describeUndo?.(spec).catch(() => undefined);
+  const note = await noteOn(spec, resource);
   if (spec === undefined) return `this was the first version; ${note ?? 'it was undone'}`;
   const { version } = spec;
   const state =
     recovery.from === 'restart' ? `${version} is running as before` : `rolled back to ${version}`;
   return note === undefined ? state : `${state}, but ${note}`;
+}
+
+async function noteOn(restored: Spec | undefined, resource: ManagedResource) {
+  return resource.describeUndo?.(restored).catch(() => undefined);
 }

@@ -1,8 +1,9 @@
 // @module-tag ci
 
 import { describe, expect, test } from 'vitest';
+import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster } from './world/cluster.js';
+import { runningCluster, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 
 const ways = [
@@ -41,6 +42,39 @@ describe('while the old worker takes 20 s to stop, the traffic returns within se
 
     await expectReturn('canceled');
   });
+});
+
+test('a release is watched while a balancer is still checking it', async () => {
+  const { world, clock, web, begin } = await runningCluster(1, { overlapping: ['shop'] });
+  const app = web[0].service();
+  const { routing } = web[0];
+  void begin('shop', '2');
+  await world.until(() => app.spare?.isFit);
+  web[0].routing = (service) => ({ ...routing(service), state: 'pending', reason: 'checking' });
+  await world.until(() => app.visited?.version === '2');
+  await clock.run(3 * second);
+
+  app.sicken('until restarted');
+
+  await world.until(() => app.visited?.version === '1', 4 * second);
+});
+
+test('a repeated deploy can undo the change that it has taken over', async () => {
+  const cluster = await runningCluster(2, { overlapping: ['shop'] });
+  const { world, web, ops, begin } = cluster;
+  const app = web[0].service();
+  void begin('shop', '2').catch(String);
+  await world.until(() => app.visited?.version === '2');
+  ops.crash();
+  const client = new Client(web[1]);
+  const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
+  await world.until(() => web[1].engine().parts.coordinator.progress(rollout)?.pausedUntilMs);
+  expect(app.started).toEqual(['1', '2']);
+
+  void client.operator.control('cancel', 'shop', rollout);
+
+  expect(statesOf(await world.finish(client.follow(rollout)))['web-1']).toBe('undone');
+  expect(app.visited?.version).toBe('1');
 });
 
 /** Each takes a machine away, and returns the function that brings it back. */
