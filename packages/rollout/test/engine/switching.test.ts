@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster, statesOf } from './world/cluster.js';
+import { runningCluster, setWaits, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 
 const ways = [
@@ -59,6 +59,19 @@ test('a release is watched while a balancer is still checking it', async () => {
   await world.until(() => app.visited?.version === '1', 4 * second);
 });
 
+test('a cancel after the step returns to the old instance that is still draining', async () => {
+  const { world, web, client, latest } = await runningCluster(1, { overlapping: ['shop'] });
+  const app = web[0].service();
+  setWaits(web, { drainMs: minute });
+  const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
+  await world.until(() => latest()?.pausedUntilMs);
+
+  void client.operator.control('cancel', 'shop', rollout);
+
+  await world.until(() => app.visited?.version === '1', 4 * second);
+  expect(app.started).toEqual(['1', '2']);
+});
+
 test('a repeated deploy can undo the change that it has taken over', async () => {
   const cluster = await runningCluster(2, { overlapping: ['shop'] });
   const { world, web, ops, begin } = cluster;
@@ -68,7 +81,7 @@ test('a repeated deploy can undo the change that it has taken over', async () =>
   ops.crash();
   const client = new Client(web[1]);
   const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
-  await world.until(() => web[1].engine().parts.coordinator.progress(rollout)?.pausedUntilMs);
+  await world.until(() => web[1].engine().parts.coordinator.rollouts.at(-1)?.pausedUntilMs);
   expect(app.started).toEqual(['1', '2']);
 
   void client.operator.control('cancel', 'shop', rollout);
