@@ -80,7 +80,8 @@ test('a repeated deploy can undo the change that it has taken over', async () =>
   await world.until(() => app.visited?.version === '2');
   ops.crash();
   const client = new Client(web[1]);
-  const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
+  const options = { to: { name: 'web-1' }, plan: { pauseMs: minute } };
+  const rollout = await world.finish(client.update('shop', '2', options));
   await world.until(() => web[1].engine().parts.coordinator.rollouts.at(-1)?.pausedUntilMs);
   expect(app.started).toEqual(['1', '2']);
 
