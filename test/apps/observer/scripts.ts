@@ -110,20 +110,21 @@ export const caddyScripts: Scripts = {
       when: { inHookOf: 'web-1' },
     },
   ],
+  'the canary of a restart with new settings breaks after it has passed': [
+    {
+      command: { type: 'restart', setting: 'second' },
+      disturbance: { type: 'break-app', nodes: ['web-1'], ...untilExit },
+      when: { inHookOf: 'web-2' },
+      outcome: 'failure',
+    },
+  ],
+  // This comes last, because web-1 then waits for its coordinator, and would not be the next canary.
   'the canary is cut off until just after its lease has ended': [
     {
       command: { type: 'deploy', version: 'v7', hookMs: 3_000 },
       hasBusyWorkers: true,
       disturbance: { type: 'cut-off', nodes: ['web-1'], ...untilExit },
       when: { inHookOf: 'web-1' },
-      outcome: 'failure',
-    },
-  ],
-  'the canary of a restart with new settings breaks after it has passed': [
-    {
-      command: { type: 'restart', setting: 'second' },
-      disturbance: { type: 'break-app', nodes: ['web-1'], ...untilExit },
-      when: { inHookOf: 'web-2' },
       outcome: 'failure',
     },
   ],
