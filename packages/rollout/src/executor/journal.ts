@@ -210,6 +210,8 @@ export class ChangeJournal {
   /** Records that the installed version has been committed, by this spec. */
   async markCommitted(spec: Spec): Promise<void> {
     this.actual = spec;
+    // If the commit is late, the resource has kept what it needed for going back.
+    this.confirmation ??= { due: 'now' };
     await this.#save();
   }
 

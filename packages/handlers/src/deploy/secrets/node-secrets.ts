@@ -35,8 +35,6 @@ export class NodeSecrets implements AppSecrets {
   listing: { readonly specId: string; readonly secrets: readonly ListedSecret[] } | undefined;
   /** The file keys of the version that was prepared last, until a version is stored. */
   preparedKeys: readonly FileKey[] = [];
-  /** The committed version, while a rollout has replaced it. */
-  #replaced: OpenedSecrets | undefined;
   #opening: Promise<StateFile<StoredSecrets>> | undefined;
 
   /** @param app A name from the configuration. */
@@ -108,7 +106,8 @@ export class NodeSecrets implements AppSecrets {
   async committed(): Promise<OpenedSecrets | undefined> {
     const { desired } = this;
     if (desired?.content === undefined) return undefined;
-    return [await this.current(), this.#replaced].find(
+    const { current, replaced } = (await this.#file()).value;
+    return [current, replaced].find(
       (each) => each !== undefined && each.manifest === manifestOf(desired),
     );
   }
@@ -126,10 +125,20 @@ export class NodeSecrets implements AppSecrets {
 
   /** Replaces all values. After a reconciliation, the app restarts as soon as that is safe. */
   async store(next: OpenedSecrets | undefined, cause: ChangeCause): Promise<void> {
-    this.#replaced = await this.committed();
-    await (await this.#file()).update((stored) => withSecrets(stored, next, cause));
+    const committed = await this.committed();
+    const replaced = committed?.manifest === next?.manifest ? undefined : committed;
+    const file = await this.#file();
+    await file.update((stored) => ({ ...withSecrets(stored, next, cause), replaced }));
     this.preparedKeys = [];
     if (cause === 'reconciliation') this.host.rollouts.refresh();
+  }
+
+  /** Erases the values that a rollout has replaced, once they are no longer the committed ones. */
+  async eraseReplaced(): Promise<void> {
+    const file = await this.#file();
+    const { replaced } = file.value;
+    if (replaced !== undefined && replaced.manifest !== manifestOf(this.desired))
+      await file.update((stored) => ({ ...stored, replaced: undefined }));
   }
 
   /** Returns why this node cannot take a spec, as far as the `listing` tells. */

@@ -70,8 +70,9 @@ export class SecretsResource implements Resource {
     await this.#secrets.store(spec && (await this.#open(spec, step)), cause);
   }
 
-  /** Erases the values after `forget`. The app keeps running, so that they can be set again. */
   async prune(): Promise<void> {
+    await this.#secrets.eraseReplaced();
+    // After `forget`, the app keeps running, so that its secrets can be set again.
     if (await this.#secrets.areForgotten())
       await this.#secrets.store(undefined, 'rollout-without-restart');
   }

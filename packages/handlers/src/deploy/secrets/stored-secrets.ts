@@ -25,6 +25,8 @@ export type OpenedSecrets = Readonly<z.output<typeof openedSchema>>;
 
 const storedSchema = z.object({
   current: openedSchema.optional(),
+  /** The committed version, while a rollout has replaced it. */
+  replaced: openedSchema.optional(),
   /**
    * Kept for undoing a change, because a node that got a value through a grant could not otherwise
    * decrypt it again.
@@ -57,11 +59,11 @@ export function withSecrets(
   next: OpenedSecrets | undefined,
   cause: ChangeCause,
 ): StoredSecrets {
-  const replaced = current?.manifest === next?.manifest ? previous : current;
+  const older = current?.manifest === next?.manifest ? previous : current;
   const hasChanged = !isDeepStrictEqual(current?.values ?? {}, next?.values ?? {});
   return {
     current: next,
-    previous: next && replaced && keysSchema.parse(replaced),
+    previous: next && older && keysSchema.parse(older),
     restartsApp: {
       rollout: true,
       'rollout-without-restart': false,

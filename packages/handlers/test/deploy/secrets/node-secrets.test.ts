@@ -286,6 +286,20 @@ test('going back never restores older secrets than the committed ones', async ()
   expect(await restored()).toEqual({ A: 'newer' });
 });
 
+test('replaced values survive a crash until the next commit, and are then erased', async () => {
+  const web = new Node();
+  await web.apply(await set({ A: 'old value' }, [web]));
+  const next = await draft({ A: 'new value' }, [web]);
+  await web.apply(next);
+  await web.resource.prune();
+  expect((await web.open().committed())?.values).toEqual({ A: 'old value' });
+
+  commit(next);
+  await web.resource.prune();
+
+  expect(readFileSync(join(web.dir, 'secrets-shop.json'), 'utf8')).not.toContain('old value');
+});
+
 test('a node that missed several changes gets them together, and restarts once', async () => {
   const web = new Node();
   await web.apply(await set({ A: 'one', B: 'one' }, [web]));
