@@ -78,13 +78,13 @@ export async function foreseeImpact(
 ): Promise<Impact> {
   try {
     const resource = host.resource(name);
-    if (resource !== undefined)
-      return impactOf(resource, await planOverlap(host, resource, spec, step));
+    if (resource === undefined) return { type: 'unknown' };
+    return impactOf(resource, await planOverlap(host, resource, spec, step));
   } catch (error) {
-    // The change itself will run into the same error, and report it.
     host.log.debug(`${name}: cannot plan the change: ${reasonOf(error)}`);
+    // This binds the change to overlap. It will report the error, or decline with its real impact.
+    return { type: 'overlap' };
   }
-  return { type: 'unknown' };
 }
 
 function routingObstacle({ state, reason, port }: Routing): string | undefined {

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { dryRunResult } from '../../src/commands/dry-run.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
@@ -139,4 +139,23 @@ test('the only node does not catch up until its balancer is back', async () => {
   pool.become('following');
   await expectNoOutage();
   expect(pool.moves).toEqual(['2']);
+});
+
+test('an error while the change is planned does not permit a restart', async () => {
+  const { world, web, begin, app, pool, expectNoOutage } = await overlapping(1);
+  const { overlap } = web[0].engine().parts.host.resource('shop') ?? {};
+  const plan = vi
+    .spyOn(overlap ?? expect.unreachable(), 'plan')
+    .mockRejectedValue(new Error('EIO'));
+  pool.become('silent');
+  world.network.drops = ({ input }) => {
+    if (input['step'] === 'apply') plan.mockRestore();
+    return false;
+  };
+
+  const rollout = begin('shop', '2');
+
+  await expectNoOutage();
+  expect((await rollout).end).toMatchObject(stopped);
+  expect(app.started).toEqual(['1']);
 });

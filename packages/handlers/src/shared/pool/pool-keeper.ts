@@ -151,12 +151,13 @@ function keepTarget(
     if (options.service && lastUpdate && namesOf(members) !== lastNames) updates.changed(false);
     if (target.read === undefined) return { state: 'up', servers: fileServers(members, lastGiven) };
     const service = options.service ?? serviceBehind(options, members, await context.inventory());
+    // The first reading must not wait for the balancer. After a timeout, it would name no service.
+    if (lastUpdate === undefined)
+      return { service, state: 'unknown', reason: 'its plugin is starting' };
     try {
       const given = lastGiven;
       const contents = await target.read(limit);
       if (contents.state === 'down') return { service, ...contents };
-      if (lastUpdate === undefined)
-        return { service, state: 'unknown', reason: 'its plugin is starting' };
       owners = ownersOf(contents, [...lastUpdate.backEnds, ...given, ...lastGiven], owners);
       const facts = {
         options,

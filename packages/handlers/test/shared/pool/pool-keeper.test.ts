@@ -76,6 +76,20 @@ test('an agent that knows only itself waits until it has joined the cluster', as
   await handler.stop();
 });
 
+test('a pool names its service from the start, even if its balancer hangs', async () => {
+  const hanging = defineHandler({
+    name: 'pool',
+    options: z.strictObject(backEndOptions),
+    setup: (context) => keepPool(context, [{ ...target, read: () => new Promise(() => {}) }]),
+  });
+  await using handler = await TestHandler.start(hanging, { options: { service: 'shop' } });
+
+  const pools = handler.pools();
+  await vi.advanceTimersByTimeAsync(11_000);
+
+  expect(await pools).toMatchObject({ target: { service: 'shop', state: 'unknown' } });
+});
+
 test('a failure is retried periodically until the plugin stops', async () => {
   failure = 'no connection';
   const handler = await start();
