@@ -29,7 +29,10 @@ case "$1 ${2-}" in 'configure ' | '1 ') is_first=yes ;; *) is_first= ;; esac
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 if [ -s /etc/systemd/system/caddy.service.d/10-tserf.conf ]; then
-  output=$(echo caddy add | /usr/sbin/tserf-control) || echo "Warning: Caddy's drop-in was not updated: $output" | head -n 1 >&2
+  if ! output=$(echo caddy add | /usr/sbin/tserf-control); then
+    echo "Warning: Caddy's drop-in was not updated: $output" | head -n 1 >&2
+    echo 'Correct this, and install this package again.' >&2
+  fi
 fi
 if [ -z "$is_first" ] && ! /usr/lib/tserf/upgrade.sh check; then
   echo 'The new files are in place, so the agent will fail at its next start. Correct the configuration and install this package again, or install the previous one.' >&2
