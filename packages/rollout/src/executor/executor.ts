@@ -385,6 +385,9 @@ export class Executor {
         const change = { ...own, enter, signal, mustOverlap, rollout, isReconciling: false };
         if (isGoingBack && this.#journal.awaits(rollout))
           return this.#changer.undo(installed, change);
+        // The step is sent again after a crash. Another restart would apply pending settings.
+        const isWell = this.has(installed) && !this.#changer.isUnhealthy;
+        if (isGoingBack && isWell && (await change.resource.isStale?.(installed)) === false) return;
         await throwIfRefused(change.resource, installed);
         await this.#changer.apply(installed, change);
       };
