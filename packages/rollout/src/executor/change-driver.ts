@@ -10,6 +10,7 @@ import {
   type Change,
   type ChangeEvent,
   type EndedChange,
+  hasTraffic,
   isRecovery,
   isUntouched,
   isWatchedAlongside,
@@ -98,7 +99,12 @@ export class ChangeDriver {
     // A stop of the plugin decides nothing. The next start resumes the change.
     this.#host.signal.throwIfAborted();
     const mandate = this.#context.signal.aborted ? 'halted' : mandateFor(this.change);
-    return nextChange(this.change, event, { mandate, installed: journal.actual });
+    const facts = { mandate, installed: journal.actual, hasCompanions: this.#hasCompanions };
+    return nextChange(this.change, event, facts);
+  }
+
+  get #hasCompanions(): boolean {
+    return (this.#context.resource.companions?.size ?? 0) > 0;
   }
 
   /** Runs the phase until it ends or the machine leaves it, and returns the next state. */
@@ -262,18 +268,19 @@ export class ChangeDriver {
   }
 
   async #startCompanions(change: Change, step: ChangeContext): Promise<void> {
-    const overlap = overlapOf(step.resource);
-    await this.#calls.run(step, () =>
-      overlap.startCompanions(requiredVersionOf(change), this.#withMarkers(step)),
+    await this.#calls.run(step, async () =>
+      step.resource.startCompanions?.(requiredVersionOf(change), this.#withMarkers(step)),
     );
     await this.#calls.requireSpace(change);
   }
 
   async #check(change: Change, step: ChangeContext): Promise<void> {
     const watch = (await this.#isCheckable(step)) ? this.#overallWatch(step) : undefined;
-    const canSwitchBack = change.mode === 'overlap' && !isRecovery(change.course);
-    if (canSwitchBack) await this.#untilStarted(step);
-    await watch?.untilHealthy({ isServing: canSwitchBack });
+    // The time that the workers get to start doesn't apply to the service beside them.
+    const isServing =
+      !isRecovery(change.course) && (change.mode === 'overlap' || this.#hasCompanions);
+    if (watch !== undefined && isServing) await this.#untilStarted(step);
+    await watch?.untilHealthy({ isServing });
     this.#parts.onHealthy();
   }
 
@@ -304,20 +311,25 @@ export class ChangeDriver {
   }
 
   async #untilUnhealthy(step: ChangeContext): Promise<never> {
-    const watch = this.#healthWatch(step.resource.health, step);
     await this.#untilStarted(step);
+    const watch = this.#healthWatch(step.resource.health, step);
     for (;;) {
       await pauseStep(this.#host, checkMs, step.signal);
       await watch?.staysHealthy(0);
-      await this.#awaitRouting(step, watch);
+      if (hasTraffic(this.change)) await this.#awaitRouting(step, watch);
     }
   }
 
-  /** After a reboot, both instances are starting. The visitors don't wait long for the slower one. */
+  /** Waits for the service's first passing check, unless this agent has already seen one. */
   async #untilStarted(step: ChangeContext): Promise<void> {
     if (this.#servingSinceMs !== undefined) return;
     const { health, overlap } = step.resource;
-    await this.#healthWatch(health, step)?.untilHealthy({ alternative: overlap?.spare?.health });
+    const watch = this.#healthWatch(health, step);
+    // After a reboot, both instances are starting. The visitors don't wait long for the slower one.
+    if (this.change.mode === 'overlap')
+      return watch?.untilHealthy({ alternative: overlap?.spare?.health });
+    await watch?.untilHealthy();
+    this.#servingSinceMs = this.#host.nowMs();
   }
 
   #awaitRouting(step: ChangeContext, watch: HealthWatch | undefined) {

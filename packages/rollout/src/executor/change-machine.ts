@@ -2,9 +2,9 @@
 // the state, and `ChangeDriver` performs the phases. The numbered rules are those of
 // docs/internals/protocol/rollouts.md, "Switching on a node".
 //
-//   in place:  drain ─► activate ─► start ─► check ─► watch
-//                                             ▲ ▼
-//                                             hold
+//   in place:  drain ─► activate ─► start ─► companions ─► check ─► watch
+//                                                           ▲ ▼
+//                                                           hold
 //
 //   overlap:   spare ─► verify ─► switch ─► companions ─► check ─► watch ─► linger
 //                        ▲ ▼        ▼
@@ -15,13 +15,13 @@
 //
 // A crash also ends the lease. For a rollout, `afterRestart` and `underMandate` then add up to:
 //
-//   crash in                    until the lease is back         if it never is
-//   drain                       nothing has happened
-//   activate, start, check      goes on to hold, drained        restarts the old version
-//   watch (in place)            recheck, watch                  leaves it to reconciliation
-//   spare, verify               goes on to hold                 stay
-//   switch, withdraw            withdraw, hold                  stay
-//   companions, check, watch    goes on to linger               switches back
+//   crash in                         until the lease is back     if it never is
+//   in place:  drain                 nothing has happened
+//              activate to hold      goes on to hold, drained    restarts the old version
+//              watch, recheck        recheck, watch              leaves it to reconciliation
+//   overlap:   spare, verify, hold   goes on to hold             stay
+//              switch, withdraw      withdraw, hold              stay
+//              companions to linger  goes on to linger           switches back
 //
 // A catch-up and the way back need no lease, and simply go on.
 
@@ -34,7 +34,9 @@ export const inPlacePhases = [
   /** Calls `activate`, or on the way back, `restore`. */
   'activate',
   'start',
-  /** Waits for the first passing check. */
+  /** Restarts the workers, if there are any. */
+  'companions',
+  /** Waits for the first passing checks. */
   'check',
   /** Stays drained until the lease is back. */
   'hold',
@@ -179,6 +181,8 @@ export interface Facts {
   readonly mandate: Mandate;
   /** The version from before the change. */
   readonly installed: Spec | undefined;
+  /** Whether the version that is selected has workers. */
+  readonly hasCompanions: boolean;
 }
 
 /** An interrupted command runs again once. */
@@ -205,7 +209,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
     case 'tick':
       return underMandate(change, mandate, facts);
     case 'done':
-      return afterPhase(change, mandate);
+      return afterPhase(change, mandate, facts);
     case 'unchanged':
       return at(change, 'check');
     case 'failed':
@@ -224,6 +228,7 @@ export function hasTraffic({ mode, phase }: Position): boolean {
 /**
  * Rule 1: a version is watched from the moment that it gets traffic. These phases wait for something
  * else, so the checks run beside them. A verdict fails the phase, however long its work would take.
+ * That also holds in place, because a service's only node gets the visitors even while it is drained.
  */
 export function isWatchedAlongside({ phase, course }: Change): boolean {
   return !isRecovery(course) && ['switch', 'companions', 'linger'].includes(phase);
@@ -268,7 +273,7 @@ function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | 
   }
 }
 
-function afterPhase(change: Change, mandate: Mandate): Change | EndedChange {
+function afterPhase(change: Change, mandate: Mandate, facts: Facts): Change | EndedChange {
   const { course } = change;
   const isGranted = mandate === 'granted';
   switch (change.phase) {
@@ -276,6 +281,8 @@ function afterPhase(change: Change, mandate: Mandate): Change | EndedChange {
       return at(change, 'activate');
     case 'activate':
       return at(change, 'start');
+    case 'start':
+      return at(change, facts.hasCompanions ? 'companions' : 'check');
     case 'spare':
       return at(change, 'verify');
     case 'verify':
@@ -284,7 +291,6 @@ function afterPhase(change: Change, mandate: Mandate): Change | EndedChange {
       return at(change, 'hold');
     case 'switch':
       return at(change, 'companions');
-    case 'start':
     case 'companions':
       return at(change, 'check');
     case 'check':

@@ -268,5 +268,6 @@ async function describeRollback(
 }
 
 async function noteOn(restored: Spec | undefined, resource: ManagedResource) {
-  return resource.describeUndo?.(restored).catch(() => undefined);
+  const unknown = (error: unknown) => `its state is unknown: ${reasonOf(error)}`;
+  return resource.describeUndo?.(restored).catch(unknown);
 }

@@ -51,7 +51,6 @@ export function manageResource(
         overlap.restoreSpare(accepted(spec), port, stepFor(spec, step)),
       switchTo: (port, step) => overlap.switchTo(port, stepFor(undefined, step)),
       switchBack: (port, step) => overlap.switchBack(port, stepFor(undefined, step)),
-      startCompanions: (spec, step) => overlap.startCompanions(accepted(spec), stepFor(spec, step)),
       get spare() {
         return overlap.spare;
       },
@@ -88,6 +87,8 @@ export function manageResource(
     activate: async (spec, step) => resource.activate(accepted(spec), stepFor(spec, step)),
     restore: async (spec, step) => resource.restore(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
+    startCompanions: async (spec, step) =>
+      resource.startCompanions?.(accepted(spec), stepFor(spec, step)),
     confirm: async (spec) => resource.confirm?.(accepted(spec)),
     get service() {
       return resource.service;
@@ -124,6 +125,8 @@ export function manageResource(
     describeUndo: async (spec) => resource.describeUndo?.(spec && accepted(spec)),
     warning: async () => resource.warning?.(),
     preview: async (spec, step) => resource.preview?.(accepted(spec), stepFor(spec, step)),
-    isStale: async (spec) => (await resource.isStale?.(accepted(spec))) ?? false,
+    ...(resource.isStale && {
+      isStale: async (spec: Spec) => (await resource.isStale?.(accepted(spec))) ?? false,
+    }),
   };
 }

@@ -71,6 +71,12 @@ export interface Resource<C extends Content = Content> {
    */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
+   * Restarts what runs beside the service, which is watched meanwhile. It follows each switch of an
+   * `overlap`, and `start` if there are `companions`. It must return promptly when its signal aborts,
+   * because a failed change cannot go back before.
+   */
+  startCompanions?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
+  /**
    * Records that what runs now is what `restore` returns to. It is called when a change's rollout
    * has ended without undoing it, after the node's own changes, and again before the next one.
    */
@@ -179,11 +185,6 @@ export interface Overlap<S = AcceptedSpec, Step = StepContext> {
   switchTo(port: number, step: Step): Promise<void>;
   /** Like `switchTo`, on the way back. It should work even if the disk is full. */
   switchBack(port: number, step: Step): Promise<void>;
-  /**
-   * Restarts everything but the two instances, after a switch in either direction. It must return
-   * promptly when its signal aborts, because the traffic cannot go back before.
-   */
-  startCompanions(spec: S, step: Step): Promise<void>;
   /** Undefined once the spare has been stopped. */
   readonly spare: { readonly version: string; readonly health: ResourceHealth } | undefined;
   /** Stops the spare, with its usual time to finish. */

@@ -15,6 +15,7 @@ import {
 import type { Spec } from '../../src/protocol/spec.js';
 
 const installed = { version: '1', content: {} } as Spec;
+const facts = { installed, hasCompanions: true };
 const spec = { version: '2', content: {} } as Spec;
 const rollout = { resource: 'shop', id: 'a' };
 const ports = { from: 1, to: 2 };
@@ -34,13 +35,13 @@ const everyChange = [
 ];
 
 test.for([
-  [inPlace('drain'), 'granted', 'drain activate start check watch completed'],
-  [inPlace('drain'), 'doubtful', 'drain activate start check hold'],
+  [inPlace('drain'), 'granted', 'drain activate start companions check watch completed'],
+  [inPlace('drain'), 'doubtful', 'drain activate start companions check hold'],
   [overlap('switch'), 'doubtful', 'switch companions check watch linger'],
   [inPlace('drain'), 'suspended', 'declined'],
-  [inPlace('start'), 'suspended', 'start check hold'],
+  [inPlace('start'), 'suspended', 'start companions check hold'],
   [inPlace('hold'), 'granted', 'check watch completed'],
-  [inPlace('hold'), 'revoked', '<drain <activate <start <check rolled-back'],
+  [inPlace('hold'), 'revoked', '<drain <activate <start <companions <check rolled-back'],
   [inPlace('watch'), 'revoked', 'orphaned'],
   [overlap('spare'), 'granted', 'spare verify switch companions check watch completed'],
   [overlap('spare'), 'suspended', 'spare verify hold'],
@@ -55,7 +56,7 @@ test.for([
 });
 
 test.for(everyChange)('after a crash in $mode $phase, the mandate decides', (change) => {
-  const resumed = nextChange(change, events.restarted, { mandate: 'suspended', installed });
+  const resumed = nextChange(change, events.restarted, { mandate: 'suspended', ...facts });
   const isExposed = (state: Change | EndedChange) =>
     'phase' in state && state.spec === spec && hasTraffic(state);
 
@@ -76,7 +77,7 @@ test.for(everyChange)('a change ends even if everything fails from $mode $phase 
 test('a crash does not make a serving node restart without a witness', () => {
   const resumed = nextChange(inPlace('watch'), events.restarted, {
     mandate: 'suspended',
-    installed,
+    ...facts,
   });
 
   expect(run(resumed, 'suspended').map(nameOf)).toEqual(['recheck', 'watch', 'completed']);
@@ -104,7 +105,7 @@ test('the failed undo of a restart is not repeated', () => {
 test('a command that is interrupted twice fails, unless it has restarted the agent on purpose', () => {
   const change = { ...inPlace('start'), attempts: 2 };
   const after = (plannedRestarts: number) =>
-    nextChange(change, { ...events.restarted, plannedRestarts }, { mandate: 'granted', installed });
+    nextChange(change, { ...events.restarted, plannedRestarts }, { mandate: 'granted', ...facts });
 
   expect([after(0), after(1)].map(nameOf)).toEqual(['<drain', 'start']);
 });
@@ -130,10 +131,10 @@ function run(
   result: ChangeEvent = events.done,
 ): (Change | EndedChange)[] {
   if ('outcome' in state) return [state];
-  const due = nextChange(state, events.tick, { mandate, installed });
+  const due = nextChange(state, events.tick, { mandate, ...facts });
   if (due !== state) return run(due, mandate, result);
   if (state.phase === 'hold' || state.phase === 'linger') return [state];
-  return [state, ...run(nextChange(state, result, { mandate, installed }), mandate, result)];
+  return [state, ...run(nextChange(state, result, { mandate, ...facts }), mandate, result)];
 }
 
 /** The phases of the way back start with `<`. */

@@ -18,7 +18,8 @@ async function withWorkers(size: number, isDead: (machine: Machine) => boolean) 
       output: async () => 'no such queue',
     };
     const companions = new Map([['shop.worker', worker]]);
-    Object.assign(machine.engine().parts.host.resource('shop') ?? {}, { companions });
+    const resource = machine.engine().parts.host.resource('shop');
+    Object.defineProperty(resource, 'companions', { value: companions });
   }
   return cluster;
 }

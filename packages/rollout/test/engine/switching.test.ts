@@ -44,6 +44,35 @@ describe('while the old worker takes 20 s to stop, the traffic returns within se
   });
 });
 
+test('an only server that restarts in place goes back without waiting for its worker', async () => {
+  const { world, web, begin } = await runningCluster(1, { workerStopMs: 20 * second });
+  const app = web[0].service();
+  const rollout = begin('shop', 'bad-later');
+  await world.until(() => app.active.version === 'bad-later' && app.isHealthy);
+  await world.until(() => !app.isHealthy);
+
+  await world.until(() => app.active.version === '1', 4 * second);
+
+  expect((await world.finish(rollout)).end?.result).toBe('failed');
+  expect(app.worker?.version).toBe('1');
+});
+
+test('after a reboot, the visitors return to the old instance if only that one starts', async () => {
+  const options = { overlapping: ['shop'], workerStopMs: 20 * second };
+  const { world, web, begin } = await runningCluster(1, options);
+  const app = web[0].service();
+  const health = app.health('deploy');
+  app.health = () => ({ ...health, timeoutMs: minute });
+  void begin('shop', '2');
+  await world.until(() => app.isWorkerStopping);
+
+  web[0].cutPower();
+  web[0].start();
+  app.active.healthyUntilMs = 0;
+
+  await world.until(() => app.visited?.version === '1', 15 * second);
+});
+
 test('a release is watched while a balancer is still checking it', async () => {
   const { world, clock, web, begin } = await runningCluster(1, { overlapping: ['shop'] });
   const app = web[0].service();
@@ -185,6 +214,22 @@ describe.for(ways)('new settings ($way)', (options) => {
         expect(problem).toContain('restart pending: env MODE changed');
     },
   );
+
+  test('stay undone if the agent crashes while it undoes a secret', async () => {
+    const { world, web, client, latest } = await runningCluster(1, options);
+    const app = web[0].service();
+    app.settings = 'new';
+    const plan = { pauseMs: minute };
+    const rollout = await world.finish(client.setSecrets('shop', 's1', { plan }));
+    await world.until(() => latest()?.pausedUntilMs);
+    void client.operator.control('cancel', 'shop/secrets', rollout);
+    await world.until(() => app.active.settings === 'initial');
+
+    web[0].crash(second);
+
+    await world.finish(client.follow(rollout));
+    expect(app.active).toMatchObject({ settings: 'initial', secrets: undefined });
+  });
 
   test('are what a later failure returns to, once their restart has succeeded', async () => {
     const { web, restart, deploy } = await runningCluster(1, options);

@@ -197,6 +197,10 @@ export class App implements Resource {
     if (settings !== undefined) await this.#runtimeAt(settings.location).start(settings, step);
   }
 
+  async startCompanions(spec: AcceptedSpec, step: StepContext): Promise<void> {
+    await this.#state.runtime.startCompanions?.(await this.#state.settingsOf(spec), step);
+  }
+
   async describeUndo(spec: AcceptedSpec | undefined): Promise<string | undefined> {
     if (spec !== undefined) {
       const names = this.#settings.unconfirmedSecrets;

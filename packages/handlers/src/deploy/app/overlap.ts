@@ -100,11 +100,6 @@ export class AppOverlap implements Overlap {
     await this.#select(port, step);
   }
 
-  async startCompanions(spec: AcceptedSpec, step: StepContext): Promise<void> {
-    const { state } = this.#parts;
-    await state.runtime.startCompanions?.(await state.settingsOf(spec), step);
-  }
-
   async stopSpare(signal: AbortSignal): Promise<void> {
     const { state, settings } = this.#parts;
     settings.assertReadable();

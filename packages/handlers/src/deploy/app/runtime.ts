@@ -62,13 +62,13 @@ export interface Runtime {
    *   was installed by other means selects that again.
    */
   deselect(signal: AbortSignal, replaced: string | undefined): Promise<void>;
-  /** Starts or restarts what is selected. */
+  /** Starts or restarts the main process of what is selected. */
   start(settings: Settings, step: StepContext): Promise<void>;
   /** Starts the part of a release that gets requests, beside what is selected. See `Overlap`. */
   startSpare?(settings: Settings, step: StepContext): Promise<void>;
   /** Like `select`, for a release that `startSpare` has started. Both instances keep running. */
   selectSpare?(settings: Settings, step: StepContext): Promise<void>;
-  /** Like `start`, without the two instances. It returns promptly when its signal aborts. */
+  /** Restarts the other processes. See `Resource.startCompanions`. */
   startCompanions?(settings: Settings, step: StepContext): Promise<void>;
   /** A check that passes only once the spare instance is ready for requests. */
   spareHealth?(settings: Settings): ResourceHealth | undefined;

@@ -11,7 +11,7 @@ import {
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
 import { changesSince } from '../app/file-release.js';
-import { versionProblem, webProcess } from '../app/names.js';
+import { mainProcessOf, versionProblem, webProcess } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
 import type {
@@ -171,11 +171,11 @@ export class SystemdRuntime implements Runtime {
   }
 
   start(settings: Settings, step: StepContext): Promise<void> {
-    return this.#start(commandsOf(settings), settings, step);
+    return this.#start([mainInstanceOf(settings)], settings, step);
   }
 
   startCompanions(settings: Settings, step: StepContext): Promise<void> {
-    return this.#start(otherCommandsOf(settings), settings, step);
+    return this.#start([...otherCommandsOf(settings).keys()], settings, step);
   }
 
   async startSpare(settings: Settings, { enter, signal }: StepContext): Promise<void> {
@@ -271,7 +271,7 @@ export class SystemdRuntime implements Runtime {
   }
 
   async #start(
-    commands: Map<string, string>,
+    instances: readonly string[],
     settings: Settings,
     { enter, signal }: StepContext,
   ): Promise<void> {
@@ -280,7 +280,7 @@ export class SystemdRuntime implements Runtime {
     const isWanted = (name: string) => all.has(name) || this.#isSpare(name);
     const unwanted = (await this.#processes.names()).filter((name) => !isWanted(name));
     await this.#processes.remove(unwanted, signal);
-    await this.#processes.start([...commands.keys()], signal);
+    await this.#processes.start(instances, signal);
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {
@@ -375,9 +375,13 @@ function commandsOf(settings: Settings): Map<string, string> {
   return new Map(commands.map(([name, run]) => [instanceOf(name, settings), run]));
 }
 
-/** Returns the commands of all processes but `web`. */
+function mainInstanceOf(settings: Settings): string {
+  return instanceOf(mainProcessOf(Object.keys(settings.run ?? {})), settings);
+}
+
+/** Returns the commands of all processes but the main one. */
 function otherCommandsOf(settings: Settings): Map<string, string> {
   const commands = commandsOf(settings);
-  commands.delete(instanceOf(webProcess, settings));
+  commands.delete(mainInstanceOf(settings));
   return commands;
 }

@@ -61,12 +61,13 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
     return damage;
   }
 
-  const worker = new MemoryRuntime(service, agent).processHealth();
   return {
     service: service.name,
     drainMs: machine.world.drainMsOf(service.name),
     health: { ...service.health('deploy'), check: async (signal) => app().health?.check(signal) },
-    companions: new Map([[`${service.name}.worker`, worker]]),
+    get companions() {
+      return app().companions;
+    },
     get port() {
       return service.pool && app().port;
     },
@@ -91,6 +92,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
     confirm: (spec) => app().confirm(accepted(spec)),
     describeUndo: (spec) => app().describeUndo(spec && accepted(spec)),
     start: (spec, step) => app().start(spec && accepted(spec), stepFor(spec, step)),
+    startCompanions: (spec, step) => app().startCompanions(accepted(spec), stepFor(spec, step)),
     overlap: service.pool && {
       plan: async (spec) =>
         service.obstacle === undefined
@@ -112,8 +114,6 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
         reportSwitch('back', port);
         return overlap().switchBack(port, stepFor(undefined, step));
       },
-      startCompanions: (spec, step) =>
-        overlap().startCompanions(accepted(spec), stepFor(spec, step)),
       get spare() {
         return overlap().spare;
       },

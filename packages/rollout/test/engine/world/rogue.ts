@@ -85,7 +85,10 @@ export class Rogue {
     const { world } = this.#victim;
     const input = { resource: 'shop', rollout: sealed.id, step, sources: [] };
     const reply = await this.send('step', { ...input, ...this.grant(sealed, step) });
-    await world.until(() => !this.#victim.engine().parts.executors.find('shop')?.isRunning);
+    while (this.#victim.engine().parts.executors.find('shop')?.isRunning) {
+      await this.send('poll', { resource: 'shop', rollout: sealed.id, step });
+      await world.clock.run(100);
+    }
     return reply;
   }
 

@@ -241,7 +241,7 @@ export class Service {
     this.worker = undefined;
   }
 
-  /** Restarts the service in place. Only a deploy also restarts the worker. */
+  /** Restarts the service in place, without its worker. */
   async runStartCommand(agent: Agent, plugin: PluginName, step: EngineStep): Promise<void> {
     const { machine } = this;
     const { restartMarkers } = machine.disk;
@@ -251,7 +251,6 @@ export class Service {
     if (this.hasBrokenStart) throw new StepError('the hook failed');
     const version = this.installed[plugin];
     const startMs = agent.clock.between(0.3, 3) * second;
-    const workerMs = plugin === 'deploy' ? this.restartWorker() : 0;
     if (plugin === 'deploy') machine.world.switches.starting(this, this.selected);
     this.started.push(version);
     this.#restart(startMs);
@@ -262,7 +261,7 @@ export class Service {
       else machine.crash(this.abruptRestartMs);
     }
     const hangs = version !== undefined && version === this.hangsOn;
-    const commandMs = hangs ? 5 * minute : Math.max(startMs, workerMs);
+    const commandMs = hangs ? 5 * minute : startMs;
     await abortable(step.signal, () => agent.pause(commandMs));
     this.unstarted.delete(plugin);
   }

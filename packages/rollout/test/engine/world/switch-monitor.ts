@@ -24,6 +24,7 @@ interface Switch {
   readonly isFromSettled: boolean;
   state: 'forward' | 'done' | 'returning' | 'returned';
   hasHadTraffic: boolean;
+  hasRestored: boolean;
 }
 
 /** Checks how a node switches an app, by what its processes and its visitors see. */
@@ -66,9 +67,13 @@ export class SwitchMonitor {
   starting(service: Service, program: Program): void {
     const current = this.#switches.get(service);
     if (current?.state !== 'returning' || !current.isFromSettled) return;
-    const { from } = current;
-    // If going back fails, the node may return to the version that it was leaving.
+    const { from, order } = current;
+    const spec = order?.rollout.spec;
+    // If going back fails, the node may return to the version or the secrets that it was leaving.
     if (program.version !== from.version) return;
+    const isSecretsRollout = spec?.resource.endsWith('/secrets');
+    if (current.hasRestored && isSecretsRollout && program.secrets === spec?.version) return;
+    current.hasRestored = true;
     const world = this.#world;
     const detail = `${service} starts ${Object.values(program)} after ${Object.values(from)}`;
     world.count(from.settings === service.settings ? 'release restored' : 'settings restored');
@@ -90,7 +95,7 @@ export class SwitchMonitor {
     const isInPlace = instance?.port === current.old.port;
     if (isInPlace && this.#world.drainMsOf(service.name) === undefined) return;
     this.#world.count('traffic for an uncommitted release');
-    if (!this.#mayExpose(service, rollout))
+    if (!this.#world.wiretap.withRepeats(rollout).some((each) => this.#mayExpose(service, each)))
       this.#world.violate(
         'an uncommitted release gets traffic without a lease',
         `${instance?.version} of ${service}`,
@@ -118,6 +123,7 @@ export class SwitchMonitor {
       isFromSettled,
       state: 'forward',
       hasHadTraffic: false,
+      hasRestored: false,
     };
     this.#switches.set(service, current);
     if (service.pool !== undefined) void this.#watchTraffic(service, current);

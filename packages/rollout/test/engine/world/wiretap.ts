@@ -65,6 +65,16 @@ export class Wiretap {
     return this.#commits.has(spec.id) || (stored?.includes(spec.rolloutKey) ?? false);
   }
 
+  /** A rollout, and the later ones that repeat its command. */
+  withRepeats({ spec, beganMs }: ObservedRollout): ObservedRollout[] {
+    return [...this.#rollouts.values()].filter(
+      (each) =>
+        each.beganMs >= beganMs &&
+        each.spec.resource === spec.resource &&
+        each.spec.version === spec.version,
+    );
+  }
+
   /** The nodes that have ever granted their lease to a rollout. */
   grantorsOf(rollout: string): Machine[] {
     return [...(this.#grantors.get(rollout) ?? [])];
