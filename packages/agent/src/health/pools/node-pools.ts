@@ -160,6 +160,7 @@ class WatchedPool {
   readonly #stopping = new AbortController();
   /** Resolves when the next read may start. */
   #rested: Promise<void> = Promise.resolve();
+  #last: PoolReading | undefined;
   #next: Promise<PoolReading> | undefined;
   #timer: Timer | undefined;
   #rejected: ReadonlyMap<string, PoolServer> = new Map();
@@ -200,14 +201,15 @@ class WatchedPool {
       abortable(signal, async () => this.#withRejections(await this.#reader(signal))),
     ).catch(
       (error): PoolReading => ({
-        service: this.published?.service,
-        ...(this.published?.sites && { sites: this.published.sites }),
+        service: this.#last?.service,
+        ...(this.#last?.sites && { sites: this.#last.sites }),
         state: 'unknown',
         reason: printable(reasonOf(error)).slice(0, poolLimits.reasonLength),
       }),
     );
     if (this.#stopping.signal.aborted) return reading;
     this.#timer = after(intervalMs, () => void this.read());
+    this.#last = reading;
     this.#publish(reading);
     return reading;
   }

@@ -83,6 +83,7 @@ test('a pool names its service from the start, even if its balancer hangs', asyn
     setup: (context) => keepPool(context, [{ ...target, read: () => new Promise(() => {}) }]),
   });
   await using handler = await TestHandler.start(hanging, { options: { service: 'shop' } });
+  await vi.advanceTimersByTimeAsync(20_000);
 
   const pools = handler.pools();
   await vi.advanceTimersByTimeAsync(11_000);
