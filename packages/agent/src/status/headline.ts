@@ -39,7 +39,8 @@ export function headlineOf(
     ],
     [
       'notice',
-      servicesThatAre('maintenance'),
+      // Maintenance stops nothing, so a service without visitors, such as a worker, may well be running.
+      servicesThatAre('maintenance').filter(({ sites }) => sites !== undefined),
       'services',
       'is down for maintenance',
       'are down for maintenance',

@@ -159,3 +159,15 @@ test.each<[string, object, Pool, number]>([
     { state: serving > 0 ? 'ok' : 'maintenance', serving },
   ]);
 });
+
+test('only a service with a site is said to be down for maintenance', () => {
+  const records = webs.map(
+    (node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const,
+  );
+  const headlineWith = (pools: readonly Pool[]) => statusOf(pools, { records }).headline.text;
+
+  expect(headlineWith([])).toBe('web-1 and web-2 are in maintenance.');
+  expect(headlineWith([{ sites: [{ url: 'http://shop.test', state: 'up' }] }])).toBe(
+    'shop is down for maintenance.',
+  );
+});
