@@ -30,8 +30,11 @@ export const shortestOutageMs = 2_000;
 export const withinLeaseMs = 22_000;
 export const beyondLeaseMs = 32_000;
 
-/** A starved agent gets this share of each second. A deploy then takes about five times as long. */
+/** A starved agent gets this share of each second. */
 export const starvedCpuPercent = 3;
+
+/** How many times as long a starved agent takes, as measured with a deploy. */
+export const starvedSlowdown = 5;
 
 /**
  * How long visitors may get only errors before `tserf status` says so, on any node. The slowest

@@ -10,7 +10,7 @@ import {
   type Timeline,
   visitsTo,
 } from '../timeline.ts';
-import { recoveryMs, statusDelayMs } from '../timing.ts';
+import { recoveryMs, starvedSlowdown, statusDelayMs } from '../timing.ts';
 
 /** When visitors get only errors, `tserf status` says so within `statusDelayMs`. */
 export function unreportedOutages(timeline: Timeline): string[] {
@@ -40,8 +40,9 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
   // There is no site until the first episode has deployed it.
   const span = { startMs: timeline.episodes[0]?.endMs ?? Infinity, endMs: Infinity };
   return outagesIn(visitsTo(timeline, entrance, span)).flatMap(({ startMs, endMs }) => {
+    const recoveringMs = endMs - recoveryMs * slowdownDuring(timeline, { startMs, endMs });
     const samples = timeline.statuses.filter(
-      (sample) => sample.startMs >= startMs + statusDelayMs && sample.endMs <= endMs - recoveryMs,
+      (sample) => sample.startMs >= startMs + statusDelayMs && sample.endMs <= recoveringMs,
     );
     return samples.length > 0 ? { startMs, samples } : [];
   });
@@ -73,4 +74,12 @@ function lacksAnAgent({ episodes, servers }: Timeline, { startMs, endMs }: Span)
       ({ fault }) => fault && hitsAgents(fault) && fault.startMs <= endMs && fault.endMs >= startMs,
     )
   );
+}
+
+function slowdownDuring({ episodes }: Timeline, { startMs, endMs }: Span): number {
+  const isStarved = episodes.some(
+    ({ fault }) =>
+      fault?.type === 'starve-agent' && fault.startMs <= endMs && fault.endMs >= startMs,
+  );
+  return isStarved ? starvedSlowdown : 1;
 }
