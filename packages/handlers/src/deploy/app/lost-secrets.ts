@@ -6,8 +6,8 @@ import type { Runtime } from './runtime.js';
 import type { Settings } from './settings.js';
 
 /**
- * Describes secrets that an app has had, or may have had, and that no node has a record of. Only
- * the runtime is asked whether it had any, because all of `data_dir` may be lost or outdated.
+ * Describes secrets that an app has had, or may have had, and that no node has a record of. The
+ * runtime keeps the record that it had any, because all of `data_dir` may be lost or outdated.
  *
  * @param active The settings that the app runs with, if they are known.
  */
@@ -19,15 +19,17 @@ export async function lostSecrets(
   const unrecorded = await secrets.unrecorded();
   if (unrecorded === undefined) return undefined;
   const isUnknownApp = unrecorded === 'app' && active === undefined;
+  const names = Object.keys(active?.secrets ?? {});
   const areLost =
-    (await runtime.hadSecrets()) || (isUnknownApp && (await runtime.hasLeftovers?.()));
+    names.length > 0 ||
+    (await runtime.hadSecrets()) ||
+    (isUnknownApp && (await runtime.hasLeftovers?.()));
   if (!areLost) return undefined;
 
   const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
   const forget = `"tserf deploy forget ${name}/secrets"`;
   if (unrecorded === 'values')
     return `${name} has run with secrets, but data_dir is from before they were set: ${remedy} for all of them (to do without them, run ${forget})`;
-  const names = Object.keys(active?.secrets ?? {});
   if (names.length > 0)
     return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
   return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} for all of them (if it needs none, run ${forget})`;
