@@ -18,18 +18,18 @@ import type { z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
-import { Drain } from '../../../rollout/src/executor/balancer-waits.js';
-import {
-  ChangeJournal,
-  journalFormat,
-  markerFormat,
-} from '../../../rollout/src/executor/journal.js';
-import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { restartMarkersIn } from '../../../rollout/src/resource/restart-markers.js';
+import { Drain } from '../../../rollout/src/switching/balancer-waits.js';
+import {
+  ChangeJournal,
+  journalFormat,
+  markerFormat,
+} from '../../../rollout/src/switching/journal.js';
+import { ResourceChanger } from '../../../rollout/src/switching/resource-changer.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { kind } from '../../src/deploy/protocol.js';

@@ -12,8 +12,8 @@ import {
 } from '../protocol/messages.js';
 import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
-import { HaltedError, RestoredError } from './change-errors.js';
-import type { Mandate } from './change-machine.js';
+import { HaltedError, RestoredError } from '../switching/change-errors.js';
+import type { Mandate } from '../switching/change-machine.js';
 import { RequestedCheck } from './requested-check.js';
 
 /**

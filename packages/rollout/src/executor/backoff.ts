@@ -1,5 +1,5 @@
 import { ContentUnavailableError, type StepError } from '../resource/resource.js';
-import type { Attempt } from './journal.js';
+import type { Attempt } from '../switching/journal.js';
 
 const backoffMs = { first: 60_000, longest: 3_600_000 };
 

@@ -3,10 +3,10 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
-import { failingCompanion } from './companions.js';
+import { failingCompanion } from '../switching/companions.js';
+import type { ChangeJournal } from '../switching/journal.js';
+import type { ResourceChanger } from '../switching/resource-changer.js';
 import type { Integrity } from './integrity.js';
-import type { ChangeJournal } from './journal.js';
-import type { ResourceChanger } from './resource-changer.js';
 
 /**
  * How long a reply to another member may wait for a health check. If the check takes longer, its

@@ -1,9 +1,14 @@
 import type { StateDirectory } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { readSpec } from '../protocol/spec.js';
+import {
+  type JournalMarker,
+  journalFormat,
+  markerFormat,
+  type SavedJournal,
+} from '../switching/journal.js';
 import { admissionFormat, type SavedAdmission } from './admission.js';
 import { type IntegrityRecord, integrityFormat } from './integrity.js';
-import { type JournalMarker, journalFormat, markerFormat, type SavedJournal } from './journal.js';
 
 /** The state files of this node's executors, by resource. */
 export interface ExecutorFiles {

@@ -9,21 +9,21 @@ import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol
 import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import type { ChangeContext } from '../switching/change-driver.js';
+import { DeclinedError, HaltedError } from '../switching/change-errors.js';
+import { type Change, hasTraffic, type Mandate } from '../switching/change-machine.js';
+import { failingCompanion } from '../switching/companions.js';
+import { type Attempt, ChangeJournal } from '../switching/journal.js';
+import { foreseeImpact, type WaitingStep } from '../switching/overlap.js';
+import { ResourceChanger } from '../switching/resource-changer.js';
 import { Admission, type Aftermath, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
-import type { ChangeContext } from './change-driver.js';
-import { DeclinedError, HaltedError } from './change-errors.js';
-import { type Change, hasTraffic, type Mandate } from './change-machine.js';
-import { failingCompanion } from './companions.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
-import { type Attempt, ChangeJournal } from './journal.js';
 import { hasEnded, mandateOf } from './mandate.js';
 import { migrate, recoveredOutcome } from './migrate.js';
-import { foreseeImpact, type WaitingStep } from './overlap.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
-import { ResourceChanger } from './resource-changer.js';
 import { stepOf, type Task, TaskRunner } from './task-runner.js';
 
 /** How long to delay the reply to `poll` while a step is running. */

@@ -1,8 +1,8 @@
 // What has become of the rollout behind a change.
 
 import { isSame, type Spec } from '../protocol/spec.js';
+import type { Change, Mandate, RolloutRef } from '../switching/change-machine.js';
 import type { Admission } from './admission.js';
-import type { Change, Mandate, RolloutRef } from './change-machine.js';
 
 /** What this node knows about the rollout's own resource. */
 interface Records {

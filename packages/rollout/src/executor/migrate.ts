@@ -5,7 +5,7 @@ import type { StepOutcome } from '../protocol/messages.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import type { ChangeContext } from './change-driver.js';
+import type { ChangeContext } from '../switching/change-driver.js';
 
 /**
  * Runs a prepared version's migration, unless this node knows that it has already succeeded and the

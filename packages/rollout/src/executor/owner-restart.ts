@@ -3,7 +3,7 @@
 import type { StepName } from '../protocol/messages.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { DeclinedError, RestoredError } from './change-errors.js';
+import { DeclinedError, RestoredError } from '../switching/change-errors.js';
 
 /** The resource that an auxiliary resource belongs to. */
 export interface Owner {

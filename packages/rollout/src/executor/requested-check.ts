@@ -2,7 +2,7 @@ import { reasonOf } from '@tserf/agent/experimental';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply } from '../protocol/messages.js';
-import { failingCompanion } from './companions.js';
+import { failingCompanion } from '../switching/companions.js';
 
 /** How long a reply waits for a check. A later result goes into the next reply. */
 const waitMs = 1_500;

@@ -4,14 +4,14 @@ import { clipReason } from '../protocol/limits.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { Drain } from './balancer-waits.js';
-import type { ChangeContext } from './change-driver.js';
-import type { RolloutRef } from './change-machine.js';
+import { Drain } from '../switching/balancer-waits.js';
+import type { ChangeContext } from '../switching/change-driver.js';
+import type { RolloutRef } from '../switching/change-machine.js';
+import type { Attempt, ChangeJournal } from '../switching/journal.js';
+import type { WaitingStep } from '../switching/overlap.js';
+import type { ResourceChanger } from '../switching/resource-changer.js';
 import type { Condition } from './condition.js';
 import type { Integrity } from './integrity.js';
-import type { Attempt, ChangeJournal } from './journal.js';
-import type { WaitingStep } from './overlap.js';
-import type { ResourceChanger } from './resource-changer.js';
 
 interface TaskOptions {
   readonly spec?: Spec | undefined;

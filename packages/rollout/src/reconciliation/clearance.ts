@@ -16,11 +16,11 @@ import {
 } from '@tserf/agent/experimental';
 import { nodesWithService, printable } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import { foreseeImpact } from '../executor/overlap.js';
 import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
+import { foreseeImpact } from '../switching/overlap.js';
 
 /** Number of members that are surveyed at a time. */
 const searchWidth = 32;

@@ -4,7 +4,6 @@ import { reasonOf } from '@tserf/agent/experimental';
 import { selectedNames } from '../desired-state/placement.js';
 import { recordIfAbandoned } from '../executor/abandoned-rollout.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
-import { DeclinedError } from '../executor/change-errors.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
@@ -14,6 +13,7 @@ import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, isSame, type Spec } from '../protocol/spec.js';
+import { DeclinedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 
 /**

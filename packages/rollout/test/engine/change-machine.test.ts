@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { Spec } from '../../src/protocol/spec.js';
 import {
   type Change,
   type ChangeEvent,
@@ -11,8 +12,7 @@ import {
   nextChange,
   overlapPhases,
   type Position,
-} from '../../src/executor/change-machine.js';
-import type { Spec } from '../../src/protocol/spec.js';
+} from '../../src/switching/change-machine.js';
 
 const installed = { version: '1', content: {} } as Spec;
 const facts = { installed, hasCompanions: true };

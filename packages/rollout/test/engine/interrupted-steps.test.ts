@@ -1,7 +1,7 @@
 // @module-tag ci
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { ChangeJournal } from '../../src/executor/journal.js';
 import { InterruptedStepError } from '../../src/resource/resource.js';
+import { ChangeJournal } from '../../src/switching/journal.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { fingerprintOf } from '../../src/coordinator/descriptions.js';
-import { ChangeJournal } from '../../src/executor/journal.js';
+import { ChangeJournal } from '../../src/switching/journal.js';
 import type { AgentServices } from './world/agent-services.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
