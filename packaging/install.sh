@@ -98,7 +98,7 @@ install_archive() {
   systemd_dir=/usr/lib/tserf/node_modules/tserf/systemd
   ln -sf ../lib/tserf/tserf /usr/bin/tserf
   ln -sf $systemd_dir/tserf-control $systemd_dir/tserf-caddy /usr/sbin/
-  [ ! -d /etc/systemd ] || cp -R $systemd_dir/*.service $systemd_dir/*.d $systemd_dir/*.socket /etc/systemd/system/
+  [ ! -d /etc/systemd ] || cp -R $systemd_dir/*.service $systemd_dir/*.d $systemd_dir/*.socket $systemd_dir/*.target /etc/systemd/system/
   /usr/lib/tserf/setup.sh configure "$previous"
 }
 

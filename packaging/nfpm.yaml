@@ -27,6 +27,7 @@ contents:
     type: symlink
   - { src: tserf/node_modules/tserf/systemd/*.service, dst: /usr/lib/systemd/system/ }
   - { src: tserf/node_modules/tserf/systemd/*.socket, dst: /usr/lib/systemd/system/ }
+  - { src: tserf/node_modules/tserf/systemd/*.target, dst: /usr/lib/systemd/system/ }
   - src: tserf/node_modules/tserf/systemd/tserf-app-.service.d
     dst: /usr/lib/systemd/system/tserf-app-.service.d
     type: tree

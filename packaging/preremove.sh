@@ -4,6 +4,6 @@
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
 
-stop_units() { systemctl stop tserf tserf-control.socket 'tserf-app-*'; }
+stop_units() { systemctl stop tserf tserf-control.socket tserf-apps.target 'tserf-app-*'; }
 # The first attempt fails if a job or a build ends just after the pattern has matched its unit.
 stop_units 2>/dev/null || stop_units
