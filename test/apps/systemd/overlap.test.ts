@@ -9,7 +9,7 @@ import { eventually } from '../../harness/eventually.ts';
 import { shop, soon, useAppServer } from './app-server.ts';
 
 const haproxy = { socket: '/run/haproxy/admin.sock', backend: 'web' };
-const { sh, deploy, address, container } = useAppServer([
+const { sh, deploy, address, container, pidOf } = useAppServer([
   { use: '@tserf/handlers/deploy', with: { apps: { shop: {} } } },
   { use: '@tserf/handlers/load-balancer', with: { service: 'shop', haproxy } },
 ]);
@@ -22,9 +22,15 @@ require('http').createServer((request, response) => {
   setTimeout(() => response.end(DEPLOY_VERSION + WORD), 100);
 }).listen(PORT, () => console.log('started', DEPLOY_VERSION));`;
 
-const run = { web: '/usr/lib/tserf/node server.js', worker: 'sleep infinity' };
-const definition = { run, health: '/up', healthy_for: '2s', drain: '2s' };
-const release = (options = {}) => deploy({ ...definition, ...options }, { 'server.js': server });
+/** It doesn't stop while the file `busy` exists. */
+const worker = `let isStopping = false;
+process.on('SIGTERM', () => (isStopping = true));
+setInterval(() => isStopping && !require('fs').existsSync(process.env.HOME + '/busy') && process.exit(), 100);`;
+
+const run = { web: '/usr/lib/tserf/node server.js', worker: '/usr/lib/tserf/node worker.js' };
+const definition = { run, health: '/up', healthy_for: '2s', drain: '2s', stop_timeout: '5m' };
+const release = (options = {}) =>
+  deploy({ ...definition, ...options }, { 'server.js': server, 'worker.js': worker });
 const sicken = (version: string) => sh(`touch ${shop}/shared/sick-${version}`);
 const started = (process = 'web*') => sh(`readlink /run/tserf-apps/shop/${process}/.started`);
 const untilVisible = (page: string) =>
@@ -134,6 +140,43 @@ test("with 'overlap' off, the app restarts on its port", async () => {
 
   expect(await port()).toBe(before);
 });
+
+test('a busy worker holds up neither a killed agent nor the way back', async () => {
+  await sh(`touch ${shop}/shared/busy`);
+  const options = { overlap: false, health_timeout: '10s', run: { ...run, extra: run.worker } };
+  const deploying = release(options).catch(String);
+  await untilWorkerStops();
+
+  await sh('systemctl kill --signal=KILL tserf');
+  await sicken('9');
+  await untilVisible('9');
+
+  await untilVisible('8');
+  await Promise.all([deploying, sh(`rm ${shop}/shared/busy`)]);
+  expect(await pagesDuring(async () => {}, '8')).toEqual(['8']);
+  expect(await pidOf('extra')).toBe('0');
+});
+
+test("a reboot during a worker's restart stops the agent first, and doesn't blame the release", async () => {
+  await sh(`touch ${shop}/shared/busy`);
+  const deploying = release().catch(String);
+  await untilWorkerStops();
+  const since = await sh('sleep 1; date +%s');
+
+  const reboot = `systemctl reboot; sleep 5; rm ${shop}/shared/busy`;
+  docker('exec', '--detach', container(), 'sh', '-c', reboot);
+  await Promise.all([deploying, powerOn(container())]);
+
+  await eventually(() => sh('tserf deploy status shop'), { ...soon, withinMs: 120_000 });
+  const log = await sh(`journalctl --since=@${since}`);
+  expect(/Stopped tserf\.service|Stopping tserf-app-run-web/.exec(log)?.[0]).toContain('Stopped');
+  expect(log).not.toMatch(/deploy: .* canceled/);
+});
+
+function untilWorkerStops() {
+  const state = () => sh('systemctl show -P ActiveState tserf-app-run-worker@shop');
+  return eventually(async () => expect(await state()).toBe('deactivating'), soon);
+}
 
 /** Returns the distinct responses and errors, until `work` is done and only `version` is running. */
 async function pagesDuring(work: () => Promise<unknown>, version: string): Promise<string[]> {

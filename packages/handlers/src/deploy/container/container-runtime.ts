@@ -161,9 +161,8 @@ export class ContainerRuntime implements Runtime {
     await this.#docker.discard(this.#next, signal);
   }
 
-  async start(settings: Settings, step: StepContext): Promise<void> {
-    await this.#replace(step);
-    await this.#runHook('after', settings, step);
+  start(_: Settings, step: StepContext): Promise<void> {
+    return this.#replace(step);
   }
 
   startCompanions(settings: Settings, step: StepContext): Promise<void> {

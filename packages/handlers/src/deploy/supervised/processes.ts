@@ -31,8 +31,8 @@ export class AppProcesses {
   /** For web servers that serve the release's static files. */
   readonly #currentLink: string;
   readonly #startedAtMs = new Map<string, number>();
-  /** Each resolves when the last request of its kind has ended. */
-  readonly #requests = new Map<'start' | 'stop', Promise<unknown>>();
+  /** By verb and process. Each resolves when the last such request has ended. */
+  readonly #requests = new Map<string, Promise<unknown>>();
 
   constructor(units: AppUnits) {
     this.#units = units;
@@ -126,10 +126,13 @@ export class AppProcesses {
    */
   async #request(verb: 'start' | 'stop', names: readonly string[], signal?: AbortSignal) {
     if (names.length === 0) return;
-    await abortable(signal, async () => this.#requests.get(verb === 'start' ? 'stop' : 'start'));
+    const opposite = verb === 'start' ? 'stop' : 'start';
+    const earlier = names.map((name) => this.#requests.get(`${opposite} ${name}`));
+    await abortable(signal, () => Promise.all(earlier));
     await abortable(signal, () => {
       const request = this.#units.request(verb, names);
-      this.#requests.set(verb, Promise.allSettled([request]));
+      for (const name of names)
+        this.#requests.set(`${verb} ${name}`, Promise.allSettled([request]));
       return request;
     });
   }

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type Check, pause, reasonOf } from '@tserf/agent/experimental';
+import { type Check, pause, reasonOf, shortList } from '@tserf/agent/experimental';
 import { ShellCommandError, TserfError } from '@tserf/agent/plugin';
 import {
   manifestOf,
@@ -170,12 +170,27 @@ export class SystemdRuntime implements Runtime {
     return this.#processes.deselect();
   }
 
-  start(settings: Settings, step: StepContext): Promise<void> {
-    return this.#start([mainInstanceOf(settings)], settings, step);
+  async start(settings: Settings, { enter, signal }: StepContext): Promise<void> {
+    enter('starting');
+    // Visitors must not wait for a worker to stop. Without `web`, a process may have been renamed.
+    if (settings.run?.[webProcess] === undefined)
+      await this.#processes.remove(await this.#unwanted(settings), signal);
+    await this.#processes.start([mainInstanceOf(settings)], signal);
   }
 
-  startCompanions(settings: Settings, step: StepContext): Promise<void> {
-    return this.#start([...otherCommandsOf(settings).keys()], settings, step);
+  async startCompanions(settings: Settings, { enter, signal }: StepContext): Promise<void> {
+    const unwanted = await this.#unwanted(settings);
+    const others = [...otherCommandsOf(settings).keys()];
+    try {
+      if (unwanted.length > 0) enter(`stopping ${shortList(unwanted, 3)}`);
+      await this.#processes.remove(unwanted, signal);
+      if (others.length > 0) enter(`restarting ${shortList(others, 3)}`);
+      await this.#processes.start(others, signal);
+    } catch (error) {
+      // A shutdown cancels the restart, and is about to stop the agent too. The release isn't at fault.
+      await pause(shutdownMs, signal);
+      throw error;
+    }
   }
 
   async startSpare(settings: Settings, { enter, signal }: StepContext): Promise<void> {
@@ -270,17 +285,12 @@ export class SystemdRuntime implements Runtime {
     await this.#processes.select(settings.version);
   }
 
-  async #start(
-    instances: readonly string[],
-    settings: Settings,
-    { enter, signal }: StepContext,
-  ): Promise<void> {
-    enter('starting');
-    const all = commandsOf(settings);
-    const isWanted = (name: string) => all.has(name) || this.#isSpare(name);
-    const unwanted = (await this.#processes.names()).filter((name) => !isWanted(name));
-    await this.#processes.remove(unwanted, signal);
-    await this.#processes.start(instances, signal);
+  /** The processes that an earlier release has left. */
+  async #unwanted(settings: Settings): Promise<string[]> {
+    const wanted = commandsOf(settings);
+    return (await this.#processes.names()).filter(
+      (name) => !wanted.has(name) && !this.#isSpare(name),
+    );
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {
