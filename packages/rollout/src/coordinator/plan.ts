@@ -304,8 +304,9 @@ function nextBatch(
   const down = candidates.filter((node) => isIn(node, 'down'));
   const idle = candidates.filter((node) => isIn(node, 'drained', 'behind', 'empty'));
   // Nodes that are already down can't be made worse, so update them without waiting for the
-  // canaries.
-  const starting = down.slice(0, Math.max(0, batch - busy));
+  // canaries. One that the rollout has brought down doesn't wait for the other nodes' steps either.
+  const ahead = step === 'revert' ? inState(nodes, 'reverting').length : busy;
+  const starting = down.slice(0, Math.max(0, batch - ahead));
   const room = (limit: number) => Math.max(0, Math.min(limit, canaryRoom) - busy - starting.length);
   starting.push(...idle.slice(0, room(batch)));
 
