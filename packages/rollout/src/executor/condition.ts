@@ -106,7 +106,7 @@ export class Condition {
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
-      port: this.isEmpty ? undefined : resource.port,
+      port: this.isEmpty || this.#mayHaveLeft(resource.port) ? undefined : resource.port,
       settings: this.isEmpty ? undefined : resource.settings,
       checks: health?.watch === undefined ? [] : [health],
     };
@@ -202,6 +202,13 @@ export class Condition {
     await this.#runCheck();
     const companion = await failingCompanion(this.#resource, this.#host.signal);
     return (this.#problem ?? companion ?? (await this.#rejection())) === undefined;
+  }
+
+  /** After a switch back that could not be recorded, nothing may listen on the recorded port. */
+  #mayHaveLeft(port: number | undefined): boolean {
+    const { isOutdated, pending } = this.#journal;
+    if (!isOutdated || pending?.mode !== 'overlap') return false;
+    return pending.course.direction === 'back' && port === pending.ports.from;
   }
 
   /** Why a load balancer rejects the service right now, if one does. */

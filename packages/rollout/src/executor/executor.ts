@@ -23,7 +23,7 @@ import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { hasEnded, mandateOf } from './mandate.js';
 import { migrate, recoveredOutcome } from './migrate.js';
-import { type Owner, performWithOwner } from './owner-restart.js';
+import { type Owner, performWithOwner, undoIfFailed } from './owner-restart.js';
 import { stepOf, type Task, TaskRunner } from './task-runner.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
@@ -110,6 +110,12 @@ export class Executor {
   #resume(): void {
     const { pending, attempt } = this.#journal;
     if (pending === undefined) return;
+    if (attempt?.auxiliary === undefined) this.#resumeOwn(pending, attempt);
+    else this.#resumeAsOwner(pending, attempt, attempt.auxiliary);
+    if (pending.mode === 'in-place') this.condition.activity = 'switching';
+  }
+
+  #resumeOwn(pending: Change, attempt: Attempt | undefined): void {
     const spec = [...this.specs, this.#admission?.spec, this.desired].find(
       (each) => each?.id === attempt?.specId,
     );
@@ -118,7 +124,25 @@ export class Executor {
       if (spec !== undefined && attempt?.step !== 'undo')
         await this.#parts.verifier.record(spec, 'succeeded');
     });
-    if (pending.mode === 'in-place') this.condition.activity = 'switching';
+  }
+
+  /** The auxiliary resource's step gets the outcome. Sending it again would restart this one twice. */
+  #resumeAsOwner(pending: Change, attempt: Attempt, auxiliaryName: string): void {
+    const restarting = this.#tasks.runOrThrow((change) =>
+      this.#changer.resume(pending, { ...change, attempt }),
+    );
+    // The task logs its own failure.
+    restarting.catch(reasonOf);
+    const restart = this.#tasks.current;
+    const auxiliary = this.#parts.open(auxiliaryName);
+    const spec = auxiliary.admission?.spec;
+    if (spec?.id !== attempt.specId || auxiliary.isRunning) return;
+    void auxiliary.#tasks.run({ spec, attempt }, (change) =>
+      undoIfFailed(restarting, auxiliary.#alone(spec, change), this.#host.signal),
+    );
+    auxiliary.#tasks.current?.aborter.signal.addEventListener('abort', () =>
+      restart?.aborter.abort(),
+    );
   }
 
   /** See `TaskRunner.tidyUp`. */
@@ -269,17 +293,7 @@ export class Executor {
     const options = { spec, attempt, isPreparing, isGoingBack, sources, mustOverlap };
     void this.#tasks.run(options, (change) => {
       if (owner === undefined) return this.#perform(step, spec, change, failure);
-      // A change that resumes after a crash must not count as the whole step, because the owner
-      // has not been restarted by then.
-      const perform = (own: StepName) => {
-        const { signal } = own === 'undo' ? this.#host : change;
-        return this.#perform(own, spec, {
-          ...change,
-          signal,
-          attempt: undefined,
-          mustOverlap: false,
-        });
-      };
+      const perform = this.#alone(spec, change);
       return performWithOwner(step, perform, owner.#asOwner(change, failure), this.#host.signal);
     });
     return 'started';
@@ -291,8 +305,9 @@ export class Executor {
     if (running !== undefined) await orTimeout(this.#host, pollWaitMs, running.finished);
     const task = this.#taskOf(rollout, step);
     if (task !== undefined) {
-      const { isSteady, spare } = this.#affectedBy(task.spec).#changer;
-      const phase = spare.phase ?? task.phase;
+      const affected = this.#affectedBy(task.spec);
+      const { isSteady, spare } = affected.#changer;
+      const phase = spare.phase ?? task.phase ?? affected.#tasks.current?.phase;
       return { status: 'running', phase, isWatched: isSteady };
     }
     const admission = this.#admission?.spec.id === rollout ? this.#admission : undefined;
@@ -373,21 +388,47 @@ export class Executor {
     await this.integrity.close();
   }
 
+  /**
+   * Returns a function that performs a step of an auxiliary resource without its owner. If that
+   * change resumes after a crash, it must not count as the whole step.
+   */
+  #alone(spec: Spec, change: ChangeContext): (step: StepName) => Promise<void> {
+    return (step) => {
+      const { signal } = step === 'undo' ? this.#host : change;
+      return this.#perform(step, spec, {
+        ...change,
+        signal,
+        attempt: undefined,
+        mustOverlap: false,
+      });
+    };
+  }
+
   /** Lets a step of an auxiliary resource restart the installed version, if any. */
   #asOwner(context: ChangeContext, failure: string | undefined): Owner {
     const { enter, signal, mustOverlap, rollout } = context;
+    const attempt =
+      context.attempt?.step === 'apply'
+        ? { ...context.attempt, auxiliary: rollout?.resource }
+        : undefined;
     const restart = async ({ isGoingBack }: { readonly isGoingBack: boolean }) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#tasks.last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
       const work = async (own: ChangeContext) => {
-        const change = { ...own, enter, signal, mustOverlap, rollout, isReconciling: false };
+        const change = {
+          ...own,
+          enter,
+          signal,
+          mustOverlap,
+          rollout,
+          attempt,
+          isReconciling: false,
+        };
         if (isGoingBack && this.#journal.awaits(rollout))
           return this.#changer.undo(installed, change);
-        // The step is sent again after a crash. Another restart would apply pending settings.
-        const isWell = this.has(installed) && !this.#changer.isUnhealthy;
-        if (isGoingBack && isWell && (await change.resource.isStale?.(installed)) === false) return;
+        if (await this.#needsNoRestart(change, isGoingBack)) return;
         await throwIfRefused(change.resource, installed);
         await this.#changer.apply(installed, change);
       };
@@ -398,6 +439,15 @@ export class Executor {
       restore: () => restart({ isGoingBack: true }),
       failure: () => lateFailure(this.#host, this.name, failure),
     };
+  }
+
+  /** Whether a step that is sent again after a crash has already restarted this resource. */
+  async #needsNoRestart({ resource, rollout }: ChangeContext, isGoingBack: boolean) {
+    const { installed } = this;
+    if (installed === undefined || !this.has(installed) || this.#changer.isUnhealthy) return false;
+    return isGoingBack
+      ? (await resource.isStale?.(installed)) === false
+      : this.#journal.awaits(rollout);
   }
 
   async #perform(

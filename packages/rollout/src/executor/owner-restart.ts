@@ -35,10 +35,19 @@ export async function performWithOwner(
   }
   await perform(step);
   if (step === 'undo') return restoreOrRedo(perform, owner, signal);
+  return undoIfFailed(owner.restart(), perform, signal);
+}
+
+/** Ends an `apply` step, whose auxiliary resource has already changed, with its owner's restart. */
+export async function undoIfFailed(
+  restarting: Promise<void>,
+  perform: (step: StepName) => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> {
   try {
-    await owner.restart();
+    await restarting;
   } catch (error) {
-    // If the plugin is stopping, the coordinator sends the step again.
+    // If the plugin is stopping, the step goes on at its next start.
     signal.throwIfAborted();
     await perform('undo');
     throw error;

@@ -29,7 +29,7 @@ export interface ManagedResource {
   activate(spec: Spec, step: EngineStep): Promise<void>;
   restore(spec: Spec | undefined, step: EngineStep): Promise<Restoration>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
-  startCompanions?(spec: Spec, step: EngineStep): Promise<void>;
+  readonly startCompanions?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
   confirm?(spec: Spec): Promise<void>;
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;

@@ -42,6 +42,10 @@ export function manageResource(
     await resource.migrate?.(accepted(spec), stepFor(spec, step));
   }
 
+  async function startCompanions(spec: Spec, step: EngineStep): Promise<void> {
+    await resource.startCompanions?.(accepted(spec), stepFor(spec, step));
+  }
+
   function manageOverlap(overlap: Overlap): ManagedResource['overlap'] {
     return {
       plan: (spec) => overlap.plan(accepted(spec)),
@@ -87,8 +91,9 @@ export function manageResource(
     activate: async (spec, step) => resource.activate(accepted(spec), stepFor(spec, step)),
     restore: async (spec, step) => resource.restore(spec && accepted(spec), stepFor(spec, step)),
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
-    startCompanions: async (spec, step) =>
-      resource.startCompanions?.(accepted(spec), stepFor(spec, step)),
+    get startCompanions() {
+      return resource.startCompanions && startCompanions;
+    },
     confirm: async (spec) => resource.confirm?.(accepted(spec)),
     get service() {
       return resource.service;

@@ -71,9 +71,9 @@ export interface Resource<C extends Content = Content> {
    */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
-   * Restarts what runs beside the service, which is watched meanwhile. It follows each switch of an
-   * `overlap`, and `start` if there are `companions`. It must return promptly when its signal aborts,
-   * because a failed change cannot go back before.
+   * Restarts what runs beside the service, which is watched meanwhile. It follows `start`, and each
+   * switch of an `overlap`. It must return promptly when its signal aborts, because a failed change
+   * cannot go back before.
    */
   startCompanions?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /**

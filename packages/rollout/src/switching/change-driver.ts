@@ -20,7 +20,7 @@ import {
 } from './change-machine.js';
 import { CompanionError, overallHealth } from './companions.js';
 import type { ChangeDowntime } from './downtime.js';
-import { checkMs, HealthWatch } from './health-watch.js';
+import { checkMs, HealthWatch, passes } from './health-watch.js';
 import type { Attempt, ChangeJournal } from './journal.js';
 import { ResourceCalls } from './resource-calls.js';
 import { overlapOf, type Spare } from './spare.js';
@@ -73,6 +73,8 @@ export class ChangeDriver {
   readonly #calls: ResourceCalls;
   /** When this agent gave the version its traffic. After a reboot, it may still be starting. */
   #servingSinceMs: number | undefined;
+  /** When the wait for its first passing check began. That wait may span two phases. */
+  #startingSinceMs: number | undefined;
 
   constructor(parts: DriverParts, change: Change, context: ChangeContext) {
     this.change = change;
@@ -86,7 +88,10 @@ export class ChangeDriver {
   async drive(event: ChangeEvent): Promise<EndedChange> {
     let next = this.#after(event);
     while (!('outcome' in next)) {
-      if (next.course !== this.change.course) this.#servingSinceMs = undefined;
+      if (next.course !== this.change.course) {
+        this.#servingSinceMs = undefined;
+        this.#startingSinceMs = undefined;
+      }
       this.change = next;
       next = this.#after({ type: 'tick' });
       if (next === this.change) next = await this.#runPhase();
@@ -104,7 +109,9 @@ export class ChangeDriver {
   }
 
   get #hasCompanions(): boolean {
-    return (this.#context.resource.companions?.size ?? 0) > 0;
+    return (
+      this.#context.resource.startCompanions !== undefined && versionOf(this.change) !== undefined
+    );
   }
 
   /** Runs the phase until it ends or the machine leaves it, and returns the next state. */
@@ -287,7 +294,7 @@ export class ChangeDriver {
   async #watch({ course, mode }: Change, step: ChangeContext): Promise<void> {
     step.drain.end();
     await step.setSwitching(false);
-    if (mode === 'in-place') this.#servingSinceMs = this.#host.nowMs();
+    if (mode === 'in-place') this.#servingSinceMs ??= this.#host.nowMs();
     if (!(await this.#isCheckable(step))) return;
     const watch = this.#overallWatch(step);
     const routing = await this.#awaitRouting(step, watch);
@@ -302,20 +309,32 @@ export class ChangeDriver {
 
   /** Does a phase's work. If the machine has it watched, a verdict against the service stops it. */
   #watched<Result>(step: ChangeContext, work: (step: ChangeContext) => Promise<Result>) {
-    if (!isWatchedAlongside(this.change)) return work(step);
     return alongside(
       step.signal,
       (signal) => work({ ...step, signal }),
-      (signal) => this.#untilUnhealthy({ ...step, signal, enter() {} }),
+      async (signal) => {
+        const watching = { ...step, signal, enter() {} };
+        // Most of these phases have nothing to wait for, and a check may be expensive.
+        await pauseStep(this.#host, tickMs, signal);
+        if (isWatchedAlongside(this.change)) return this.#untilUnhealthy(watching);
+        if (isRecovery(this.change.course)) await this.#noteRecovery(watching);
+        return forever(signal);
+      },
     );
+  }
+
+  /** The downtime ends with the first passing check, and not with the wait for the workers. */
+  async #noteRecovery({ resource, signal }: ChangeContext): Promise<void> {
+    while (!(await passes(resource.health, signal))) await pauseStep(this.#host, checkMs, signal);
+    this.#parts.downtime.observe(undefined, this.#host.nowMs());
   }
 
   async #untilUnhealthy(step: ChangeContext): Promise<never> {
     await this.#untilStarted(step);
     const watch = this.#healthWatch(step.resource.health, step);
     for (;;) {
-      await pauseStep(this.#host, checkMs, step.signal);
       await watch?.staysHealthy(0);
+      await pauseStep(this.#host, checkMs, step.signal);
       if (hasTraffic(this.change)) await this.#awaitRouting(step, watch);
     }
   }
@@ -328,7 +347,8 @@ export class ChangeDriver {
     // After a reboot, both instances are starting. The visitors don't wait long for the slower one.
     if (this.change.mode === 'overlap')
       return watch?.untilHealthy({ alternative: overlap?.spare?.health });
-    await watch?.untilHealthy();
+    this.#startingSinceMs ??= this.#host.nowMs();
+    await watch?.untilHealthy({ beganMs: this.#startingSinceMs });
     this.#servingSinceMs = this.#host.nowMs();
   }
 

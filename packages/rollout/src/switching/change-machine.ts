@@ -1,29 +1,37 @@
-// How one node switches a resource to another version, as a pure state machine. The journal holds
-// the state, and `ChangeDriver` performs the phases. The numbered rules are those of
-// docs/internals/protocol/rollouts.md, "Switching on a node".
+// How one node switches a resource to another version, as a pure state machine. The numbered rules
+// are those of docs/internals/protocol/rollouts.md, "Switching on a node".
 //
 //   in place:  drain ─► activate ─► start ─► companions ─► check ─► watch
-//                                                           ▲ ▼
-//                                                           hold
+//                                                           ▲ ▼      ▲ ▼
+//                                                           hold   recheck
 //
 //   overlap:   spare ─► verify ─► switch ─► companions ─► check ─► watch ─► linger
 //                        ▲ ▼        ▼
 //                        hold ◄─ withdraw
 //
-// The way back takes the same phases toward the old version. `undo` and `late-failure` begin like
-// any change. A running change enters them through `turnBack`.
+// The way back takes the same phases toward the old version, or only `stay` if the traffic hasn't
+// moved. `undo` and `late-failure` begin like any change. A running change enters through `turnBack`.
+// The instance without visitors is stopped after the change, by `Spare`.
 //
-// A crash also ends the lease. For a rollout, `afterRestart` and `underMandate` then add up to:
+// `ChangeDriver` counts an attempt and writes the state to the journal before it performs a phase.
+// After a crash of the agent or the machine, the phase therefore runs again. The app's supervisor
+// keeps both instances running, or boots them. A phase that changes something fails at its second
+// crash, also on the way back.
 //
-//   crash in                         until the lease is back     if it never is
-//   in place:  drain                 nothing has happened
-//              activate to hold      goes on to hold, drained    restarts the old version
-//              watch, recheck        recheck, watch              leaves it to reconciliation
-//   overlap:   spare, verify, hold   goes on to hold             stay
-//              switch, withdraw      withdraw, hold              stay
-//              companions to linger  goes on to linger           switches back
+// A crash also ends the lease. A catch-up and the way back need none. A rollout's change goes on as
+// usual once the lease is back. Otherwise, `afterRestart` and `underMandate` add up to:
 //
-// A catch-up and the way back need no lease, and simply go on.
+//   crash in                          until the lease is back    if it never is
+//   in place:
+//     drain                           nothing has happened
+//     activate, start, companions,    goes as far as hold,       restarts the old version
+//       check, hold                     and stays drained
+//     watch, recheck                  recheck, watch             serves until the node can be spared
+//   overlap:
+//     spare, verify, hold             goes as far as hold        the old instance keeps serving
+//     switch, withdraw                withdraw, hold             the old instance keeps serving
+//     companions, check, watch,       goes as far as linger      switches back
+//       linger
 
 import { interruptedTwice } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
@@ -34,7 +42,7 @@ export const inPlacePhases = [
   /** Calls `activate`, or on the way back, `restore`. */
   'activate',
   'start',
-  /** Restarts the workers, if there are any. */
+  /** Restarts the workers. */
   'companions',
   /** Waits for the first passing checks. */
   'check',
@@ -55,7 +63,10 @@ export const overlapPhases = [
   'hold',
   /** Publishes the port, and waits for the pools to move. */
   'switch',
-  /** Publishes the old port again, so that no pool makes the move later, and restarts the workers. */
+  /**
+   * Publishes the old port again, so that no pool makes the move later. Restarts the workers, which a
+   * reboot may have started on the new version.
+   */
   'withdraw',
   /** Restarts the workers. */
   'companions',
@@ -131,7 +142,12 @@ export type Change = Position & {
 /** When `Resource.confirm` is due. */
 export type Confirmation =
   | { readonly due: 'now' }
-  | { readonly due: 'after-rollout'; readonly rollout: RolloutRef };
+  | {
+      readonly due: 'after-rollout';
+      readonly rollout: RolloutRef;
+      /** Set if the change has moved the service. */
+      readonly ports?: Ports | undefined;
+    };
 
 export type EndedChange =
   | { readonly outcome: 'completed'; readonly confirmation: Confirmation }
@@ -181,7 +197,7 @@ export interface Facts {
   readonly mandate: Mandate;
   /** The version from before the change. */
   readonly installed: Spec | undefined;
-  /** Whether the version that is selected has workers. */
+  /** Whether the resource restarts its workers in a phase of their own. */
   readonly hasCompanions: boolean;
 }
 
@@ -219,7 +235,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
   }
 }
 
-/** Whether the version that a change leads to may be getting requests. */
+/** Whether the node offers the load balancers the version that a change leads to. */
 export function hasTraffic({ mode, phase }: Position): boolean {
   if (mode === 'in-place') return phase === 'watch' || phase === 'recheck';
   return phase !== 'spare' && phase !== 'verify' && phase !== 'hold';
@@ -230,11 +246,12 @@ export function hasTraffic({ mode, phase }: Position): boolean {
  * else, so the checks run beside them. A verdict fails the phase, however long its work would take.
  * That also holds in place, because a service's only node gets the visitors even while it is drained.
  */
-export function isWatchedAlongside({ phase, course }: Change): boolean {
-  return !isRecovery(course) && ['switch', 'companions', 'linger'].includes(phase);
+export function isWatchedAlongside({ mode, phase, course }: Change): boolean {
+  const phases = mode === 'overlap' ? ['switch', 'companions', 'linger'] : ['companions', 'hold'];
+  return !isRecovery(course) && phases.includes(phase);
 }
 
-/** Whether going back would take a serving node out of service, which needs a witness. */
+/** Whether going back would take a serving node out of service, so that another must serve. */
 export function isCostlyToHalt(position: Position): boolean {
   return position.mode === 'in-place' && hasTraffic(position);
 }
@@ -312,11 +329,14 @@ function afterPhase(change: Change, mandate: Mandate, facts: Facts): Change | En
 }
 
 /** Rule 3: a change is confirmed when its rollout has ended, or at once if it has none. */
-function arrived({ course, phase }: Change): EndedChange {
+function arrived(change: Change): EndedChange {
+  const { course, phase } = change;
   if (isRecovery(course))
     return { outcome: phase === 'stay' ? 'still-serving' : 'rolled-back', recovery: course };
   if (course.reason !== 'rollout') return { outcome: 'completed', confirmation: { due: 'now' } };
-  return { outcome: 'completed', confirmation: { due: 'after-rollout', rollout: course.rollout } };
+  const { rollout } = course;
+  const ports = change.mode === 'overlap' ? change.ports : undefined;
+  return { outcome: 'completed', confirmation: { due: 'after-rollout', rollout, ports } };
 }
 
 function afterFailure(change: Change, failure: Failure, facts: Facts): Change | EndedChange {
@@ -338,11 +358,14 @@ function afterFailure(change: Change, failure: Failure, facts: Facts): Change | 
 
 /**
  * Whether a way back that has failed leaves the visitors without a working instance. If the new one
- * may still serve them, a restart needs a witness, and is left to reconciliation.
+ * may still serve them, a restart has to wait for another node, and is left to reconciliation.
  */
 function needsRestart({ mode, phase }: Position, { reason }: Recovery): boolean {
-  if (mode === 'in-place' || phase === 'companions' || reason === 'late-failure') return false;
-  return reason === 'failure' || phase !== 'verify';
+  // A restart is what has failed, or only the workers have.
+  if (mode === 'in-place' || phase === 'companions') return false;
+  if (reason === 'late-failure') return false;
+  // Until the switch back, the new instance has the visitors, and works unless it has failed too.
+  return phase === 'verify' ? reason === 'failure' : true;
 }
 
 /** Leases don't survive a restart, so the next `tick` finds a rollout's mandate suspended. */
@@ -389,7 +412,7 @@ function afterLostRecord(change: Change, facts: Facts): Change {
   return { ...(change.mode === 'overlap' ? at(change, 'verify') : at(change, 'drain')), course };
 }
 
-/** Rule 1: while the old instance runs, the traffic returns first, and the workers follow. */
+/** The rest of rule 1: while the old instance runs, the traffic returns first, and the workers follow. */
 function turnBack(
   change: Change,
   reason: Recovery['reason'],

@@ -24,6 +24,8 @@ interface WatchOptions {
 }
 
 interface StartOptions {
+  /** When the service's time to start began. Default: now. */
+  readonly beganMs?: number;
   /** Whether the service has visitors, and only its companions are starting. */
   readonly isServing?: boolean;
   /** The check of an instance that could take the visitors instead. */
@@ -47,9 +49,9 @@ export class HealthWatch {
   }
 
   /** Waits for the first passing check. */
-  async untilHealthy({ isServing, alternative }: StartOptions = {}): Promise<void> {
+  async untilHealthy(options: StartOptions = {}): Promise<void> {
+    const { beganMs = this.#host.nowMs(), isServing, alternative } = options;
     let { timeoutMs } = this.#health;
-    const beganMs = this.#host.nowMs();
     let lastServedMs = beganMs;
     let askedMs = beganMs;
     let failures = 0;

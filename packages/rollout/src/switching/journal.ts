@@ -19,11 +19,15 @@ const attemptSchema = z.object({
   step: z.enum(stepNames).optional(),
   /** The number of times that this spec has already failed on this node. */
   failures: z.int(),
+  /** Set if the step is that of an auxiliary resource, which restarts this one. */
+  auxiliary: z.string().optional(),
 });
 
 export type Attempt = Readonly<z.output<typeof attemptSchema>>;
 
 const rolloutSchema = z.object({ resource: z.string(), id: z.string() });
+
+const portsSchema = z.object({ from: z.int(), to: z.int() });
 
 const courseSchema = z.discriminatedUnion('reason', [
   z.object({
@@ -53,13 +57,17 @@ const changeSchema = z.discriminatedUnion('mode', [
   anyChangeSchema.extend({
     mode: z.literal('overlap'),
     phase: z.enum(overlapPhases),
-    ports: z.object({ from: z.int(), to: z.int() }),
+    ports: portsSchema,
   }),
 ]);
 
 const confirmationSchema = z.discriminatedUnion('due', [
   z.object({ due: z.literal('now') }),
-  z.object({ due: z.literal('after-rollout'), rollout: rolloutSchema }),
+  z.object({
+    due: z.literal('after-rollout'),
+    rollout: rolloutSchema,
+    ports: portsSchema.optional(),
+  }),
 ]);
 
 const journalSchema = z.object({
@@ -123,10 +131,7 @@ export class ChangeJournal {
     this.attempt = saved?.attempt;
     this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
     this.isOutdated = saved !== undefined && marker.value === undefined;
-    // With no change in progress, the missed rollback was the undo of an uncommitted version.
-    const wasUndone = this.isOutdated && !this.pending && !this.actual?.envelope.commit;
-    if (wasUndone && this.before !== undefined)
-      [this.actual, this.before] = [this.before, this.actual];
+    if (this.isOutdated && this.pending === undefined) this.#assumeUndone(saved?.confirmation);
     this.#resource = resource;
     this.#file = file;
     this.#marker = marker;
@@ -197,7 +202,7 @@ export class ChangeJournal {
   /** Records that another rollout of the installed version has taken over the last change. */
   async adopt(spec: Spec, rollout: RolloutRef): Promise<void> {
     this.actual = spec;
-    this.confirmation = { due: 'after-rollout', rollout };
+    this.confirmation = { ...this.confirmation, due: 'after-rollout', rollout };
     await this.#save();
   }
 
@@ -221,6 +226,26 @@ export class ChangeJournal {
     this.startFailure = undefined;
     this.confirmation = undefined;
     await this.#save();
+  }
+
+  /** With no change in progress, the missed rollback was the undo of the last change. */
+  #assumeUndone(confirmation: Confirmation | undefined): void {
+    const last = confirmation?.due === 'after-rollout' ? confirmation : undefined;
+    const wasRestart = last !== undefined && last.rollout.id !== this.actual?.id;
+    if (!wasRestart && !this.actual?.envelope.commit && this.before !== undefined)
+      [this.actual, this.before] = [this.before, this.actual];
+    if (last?.ports === undefined) return;
+    // The resource's own records may still name the port that it has left.
+    const ports = { from: last.ports.to, to: last.ports.from };
+    const course = { direction: 'back', reason: 'undo' } as const;
+    this.pending = {
+      mode: 'overlap',
+      phase: 'verify',
+      ports,
+      course,
+      spec: this.actual,
+      attempts: 0,
+    };
   }
 
   async #save(): Promise<void> {

@@ -214,7 +214,7 @@ export class ResourceChanger {
         const state =
           startFailure === undefined
             ? await describeRollback(spec, end, resource)
-            : `${spec?.version} has still not been started`;
+            : `an earlier rollback to ${spec?.version} has still not finished`;
         const confirmation = end.outcome === 'rolled-back' ? now : journal.confirmation;
         await journal.end(spec, { startFailure, confirmation });
         const reason = `${cause.message} (${state})`;

@@ -99,7 +99,7 @@ test('a failed repair does not count, even if there was nothing to roll back', a
     async activate() {},
   });
 
-  expect((await deploy('1')).end?.reason).toContain('1 has still not been started');
+  expect((await deploy('1')).end?.reason).toContain('rollback to 1 has still not finished');
   await clock.run(10 * second);
   expect(warnings(web[0])).toHaveLength(1);
 });

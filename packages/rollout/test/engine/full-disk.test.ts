@@ -62,3 +62,18 @@ test('a rollback that cannot be recorded runs a command that restarts the agent 
 
   expect(service.started).toEqual(['1', 'bad', '1']);
 });
+
+test('after a crash, a node ends up on the port that an unrecorded undo has returned to', async () => {
+  const { world, clock, web, client, latest } = await runningCluster(1, { overlapping: ['shop'] });
+  const app = web[0].service();
+  const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
+  await world.until(() => latest()?.pausedUntilMs);
+  web[0].exhaustDisk();
+  await world.finish(client.operator.control('cancel', 'shop', rollout));
+  await clock.run(minute);
+
+  web[0].crash(second);
+  await clock.run(minute);
+
+  expect([app.visited?.version, app.isServing]).toEqual(['1', true]);
+});

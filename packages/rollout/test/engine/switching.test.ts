@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, setWaits, statesOf } from './world/cluster.js';
@@ -55,6 +55,94 @@ test('an only server that restarts in place goes back without waiting for its wo
 
   expect((await world.finish(rollout)).end?.result).toBe('failed');
   expect(app.worker?.version).toBe('1');
+});
+
+test('the time that a release gets to start does not begin again after the workers', async () => {
+  const { world, web, begin } = await runningCluster(1, { workerStopMs: 2.9 * second });
+  const app = web[0].service();
+  void begin('shop', 'bad-at-once');
+  await world.until(() => app.isWorkerStopping);
+
+  await world.until(() => app.active.version === '1', 5 * second);
+});
+
+test('an only server that has restarted is watched while it waits for its coordinator', async () => {
+  const { world, clock, web, ops, begin } = await runningCluster(1, { workerStopMs: 5 * second });
+  const app = web[0].service();
+  void begin('shop', '2').catch(String);
+  await world.until(() => app.isWorkerStopping);
+  ops.crash();
+  await clock.run(8 * second);
+
+  app.sicken('until restarted');
+
+  await world.until(() => app.active.version === '1', 4 * second);
+});
+
+test("a canary that fails late goes back without waiting for another node's worker", async () => {
+  const options = { overlapping: ['shop'], workerStopMs: minute };
+  const { world, web, begin } = await runningCluster(2, options);
+  const app = web[0].service();
+  void begin('shop', '2');
+  await world.until(() => web[1].service().isWorkerStopping, 2 * minute);
+
+  app.sicken('until restarted');
+
+  await world.until(() => app.active.version === '1', 25 * second);
+});
+
+describe.for(ways)('a secret whose restart is interrupted by a crash ($way)', (options) => {
+  async function restarting() {
+    const cluster = await runningCluster(1, { ...options, workerStopMs: 20 * second });
+    const { world, web, client } = cluster;
+    const app = web[0].service();
+    const rollout = await world.finish(client.setSecrets('shop', 's1'));
+    await world.until(() => app.isWorkerStopping && app.isHealthy);
+    const result = async () => (await world.finish(client.follow(rollout))).end?.result;
+    return { ...cluster, app, rollout, result };
+  }
+
+  test('restarts the app once', async () => {
+    const { web, app, result } = await restarting();
+
+    web[0].crash(second);
+
+    expect(await result()).toBe('succeeded');
+    expect(app.started).toEqual(['1', '1']);
+  });
+
+  test('can still be canceled within seconds', async () => {
+    const { world, clock, web, client, app, rollout, result } = await restarting();
+    web[0].crash(second);
+    await clock.run(10 * second);
+
+    void client.operator.control('cancel', 'shop/secrets', rollout);
+
+    await world.until(() => app.active.secrets === undefined, 4 * second);
+    expect(await result()).toBe('canceled');
+    expect(app.secrets.stored).toBeUndefined();
+  });
+
+  test('is not tried again if it has failed', async () => {
+    const { world, web, app, result } = await restarting();
+    app.sicken('until restarted');
+    await world.until(() => app.active.secrets === undefined);
+
+    web[0].crash(second);
+
+    expect(await result()).toBe('failed');
+    expect([app.active.secrets, app.secrets.stored]).toEqual([undefined, undefined]);
+  });
+});
+
+test.for(ways)('the wait for a worker on the way back is no downtime ($way)', async (options) => {
+  const { web, deploy } = await runningCluster(1, { ...options, workerStopMs: 20 * second });
+  const declare = vi.spyOn(web[0].engine().parts.host, 'declare');
+
+  await deploy('bad-later');
+
+  const services = declare.mock.calls.flatMap(([services]) => services);
+  expect(services.findLast(({ downtime }) => downtime)?.downtime?.forMs).toBeLessThan(8 * second);
 });
 
 test('after a reboot, the visitors return to the old instance if only that one starts', async () => {

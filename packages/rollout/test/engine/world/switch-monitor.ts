@@ -132,7 +132,8 @@ export class SwitchMonitor {
   /** A version that was left behind by a failed rollout has no settings to go back to. */
   #hasSettled({ state, from, isFromSettled, order }: Switch, running: Program): boolean {
     const isSameVersion = running.version === from.version;
-    if (state === 'returned') return isSameVersion && isFromSettled;
+    if (state === 'returned')
+      return isSameVersion && running.settings === from.settings && isFromSettled;
     return isSameVersion || order === undefined || this.#world.wiretap.isCommitted(order.rollout);
   }
 
