@@ -106,7 +106,7 @@ export class NodeServices {
   list(): LocalService[] {
     const starting = new Set(this.#startingNames());
     return this.names().map((name) => {
-      const running = starting.has(name) ? 'starting' : 'ready';
+      const running = starting.has(name) || this.#isRestartHidden(name) ? 'starting' : 'ready';
       const doubt = this.#doubtAbout(name);
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const declarations = this.#declarationsOf(name);
@@ -122,6 +122,14 @@ export class NodeServices {
         ...(isBehind(declarations) && { isBehind: true }),
       };
     });
+  }
+
+  /** Other members see a restart in the `drain` tag, unless that covers all services already. */
+  #isRestartHidden(name: string): boolean {
+    return (
+      drainedServices(this.#announced) === 'all' &&
+      this.#declarationsOf(name).some((each) => each.condition === 'changing' && each.isDrained)
+    );
   }
 
   /** See `ServiceDeclaration.isExpected`. */

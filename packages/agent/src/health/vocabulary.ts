@@ -19,7 +19,8 @@ export type ServiceCondition = (typeof serviceConditions)[number];
 
 /**
  * The conditions in the inventory. `changing` is too brief to publish. `starting` means that no
- * check has passed since the agent started, and `startup_grace` has not expired.
+ * check has passed since the agent started, and `startup_grace` has not expired, or that the
+ * service is restarting on a node with `drain=true`.
  */
 export const publishedConditions = ['ready', 'empty', 'starting'] as const;
 

@@ -6,7 +6,7 @@ import type { LocalService } from '../health/service-report.js';
 import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
-import { isDrained } from '../node/tags/drain-tag.js';
+import { drainedServices, isDrained } from '../node/tags/drain-tag.js';
 import { hungTag } from '../node/tags/hung-tag.js';
 import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
@@ -286,7 +286,11 @@ function instanceOf(
 ): ServiceInstance {
   const { name: node, absence } = placement.node;
   const { version } = placement.service;
-  const verdict = instanceState(placement);
+  // A drain that outlasts the grace period is no restart, and must raise an alert.
+  const isRestarting =
+    isKeptThroughRestart(placement) &&
+    !isOverdue({ sinceMs: instanceSinceMs('starting', previous, facts) }, facts);
+  const verdict = isRestarting ? restartingVerdict : instanceState(placement);
   const { state } = verdict;
   const offline = state === 'offline' ? absence : undefined;
   const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);
@@ -313,7 +317,7 @@ function hasRelapsed(previous: ServiceInstance | undefined, { nowMs }: StatusFac
 
 /**
  * `rejected` and `unknown` share one grace period. Otherwise, a balancer whose agent keeps
- * restarting would renew it forever.
+ * restarting would renew it forever. So do `drained` and `starting`, for an app that keeps crashing.
  */
 function instanceSinceMs(
   state: ServiceInstance['state'],
@@ -322,6 +326,8 @@ function instanceSinceMs(
 ): number {
   const isInDoubt = (each: typeof state) => each === 'rejected' || each === 'unknown';
   if (previous && isInDoubt(previous.state) && isInDoubt(state)) return previous.sinceMs;
+  const isHeldBack = (each: typeof state) => each === 'drained' || each === 'starting';
+  if (previous && isHeldBack(previous.state) && isHeldBack(state)) return previous.sinceMs;
   return sinceOf(state, previous, facts);
 }
 
@@ -334,8 +340,25 @@ const doubtVerdicts: Record<Doubt, Verdict> = {
   'no-plugin': { state: 'unknown', reason: 'the plugin that checks it is not running' },
 };
 
+const restartingVerdict: Verdict = {
+  state: 'starting',
+  reason: 'it is drained, but gets requests as the last server',
+};
+
+/** Whether visitors reach an instance whose checks may be paused, so that nobody knows what they get. */
+function isKeptThroughRestart({ node, service, pools }: Placement): boolean {
+  if (!isKept(node.name, pools) || !isDrained(node.tags, service.name)) return false;
+  if (isDown(node, service) || service.condition === 'empty') return false;
+  return service.condition === 'starting' || (isDrainedByName(node, service) && !service.isBehind);
+}
+
+/** A rollout drains a service by name, whereas maintenance sets `drain=true`. */
+function isDrainedByName({ tags }: Node, service: LocalService): boolean {
+  return drainedServices(tags) !== 'all' && isDrained(tags, service.name);
+}
+
 function instanceState({ node, service, pools }: Placement): Verdict {
-  if (isKept(node.name, pools) && isWorking(node, service))
+  if (isKept(node.name, pools) && !isDrainedByName(node, service) && isWorking(node, service))
     return { state: service.doubt === 'no-check' ? 'unchecked' : 'serving' };
   if (node.maintenance) return { state: 'maintenance' };
   if (node.isUnreached && service.condition !== 'empty')

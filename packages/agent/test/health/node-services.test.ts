@@ -448,3 +448,17 @@ test('the downtime of a failed change counts once, and announces nothing', async
   ]);
   expect(announced).toEqual([]);
 });
+
+test.each([
+  [{}, 'ready'],
+  [{ drain: 'true' }, 'starting'],
+])('with the tags %j, a service that restarts is published as %s', async (tags, condition) => {
+  const { node, plugin } = await openNode(tags);
+  const services = plugin();
+
+  await services.declare([{ name: 'shop', condition: 'changing', isDrained: true }]);
+  expect(node.list()).toMatchObject([{ condition }]);
+
+  await services.declare([{ name: 'shop', condition: 'changing', isDrained: false }]);
+  expect(node.list()).toMatchObject([{ condition: 'ready' }]);
+});

@@ -160,6 +160,37 @@ test.each<[string, object, Pool, number]>([
   ]);
 });
 
+test('a last server that a rollout has drained is starting while its pool uses it, but not forever', () => {
+  const members = [...webs, 'lb-0'].map((name) => ({
+    name,
+    status: 'alive',
+    tags: { drain: 'shop' },
+  }));
+  const keeping = [{ kept: ['web-1'] }];
+
+  const closed = statusOf([{}], { members });
+  const open = statusOf(keeping, { members, previous: closed, nowMs: 1_000 });
+  const overdue = statusOf(keeping, { members, previous: open, nowMs: 300_000 });
+  const later = statusOf(keeping, { members, previous: overdue, nowMs: 301_000 });
+
+  expect(closed.headline.text).toBe('shop is down.');
+  expect(open.services).toMatchObject([{ state: 'starting', serving: 0, isInGrace: true }]);
+  for (const { services } of [overdue, later])
+    expect(services).toMatchObject([{ state: 'outage', isInGrace: false }]);
+});
+
+test('a last server that restarts in maintenance is starting', () => {
+  const node = 'web-1';
+  const pools = [{ ...healthy, kept: [node] }];
+  const { services } = statusOf([], {
+    members: [{ name: node, status: 'alive', tags: { drain: 'true' } }],
+    inventory: [{ node, services: [{ name: 'shop', condition: 'starting' }], pools }],
+    records: [{ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }],
+  });
+
+  expect(services).toMatchObject([{ state: 'starting', serving: 0 }]);
+});
+
 test('only a service with a site is said to be down for maintenance', () => {
   const records = webs.map(
     (node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const,

@@ -9,7 +9,7 @@ import {
   type Timer,
   withSignal,
 } from '@tserf/core/internal';
-import { drainedServices } from '../../node/tags/drain-tag.js';
+import { isDrained } from '../../node/tags/drain-tag.js';
 import { reasonOf } from '../../system/reason-of.js';
 import {
   mayRoute,
@@ -232,11 +232,11 @@ class WatchedPool {
     const before = this.published;
     const live = this.#host.members().filter(({ status }) => status === 'alive');
     const serving = live.filter(({ tags }) => !isWithdrawn(tags, service));
-    const fullyDrained = live.filter(({ tags }) => drainedServices(tags) === 'all');
+    const drained = live.filter(({ tags }) => service !== undefined && isDrained(tags, service));
     this.#summary.add(reading, {
       nowMs: performance.now(),
       serving: new Set(serving.map(({ name }) => name)),
-      fullyDrained: new Set(fullyDrained.map(({ name }) => name)),
+      drained: new Set(drained.map(({ name }) => name)),
       nodesLeftOut: () => (service && this.#host.nodesLeftOut?.(service)) || [],
       nodesWithService: () => (service && this.#host.nodesWith?.(service)) || [],
     });

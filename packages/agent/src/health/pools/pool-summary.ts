@@ -13,8 +13,8 @@ export interface PoolSurroundings {
   readonly nowMs: number;
   /** The members that serve the pool's service, going by their tags. */
   readonly serving: ReadonlySet<string>;
-  /** The members with `drain=true`, which an operator or a maintenance sets, but not a rollout. */
-  readonly fullyDrained: ReadonlySet<string>;
+  /** The members whose `drain` tag covers that service. */
+  readonly drained: ReadonlySet<string>;
   /** Returns the nodes that run the pool's service. */
   nodesWithService(): readonly string[];
   /** Returns those of them that any pool lists as rejected or excluded. */
@@ -114,11 +114,11 @@ const notAdded = 'it has not been added';
 
 function keptNodes(
   { service, servers }: Extract<PoolReading, { state: 'up' }>,
-  { fullyDrained }: PoolSurroundings,
+  { drained }: PoolSurroundings,
 ): string[] {
   if (service === undefined) return [];
   return servers
-    .filter(({ node, state }) => state === 'used' && fullyDrained.has(node))
+    .filter(({ node, state }) => state === 'used' && drained.has(node))
     .map(({ node }) => node);
 }
 

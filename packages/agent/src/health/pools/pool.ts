@@ -88,7 +88,7 @@ export interface PublishedPool extends PoolHeader {
   }[];
   /** Whether there are more of them than an entry may list. */
   readonly isTruncated: boolean;
-  /** The nodes with `drain=true`, as in maintenance, that the pool uses because it has no others. */
+  /** The drained nodes that the pool uses because it has no others. */
   readonly kept?: readonly string[] | undefined;
   readonly sites?: readonly PoolSite[] | undefined;
 }

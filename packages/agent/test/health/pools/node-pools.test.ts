@@ -161,7 +161,9 @@ test('two pools of one service get different names', async () => {
 test.each([
   ['used', 'true', ['web-0']],
   ['rejected', 'true', undefined],
-  ['used', 'shop', undefined],
+  ['used', 'shop', ['web-0']],
+  ['rejected', 'shop', undefined],
+  ['used', 'blog', undefined],
 ] as const)(
   'if its last server is %s with drain=%s, a pool keeps %j',
   async (state, drain, kept) => {
