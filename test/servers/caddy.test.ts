@@ -108,12 +108,14 @@ test("Caddy's reason for refusing a site is shown", async () => {
 test('a second port of an app can have its own site', async () => {
   await sh(`systemd-run --uid=tserf-app-shop /usr/lib/tserf/node \\
       -e "http.createServer((_, page) => page.end('admin')).listen(9000)"
-    sed -i 's|: shop }|: shop, "http://admin.localhost": admin }, owners: { admin: shop }|' /etc/tserf/apps.yaml`);
+    sed -i 's|: shop }|: shop, "http://admin.localhost": admin }, owners: { admin: shop }|' /etc/tserf/apps.yaml
+    echo '  - { use: "@tserf/handlers/uptime", with: { checks: { admin: "tcp://127.0.0.1:9000" } } }' >> /etc/tserf/apps.yaml`);
   await until('curl -fsS 127.0.0.1:9000', 'admin');
 
   await sh('tserf reload; tserf tags -set ports=admin:9000');
 
   await until('curl -fsS http://admin.localhost/', /^admin$/);
+  await until('tserf status', /admin.localhost +admin +up on web-1/);
 });
 
 test('an upgrade updates the drop-in, with which Caddy comes back after it has died', async () => {

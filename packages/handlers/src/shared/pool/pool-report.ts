@@ -1,5 +1,5 @@
 import { errorText, type PoolServer, shortList } from '@tserf/agent/experimental';
-import { type InventoryNode, isDrained } from '@tserf/agent/plugin';
+import { type InventoryNode, isDrained, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { groupBy } from '../group-by.js';
 import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
@@ -120,6 +120,11 @@ export function serviceProblem(
   const own = options.service ?? serviceBehind(options, members, inventory);
   const apps = services.flatMap(({ name, version }) => (version === undefined ? [] : name));
   if (apps.length === 0 || services.some(({ name }) => name === own)) return undefined;
+  const publishers = members.flatMap(({ name, tags }) =>
+    own !== undefined && publishedPorts(tags).has(own) ? name : [],
+  );
+  if (publishers.length > 0)
+    return `the status ignores ${own}, because nothing checks it (add an 'uptime' check named ${own} on ${shortList(publishers, 3)})`;
   const cause = own === undefined ? 'its members run several apps' : `no member runs ${own}`;
   const names = shortList([...new Set(apps)].sort(), 3);
   return `deploys and the status ignore this pool, because ${cause} (set 'service' to one of: ${names})`;

@@ -174,6 +174,18 @@ test.each([
   expect(serviceProblem(options, [member(1)], inventory) ?? 'none').toMatch(expected);
 });
 
+test('a service that is only a published port needs a check', () => {
+  const members = [{ ...member(1), tags: { ports: 'admin:9000' } }];
+  const shop = { name: 'shop', condition: 'ready', version: '1' } as const;
+  const problemWith = (...checks: { name: string; condition: 'ready' }[]) =>
+    serviceProblem({ service: 'admin' }, members, [
+      { name: 'web-1', isAlive: true, services: [shop, ...checks] },
+    ]);
+
+  expect(problemWith()).toContain("add an 'uptime' check named admin on web-1");
+  expect(problemWith({ name: 'admin', condition: 'ready' })).toBeUndefined();
+});
+
 test.for([
   { balanced: ['10.0.0.1:8000'], expected: [8500] },
   { balanced: ['10.0.0.1:8000', '10.0.0.2:8000'], expected: [] },
