@@ -127,7 +127,11 @@ test('maintenance says when the node keeps its visitors, because no other has th
     async setup({ services }) {
       await services.declare([
         { name: 'shop', condition: 'ready', isDrained: false, version: '1' },
+        { name: 'shop.worker', condition: 'ready', isDrained: false, version: '1' },
+        { name: 'blog', condition: 'ready', isDrained: false, version: '1' },
       ]);
+      const servers = [{ node: 'web-2', state: 'used' }] as const;
+      services.watchPool('proxy', () => ({ service: 'blog', state: 'up', servers }));
       return {};
     },
   });
@@ -137,7 +141,8 @@ test('maintenance says when the node keeps its visitors, because no other has th
     (await invokeCommand(maintenance, [node, '-allow-downtime'], { env })).stdout;
 
   expect(await drain('web-1')).not.toContain('visitors');
-  expect(await drain('web-2')).toContain('shop may still get visitors there');
+  const named = (await drain('web-2')).match(/\S+(?= may still get visitors there)/g);
+  expect(named?.sort()).toEqual(['blog', 'shop']);
 });
 
 test('maintenance expires automatically, and needs no signature without operators', async () => {
