@@ -25,9 +25,7 @@ export function foreseeDowntime(
   candidates: readonly PlanNode[],
   nodes: readonly PlanNode[],
 ): string | undefined {
-  const restarting = candidates.filter(
-    (node) => restarts(node.impact) && !isOutOfService(node.availability(node.service)),
-  );
+  const restarting = candidates.filter((node) => restarts(node.impact) && mayHaveVisitors(node));
   for (const service of new Set(restarting.flatMap((node) => node.service ?? []))) {
     const servers = serversOf(nodes, service);
     for (const node of restarting.filter((each) => each.service === service)) {
@@ -48,6 +46,13 @@ export function obstacleNote(node: PlanNode | undefined): string {
   return obstacle === undefined
     ? ''
     : `. It cannot start beside the running version, because ${obstacle}`;
+}
+
+/** A pool keeps its last server even if that is drained, as in maintenance. */
+function mayHaveVisitors(node: PlanNode): boolean {
+  const availability = node.availability(node.service);
+  if (availability === 'drained') return (node.pools(node.service) ?? []).length > 0;
+  return !isOutOfService(availability);
 }
 
 function gapLeftBy(

@@ -168,3 +168,23 @@ test('a node in maintenance that does not grant its lease is still just skipped'
 
   expect(statesOf(progress)).toEqual({ 'web-1': 'skipped', 'web-2': 'done', 'web-3': 'done' });
 });
+
+test.for([
+  { size: 1, pools: ['caddy'], isAnnounced: true },
+  { size: 1, pools: undefined, isAnnounced: false },
+  { size: 2, pools: ['caddy'], isAnnounced: false },
+])(
+  'a restart in maintenance is downtime only for the last server of a pool: %j',
+  async ({ size, pools, isAnnounced }) => {
+    const { world, web, client, deploy } = await runningCluster(size, { overlapping: ['shop'] });
+    web[0].pools = pools;
+    web[0].service().obstacle = 'it is locked';
+    const intent = { verb: 'start', node: 'web-1', allowDowntime: true } as const;
+    await world.finish(submitMaintenance(world.machine('ops'), intent));
+
+    const { downtime } = await world.finish(client.dryRun('shop', '2'));
+
+    expect(downtime !== undefined).toBe(isAnnounced);
+    expect((await deploy('2')).downtime).toBe(downtime);
+  },
+);
