@@ -23,6 +23,9 @@ const fillLimitMs = 5_000;
 /** Short enough that a Caddy which has just been installed gets its sites soon. */
 const retryMs = 9_000;
 
+/** Silence is reported once it has lasted this long, which a restart of Caddy doesn't. */
+const lastingMs = 5_000;
+
 /** The signal of the entry that last used each directory. */
 const claims = new Map<string, AbortSignal>();
 
@@ -87,6 +90,7 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
     sitesFor(context, pool).map((site) => ({ ...site, markers: pool.markers })),
   );
   const fillByMs = performance.now() + fillLimitMs;
+  let silentSinceMs: number | undefined;
 
   async function load(signal: AbortSignal): Promise<void> {
     await caddy.createDir(signal);
@@ -102,7 +106,10 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
 
   /** A silent Caddy may just be restarting, but a refusal lasts, and fails `tserf setup`. */
   function report({ silence, refusal }: { silence?: string; refusal?: string }): void {
-    context.problem(silence);
+    const nowMs = performance.now();
+    silentSinceMs = silence === undefined ? undefined : (silentSinceMs ?? nowMs);
+    const hasLasted = silentSinceMs !== undefined && nowMs - silentSinceMs >= lastingMs;
+    context.problem(hasLasted ? silence : undefined);
     context.services.warn('sites', refusal && `cannot configure Caddy: ${refusal}`);
   }
 
@@ -114,7 +121,8 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
       if (signal.aborted) return;
       const isSilent = error instanceof TserfError && error.code === 'UNREACHABLE';
       report(isSilent ? { silence: reasonOf(error) } : { refusal: reasonOf(error) });
-      await pause(retryMs, signal);
+      // Asking again takes no reload, and ends the problem as soon as Caddy is back.
+      if (!isSilent) await pause(retryMs, signal);
     }
   });
 }

@@ -27,11 +27,12 @@ async function listen(respond?: RequestListener): Promise<number> {
 }
 
 /** Starts the plugin with a stand-in for Caddy, which only says what it has loaded. */
-async function start({ importsSites = true } = {}) {
+async function start({ importsSites = true, isRunning = (): boolean => true } = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-caddy-'));
   const read = (name: string) =>
     existsSync(join(dir, name)) ? readFileSync(join(dir, name), 'utf8') : '';
   const http_port = await listen((_, response) => {
+    if (!isRunning()) return void response.destroy();
     const digest = /tserf-sites (\w+)/.exec(read('sites.caddy'))?.[1];
     response.writeHead(200, importsSites && digest ? { 'tserf-sites': digest } : {}).end();
   });
@@ -110,6 +111,19 @@ test('a reload that has no effect is not repeated', async () => {
   await expect(load()).rejects.toThrow('has not loaded');
 
   expect(read('reloads')).toBe('reload\n');
+});
+
+test('a silent Caddy is a problem only once that has lasted, and only until it answers', async () => {
+  let isRunning = false;
+  const startMs = performance.now();
+  const { handler } = await start({ isRunning: () => isRunning });
+  await handler.join(web('web-1', await listen()));
+
+  await eventually(() => expect(handler.problem).toContain('Caddy does not answer'));
+  expect(performance.now() - startMs).toBeGreaterThan(5_000);
+
+  isRunning = true;
+  await vi.waitFor(() => expect(handler.problem).toBeUndefined(), { timeout: 7_000 });
 });
 
 test('a second entry for the same Caddy is refused', async () => {
