@@ -270,7 +270,8 @@ export class Executors {
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
       service: resource.service,
-      port: this.#services.get(name)?.port,
+      // During a change, the port may already belong to the next version.
+      port: executor.condition.activity === 'idle' ? this.#services.get(name)?.port : undefined,
       settings: this.#services.get(name)?.settings,
     };
   }

@@ -20,7 +20,7 @@ const stateSchema = z.object({
   /** The node's installed version. */
   version: versionNameSchema.optional(),
   desired: versionNameSchema.optional(),
-  /** The port on which the resource's service takes requests. */
+  /** The port on which the resource's service takes requests. It is omitted during a change. */
   port: z.int().min(1).max(65_535).optional(),
   /** Whether the actual state matches the desired state. */
   isCurrent: z.boolean(),

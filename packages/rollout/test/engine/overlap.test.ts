@@ -270,6 +270,21 @@ describe('the last serving node', () => {
   );
 });
 
+test.for(['move', 'start', 'watch'] as const)(
+  'in the phase %s, the status does not pair the old version with the new port',
+  async (phase) => {
+    const { web, clock, begin, reach } = await overlapping(1);
+    const state = () => web[0].agent?.engines.get('deploy')?.parts.executors.stateOf('shop');
+
+    void begin('shop', '2');
+    await reach(phase);
+
+    expect(await state()).toMatchObject({ version: '1', port: undefined });
+    await clock.run(2 * minute);
+    expect(await state()).toMatchObject({ version: '2', port: expect.any(Number) });
+  },
+);
+
 describe('downtime', () => {
   test.for(['only', 'last'])('on the %s node is announced before the change', async (which) => {
     const { world, client, begin, latest, app } = await (which === 'only'
