@@ -129,7 +129,7 @@ test.each([
 
 test.each([
   ['migrating', 'Waiting for the migration on web-1, which is never interrupted.'],
-  ['undoing', 'Waiting for web-1 to roll back.'],
+  ['undoing', "Waiting for web-1 to roll back.\nA rollback's hooks are never interrupted.\n"],
 ] as const)('cancel says that it waits for a node that is %s', async (state, text) => {
   const answers = [progress([node('web-1', state)]), progress([], { end: canceled })];
   const agent = agentWith({ status: leasedTo(rollout), progress: answers });

@@ -156,7 +156,8 @@ export function cancelText({ nodes, end }: Progress): string | undefined {
   const changing = nodes.filter(({ state }) => state === 'applying' || state === 'undoing');
   if (changing.length === 0) return undefined;
   const names = showValue(sampleText(sampleOf(changing.map(({ name }) => name))));
-  return `Waiting for ${names} to roll back.\nA rollback's hooks are never interrupted, and the last serving node waits.`;
+  const lastNode = nodes.length > 1 ? ' The last serving node of several is not restarted.' : '';
+  return `Waiting for ${names} to roll back.\nA rollback's hooks are never interrupted.${lastNode}`;
 }
 
 /**
