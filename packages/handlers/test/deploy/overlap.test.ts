@@ -1,5 +1,5 @@
 import type { AcceptedSpec, StepContext } from '@tserf/rollout';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { App } from '../../src/deploy/app/life-cycle.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { ReleaseList } from '../../src/deploy/app/release-list.js';
@@ -94,6 +94,21 @@ test.each([
 
   expect(await app.overlap?.plan(specOf('2'))).toEqual({
     obstacle: expect.stringContaining(obstacle),
+  });
+});
+
+test("an app says when only its running release has 'overlap' turned off", async () => {
+  const app = await open();
+  await replace(app, '1');
+  const running = vi.spyOn(AppSettings.prototype, 'options', 'get').mockImplementation(function (
+    this: AppSettings,
+  ) {
+    return { ...this.optionsOf(this.active), overlap: false };
+  });
+  onTestFinished(() => running.mockRestore());
+
+  expect(await app.overlap?.plan(specOf('2'))).toEqual({
+    obstacle: "the running release still has 'overlap' turned off",
   });
 });
 

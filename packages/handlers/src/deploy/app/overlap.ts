@@ -43,7 +43,9 @@ export class AppOverlap implements Overlap {
     // Until a release is prepared, assume that it is defined like the running one.
     const { definition } = state.recorded(await state.releaseFor(spec)) ?? active;
     const next = settings.optionsOf({ definition });
-    if (!next.overlap || !settings.options.overlap) return { obstacle: "'overlap' is turned off" };
+    if (!next.overlap) return { obstacle: "'overlap' is turned off" };
+    if (!settings.options.overlap)
+      return { obstacle: "the running release still has 'overlap' turned off" };
     return sparePortOf(next, active);
   }
 
