@@ -334,7 +334,12 @@ export class Monitor {
     const changing = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
     const out = changing.filter(({ hasPassed }) => !hasPassed);
     if (out.length < changing.length) this.#world.count('started while another is watched');
-    if (out.length > batchSize(plan, new Set([...targets, ...leased]).size))
+    // Nodes that have failed by themselves go back in batches of their own.
+    const failed = out.filter(
+      (each) => this.#world.wiretap.lastOrder(each.service, plugin)?.step === 'revert',
+    );
+    const largest = Math.max(failed.length, out.length - failed.length);
+    if (largest > batchSize(plan, new Set([...targets, ...leased]).size))
       this.#world.violate(
         'more than a batch is out',
         out.map(({ service }) => `${service}`).join(),
