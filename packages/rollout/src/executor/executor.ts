@@ -1,10 +1,8 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
-import type { ManagedResource } from '../host/managed-resource.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import type { Impact } from '../protocol/impact.js';
-import { clipReason } from '../protocol/limits.js';
 import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
@@ -12,7 +10,6 @@ import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
 import { DeclinedError, HaltedError } from '../switching/change-errors.js';
 import { type Change, hasTraffic, type Mandate } from '../switching/change-machine.js';
-import { failingCompanion } from '../switching/companions.js';
 import { type Attempt, ChangeJournal } from '../switching/journal.js';
 import { foreseeImpact, type WaitingStep } from '../switching/overlap.js';
 import { ResourceChanger } from '../switching/resource-changer.js';
@@ -23,7 +20,8 @@ import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { hasEnded, mandateOf } from './mandate.js';
 import { migrate, recoveredOutcome } from './migrate.js';
-import { type Owner, performWithOwner, undoIfFailed } from './owner-restart.js';
+import { Owner, performWithOwner, undoIfFailed } from './owner-restart.js';
+import { lateFailure, throwIfRefused } from './step-errors.js';
 import { stepOf, type Task, TaskRunner } from './task-runner.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
@@ -404,50 +402,9 @@ export class Executor {
     };
   }
 
-  /** Lets a step of an auxiliary resource restart the installed version, if any. */
-  #asOwner(context: ChangeContext, failure: string | undefined): Owner {
-    const { enter, signal, mustOverlap, rollout } = context;
-    const attempt =
-      context.attempt?.step === 'apply'
-        ? { ...context.attempt, auxiliary: rollout?.resource }
-        : undefined;
-    const restart = async ({ isGoingBack }: { readonly isGoingBack: boolean }) => {
-      while (this.isRunning && !this.#host.signal.aborted) await this.#tasks.last;
-      if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
-      const { installed } = this;
-      if (installed === undefined) return;
-      const work = async (own: ChangeContext) => {
-        const change = {
-          ...own,
-          enter,
-          signal,
-          mustOverlap,
-          rollout,
-          attempt,
-          isReconciling: false,
-        };
-        if (isGoingBack && this.#journal.awaits(rollout))
-          return this.#changer.undo(installed, change);
-        if (await this.#needsNoRestart(change, isGoingBack)) return;
-        await throwIfRefused(change.resource, installed);
-        await this.#changer.apply(installed, change);
-      };
-      await this.#tasks.runOrThrow(work, { isGoingBack });
-    };
-    return {
-      restart: () => restart({ isGoingBack: false }),
-      restore: () => restart({ isGoingBack: true }),
-      failure: () => lateFailure(this.#host, this.name, failure),
-    };
-  }
-
-  /** Whether a step that is sent again after a crash has already restarted this resource. */
-  async #needsNoRestart({ resource, rollout }: ChangeContext, isGoingBack: boolean) {
-    const { installed } = this;
-    if (installed === undefined || !this.has(installed) || this.#changer.isUnhealthy) return false;
-    return isGoingBack
-      ? (await resource.isStale?.(installed)) === false
-      : this.#journal.awaits(rollout);
+  #asOwner(step: ChangeContext, failure: string | undefined): Owner {
+    const parts = { journal: this.#journal, changer: this.#changer, tasks: this.#tasks };
+    return new Owner({ ...parts, host: this.#host, executor: this }, step, failure);
   }
 
   async #perform(
@@ -596,17 +553,4 @@ export class Executor {
       this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
-}
-
-async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {
-  const refusal = await resource.refuses(spec);
-  if (refusal !== undefined) throw new StepError(refusal);
-}
-
-/** Adds the service's last output to a failure that the coordinator has observed. */
-async function lateFailure(host: RolloutHost, resource: string, failure = 'became unhealthy') {
-  const managed = host.resource(resource);
-  const companion = await failingCompanion(managed, host.signal);
-  const output = await (companion ?? managed)?.health?.output(host.signal).catch(reasonOf);
-  return new StepError(clipReason(failure), output);
 }

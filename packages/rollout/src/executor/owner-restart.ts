@@ -1,19 +1,96 @@
 // See docs/internals/protocol/rollouts.md, "Restarting the owner".
 
+import type { RolloutHost } from '../host/host.js';
 import type { StepName } from '../protocol/messages.js';
+import type { Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import type { ChangeContext } from '../switching/change-driver.js';
 import { DeclinedError, RestoredError } from '../switching/change-errors.js';
+import type { ChangeJournal } from '../switching/journal.js';
+import type { ResourceChanger } from '../switching/resource-changer.js';
+import { lateFailure, throwIfRefused } from './step-errors.js';
+import type { TaskRunner } from './task-runner.js';
 
-/** The resource that an auxiliary resource belongs to. */
-export interface Owner {
-  /** If the restart fails, the owner returns to its previous settings before this rejects. */
-  restart(): Promise<void>;
-  /** Returns to the settings from before the restart. */
-  restore(): Promise<void>;
-  /** Describes how the owner has failed after its restart. */
-  failure(): Promise<StepError>;
+interface OwnerParts {
+  readonly host: RolloutHost;
+  readonly journal: ChangeJournal;
+  readonly changer: ResourceChanger;
+  readonly tasks: TaskRunner;
+  readonly executor: {
+    readonly name: string;
+    readonly installed: Spec | undefined;
+    has(spec: Spec): boolean;
+  };
 }
+
+/** Lets one step of an auxiliary resource restart its owner's installed version, if there is one. */
+export class Owner {
+  readonly #parts: OwnerParts;
+  readonly #step: ChangeContext;
+  readonly #failure: string | undefined;
+
+  /** @param failure What the coordinator has observed, if the step is `revert`. */
+  constructor(parts: OwnerParts, step: ChangeContext, failure: string | undefined) {
+    this.#parts = parts;
+    this.#step = step;
+    this.#failure = failure;
+  }
+
+  /** If the restart fails, the owner returns to its previous settings before this rejects. */
+  restart(): Promise<void> {
+    return this.#run({ isGoingBack: false }, async (installed, change) => {
+      // A step that is sent again after a crash may have restarted it already.
+      if (this.#works(installed) && this.#parts.journal.awaits(change.rollout)) return;
+      await this.#apply(installed, change);
+    });
+  }
+
+  /** Returns to the settings from before the restart. */
+  restore(): Promise<void> {
+    const { journal, changer } = this.#parts;
+    return this.#run({ isGoingBack: true }, async (installed, change) => {
+      if (journal.awaits(change.rollout)) return changer.undo(installed, change);
+      if (this.#works(installed) && (await change.resource.isStale?.(installed)) === false) return;
+      await this.#apply(installed, change);
+    });
+  }
+
+  /** Describes how the owner has failed after its restart. */
+  failure(): Promise<StepError> {
+    return lateFailure(this.#parts.host, this.#parts.executor.name, this.#failure);
+  }
+
+  /** Runs a task of the owner on behalf of the step. */
+  async #run(
+    options: { readonly isGoingBack: boolean },
+    work: (installed: Spec, change: ChangeContext) => Promise<void>,
+  ): Promise<void> {
+    const { host, journal, tasks, executor } = this.#parts;
+    while (tasks.current !== undefined && !host.signal.aborted) await tasks.last;
+    if (journal.problem !== undefined) throw new StepError(journal.problem);
+    const { installed } = executor;
+    if (installed === undefined) return;
+    const { enter, signal, mustOverlap, rollout } = this.#step;
+    const attempt =
+      this.#step.attempt?.step === 'apply'
+        ? { ...this.#step.attempt, auxiliary: rollout?.resource }
+        : undefined;
+    const inherited = { enter, signal, mustOverlap, rollout, attempt, isReconciling: false };
+    await tasks.runOrThrow((own) => work(installed, { ...own, ...inherited }), options);
+  }
+
+  #works(installed: Spec): boolean {
+    return this.#parts.executor.has(installed) && !this.#parts.changer.isUnhealthy;
+  }
+
+  async #apply(installed: Spec, change: ChangeContext): Promise<void> {
+    await throwIfRefused(change.resource, installed);
+    await this.#parts.changer.apply(installed, change);
+  }
+}
+
+type OwnerSteps = Pick<Owner, 'restart' | 'restore' | 'failure'>;
 
 /**
  * Performs a step of a spec with `restartsOwner`, so that the auxiliary resource and its owner
@@ -25,7 +102,7 @@ export interface Owner {
 export async function performWithOwner(
   step: StepName,
   perform: (step: StepName) => Promise<void>,
-  owner: Owner,
+  owner: OwnerSteps,
   signal: AbortSignal,
 ): Promise<void> {
   if (step === 'revert') {
@@ -57,7 +134,7 @@ export async function undoIfFailed(
 /** An owner that no longer works without the change, as with a revoked password, gets it again. */
 async function restoreOrRedo(
   perform: (step: StepName) => Promise<void>,
-  owner: Owner,
+  owner: OwnerSteps,
   signal: AbortSignal,
 ): Promise<void> {
   try {
@@ -73,7 +150,7 @@ async function restoreOrRedo(
 }
 
 /** Restarts an owner that has become unhealthy, and returns the error to report. */
-async function restartAfter({ message, output }: StepError, owner: Owner): Promise<StepError> {
+async function restartAfter({ message, output }: StepError, owner: OwnerSteps): Promise<StepError> {
   try {
     await owner.restore();
     return new RestoredError(`${message} (restarted without the change)`, output);
