@@ -1,13 +1,11 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { buildRelease, install } from '../../test/harness/debian-servers.ts';
 import { type Machine, Site } from '../../test/harness/debian-site.ts';
 import { buildGuideImage } from '../../test/harness/docker-images.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { Running } from '../../test/harness/processes.ts';
 import type { Benchmark, Figure } from './figures.ts';
+import { timeline } from './timeline.ts';
 
 const runs = 3;
-const visitEveryMs = 50;
 const soon = { withinMs: 180_000, everyMs: 1_000 };
 
 const socket = '/run/haproxy/admin.sock';
@@ -115,33 +113,4 @@ async function writeApp(site: Site, page: string, options: object): Promise<void
     `mkdir -p app; echo '${JSON.stringify(definition)}' > app/tserf.yaml
     echo 'require("http").createServer((_, out) => out.end("${page}")).listen(process.env.PORT)' > app/server.js`,
   );
-}
-
-/** Runs `tserf deploy` while a visitor waits for `page`. The times are seconds since its start. */
-async function timeline(site: Site, args: readonly string[], page: string) {
-  const beganMs = performance.now();
-  const elapsed = () => (performance.now() - beganMs) / 1_000;
-  const command = new Running('docker', [
-    'exec',
-    site.container('web-1'),
-    'tserf',
-    'deploy',
-    ...args,
-  ]);
-  const visit = async () => (await fetch(`http://${site.address('web-1')}/`)).text();
-  async function when(hasHappened: () => boolean | Promise<boolean>): Promise<number> {
-    while (command.alive && !(await hasHappened())) await sleep(visitEveryMs);
-    return elapsed();
-  }
-  const [started, seen, firstDone, code] = await Promise.all([
-    when(() => command.stdout !== ''),
-    // Without an overlap, some requests fail.
-    when(async () => (await visit().catch(String)) === page),
-    when(() => command.stdout.includes(': done')),
-    command.exited,
-  ]);
-  if (code !== 0) throw new Error(`${command.command} failed: ${command.stdout}${command.stderr}`);
-  const ended = elapsed();
-  if ((await visit()) !== page) throw new Error(`visitors do not get ${page}: ${command.stdout}`);
-  return { started, seen, firstDone, ended };
 }

@@ -20,6 +20,7 @@ export interface Figure {
 interface Sizes {
   readonly members: number;
   readonly deploys: number;
+  readonly apps: number;
 }
 
 export type Benchmark = (

@@ -2,13 +2,14 @@
  * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
  * (tserf / Serf). Requires a build.
  *
- * `npm run bench` runs all benchmarks, which takes about 80 minutes. `npm run bench -- start
+ * `npm run bench` runs all benchmarks, which takes about 95 minutes. `npm run bench -- start
  * propagation` runs the named ones.
  *
  * - `--json` prints JSON.
  * - `--picture` writes `docs/images/performance.svg`.
  * - `--members` sets the cluster size for `rollout`.
  * - `--deploys` sets the number of deploys for `memory`.
+ * - `--apps` sets the number of apps for `idle`.
  * - `SERF_NEWEST` selects the Serf binary to compare against.
  */
 import { writeFileSync } from 'node:fs';
@@ -20,9 +21,11 @@ import { killAll } from '../../test/harness/processes.ts';
 import { root } from '../build/setup.mjs';
 import { serfBinaries } from '../test/components.mjs';
 import { needs, programs } from '../test/needs.mjs';
+import { growth, idle } from './apps.ts';
 import { archive } from './archive.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
+import { dependencies } from './dependencies.ts';
 import { deploy } from './deploy.ts';
 import { everyday } from './everyday.ts';
 import { exchange } from './exchange.ts';
@@ -46,6 +49,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   deploy,
   archive,
   everyday,
+  dependencies,
+  idle,
+  growth,
   run,
   rollout,
   memory,
@@ -56,6 +62,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
 const prerequisites: Readonly<Record<string, () => string | undefined>> = {
   deploy: () => programs({ rsync: 'rsync' }) ?? needs.sshd(),
   everyday: needs['debian-servers'],
+  dependencies: needs['debian-servers'],
+  idle: needs['debian-servers'],
+  growth: needs['debian-servers'],
   run: needs['debian-servers'],
 };
 
@@ -66,6 +75,7 @@ const { values, positionals: wanted } = parseArgs({
     picture: { type: 'boolean', default: false },
     members: { type: 'string', default: '2000' },
     deploys: { type: 'string', default: '500' },
+    apps: { type: 'string', default: '10' },
   },
 });
 const newest = serfBinaries.findLast(({ path }) => path !== undefined);
@@ -94,7 +104,11 @@ if (unmet.length > 0) {
 
 const [serfVersion] = (await call(serf, 'version')).stdout.split('\n');
 const conditions = `tserf on Node ${process.version}, Serf ${serfVersion}, ${availableParallelism()} cores`;
-const sizes = { members: Number(values.members), deploys: Number(values.deploys) };
+const sizes = {
+  members: Number(values.members),
+  deploys: Number(values.deploys),
+  apps: Number(values.apps),
+};
 const figures: Figure[] = [];
 if (!values.json) console.log(`${conditions}; ratio is tserf / Serf\n`);
 try {
