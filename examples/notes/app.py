@@ -1,5 +1,6 @@
 """Stores notes in PostgreSQL and uploaded files on each server's disk."""
 
+import logging
 import os
 import socket
 from pathlib import Path
@@ -11,6 +12,9 @@ from werkzeug.utils import secure_filename
 app = Flask(__name__)
 app.config["MAX_CONTENT_LENGTH"] = 10 * 1024 * 1024
 uploads = Path(app.root_path, "uploads")
+
+# The health checks would drown out the visitors in the access log.
+logging.getLogger("gunicorn.access").addFilter(lambda line: "GET /health " not in line.getMessage())
 
 # pool_pre_ping replaces connections that were closed by a database restart.
 database = create_engine(

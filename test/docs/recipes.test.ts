@@ -33,7 +33,8 @@ describe('Django', () => {
   const sql = (query: string) =>
     server.run(`echo "${query}" | runuser -l postgres -c 'psql -At shop'`);
 
-  testReleases('Django', 'shop', ['assets', 'uploads', 'worker']);
+  testReleases('Django', 'shop', ['install', 'assets', 'uploads', 'worker']);
+  testAccessLog('shop', '/admin/login/');
 
   test('has the superuser that was entered in the terminal', async () => {
     expect(await sql('SELECT username FROM auth_user WHERE is_superuser')).toBe('ada');
@@ -57,7 +58,8 @@ describe('Django', () => {
 });
 
 describe('Rails', () => {
-  testReleases('Rails', 'forum', ['assets', 'uploads']);
+  testReleases('Rails', 'forum', ['install', 'assets', 'uploads']);
+  testAccessLog('forum', '/up');
 
   test('has a console', async () => {
     const output = await server.run(
@@ -71,7 +73,8 @@ describe('Rails', () => {
 });
 
 describe('Laravel', () => {
-  testReleases('Laravel', 'crm', ['assets', 'uploads', 'worker']);
+  testReleases('Laravel', 'crm', ['install', 'assets', 'uploads', 'worker']);
+  testAccessLog('crm', '/up');
 
   test('gives each release its own bootstrap/cache', async () => {
     for (const version of [1, 2, 3]) {
@@ -113,6 +116,7 @@ describe('Laravel', () => {
 
 describe('PHP-FPM', () => {
   testReleases('PHP-FPM', 'blog', []);
+  testAccessLog('blog', '/?health', 'cat /var/log/nginx/blog.log');
   testBrokenRelease(
     'blog',
     `echo '<?php missing();' > public/index.php`,
@@ -154,12 +158,12 @@ describe('Next.js', () => {
 });
 
 describe('Node.js', () => {
-  testReleases('Node.js', 'api', []);
+  testReleases('Node.js', 'api', ['install']);
   testGracefulStop('api');
   testBrokenRelease('api', `echo ')' >> server.js`, /SyntaxError/);
 });
 
-type Feature = 'assets' | 'uploads' | 'worker';
+type Feature = 'install' | 'assets' | 'uploads' | 'worker';
 
 /** Deploys three releases, and rolls back to the second. */
 function testReleases(heading: string, app: string, features: readonly Feature[]): void {
@@ -177,8 +181,8 @@ function testReleases(heading: string, app: string, features: readonly Feature[]
     return server.request(app, new URL(link, 'http://localhost').pathname);
   }
 
-  async function deploy(version: number): Promise<void> {
-    await server.run(`cd ${app}
+  function deploy(version: number): Promise<string> {
+    return server.run(`cd ${app}
       grep -rlIE '\\b(code|setting)-[0-9]\\b' . | xargs sed -i -E 's/\\b(code|setting)-[0-9]\\b/\\1-${version}/'
       tserf deploy ${app} ${version} ./`);
   }
@@ -192,7 +196,8 @@ function testReleases(heading: string, app: string, features: readonly Feature[]
 
   test('serves the code and settings of each new release', async () => {
     for (const version of [2, 3]) {
-      await deploy(version);
+      const output = await deploy(version);
+      if (features.includes('install')) expect(output).toContain('because env.SETTING changed');
       await expectRelease(version);
     }
   });
@@ -224,6 +229,24 @@ function testReleases(heading: string, app: string, features: readonly Feature[]
   test('writes only where it may, and leaves its release intact', async () => {
     await expectNoWriteError(app);
     expect(await server.run(`tserf deploy status ${app} -verify`)).toContain('in sync');
+  });
+
+  if (features.includes('install'))
+    test('reuses its dependencies for a release with the same settings', async () => {
+      expect(await server.run(`tserf deploy ${app} 3.1 ./${app}`)).toContain("skipped 'install'");
+
+      await expectRelease(3);
+      await server.run(`tserf deploy rollback ${app} 2`);
+    });
+}
+
+function testAccessLog(app: string, healthPath: string, readLog = `tserf logs ${app}`): void {
+  test('logs visits, but no health checks', async () => {
+    await server.request(app, healthPath);
+    await server.request(app, '/?visit');
+
+    await soon(async () => expect(await server.run(readLog)).toContain('/?visit'));
+    expect((await server.run(readLog)).split(/[\s"]/)).not.toContain(healthPath);
   });
 }
 

@@ -8,6 +8,7 @@
 #   writable PATH...             moves directories to WRITABLE_DIR, and prints a line for each new link
 #   seal                         syncs the release to disk, and prints its inventory
 #   verify INVENTORY PATH...     prints the number of damaged files, and describes the first three; PATH is a writable one
+#   recheck INVENTORY            like verify, if any inode has changed since the inventory was taken
 #   empty
 set -eu
 export LC_ALL=C
@@ -114,6 +115,9 @@ case $action in
     list_files
     ;;
   verify) verify "$@" ;;
+  recheck)
+    if touched=$(find . -cnewer "$1" -print -quit 2>/dev/null) && [ -z "$touched" ]; then echo 0; else verify "$1"; fi
+    ;;
   empty) empty ;;
   *) fail "unknown action: $action" ;;
 esac

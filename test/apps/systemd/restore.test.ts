@@ -11,7 +11,8 @@ const { sh, deploy, container } = useAppServer();
 const patiently = { withinMs: 240_000, everyMs: 1_000 };
 
 const definition = {
-  run: 'echo "$DEPLOY_VERSION $TOKEN" > data/started; exec python3 -m http.server $PORT',
+  install: { run: 'mkdir deps; touch deps/lib', inputs: [] },
+  run: 'cat deps/lib; echo "$DEPLOY_VERSION $TOKEN" > data/started; exec python3 -m http.server $PORT',
   health: '/',
   shared: ['data'],
   writable: ['tmp'],

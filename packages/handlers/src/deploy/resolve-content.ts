@@ -6,11 +6,15 @@ import { inspectionProtocol } from './app/inspection.js';
 import { nodesWithApp } from './app/processes.js';
 import { lookUpTag } from './container/tag-lookups.js';
 
-/**
- * `to` selects the deploy's targets. Only they are asked to resolve a tag, because other nodes may
- * use a different registry.
- */
-const paramsSchema = z.object({ to: z.record(z.string(), z.string()).default({}) });
+const paramsSchema = z.object({
+  /**
+   * Selects the deploy's targets. Only they are asked to resolve a tag, because other nodes may use
+   * a different registry.
+   */
+  to: z.record(z.string(), z.string()).default({}),
+  /** Set by `-reinstall`, which would do nothing to a release that is already installed. */
+  mustBeNew: z.boolean().default(false),
+});
 
 /**
  * Resolves a release's content to the uploaded files, a version that some node has kept, or the
@@ -21,6 +25,12 @@ export async function resolveContent(
   context: HandlerContext,
   rollouts: Rollouts,
 ): Promise<Content> {
+  const { to, mustBeNew } = paramsSchema.parse(params);
+  if (mustBeNew && (await rollouts.find(app, version)).content !== undefined)
+    throw new TserfError(
+      'INVALID',
+      `-reinstall needs a new version, because ${app} ${version} keeps its dependencies for a rollback (tserf deploy ${app} VERSION SOURCE -reinstall)`,
+    );
   if (Object.keys(content).length > 0) return content;
   const kept = await rollouts.find(app, version);
   if (kept.content !== undefined) return kept.content;
@@ -36,7 +46,6 @@ export async function resolveContent(
   };
   requireReplies(kept.silent);
 
-  const { to } = paramsSchema.parse(params);
   const selected = context.members().filter(await memberSelector(to));
   const { nodes, unknown } = await nodesWith(context, app, selected);
   if (nodes.length === 0) requireReplies(unknown);

@@ -108,6 +108,27 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     );
   });
 
+  test("refuses an input of 'install' that is not in the release", async () => {
+    const files = {
+      'tserf.yaml': 'run: ./shop\ninstall: { run: make, inputs: [patches/, Gemfile] }',
+      'patches/one': '',
+      Gemfile: '',
+    };
+
+    expect((await deployTree(files)).staged).toBeDefined();
+    expect(await deployTree({ ...files, '.tserfignore': 'Gemfile' })).toEqual(
+      refusal("'install' has the input Gemfile, which is not in the release"),
+    );
+  });
+
+  test.each([
+    ['npm ci', "must have 'run' and 'inputs'"],
+    ['{ run: make }', 'inputs'],
+    ['{ run: make, inputs: [../x] }', 'must be a path in the release'],
+  ])('refuses "install: %s"', async (install, problem) => {
+    expect(await deployTree({ 'tserf.yaml': `run: x\ninstall: ${install}` })).toEqual(refusal(problem));
+  });
+
   test('accepts what only resembles a secret', async () => {
     const { code, output } = await deployTree({
       '.env': '# Nothing yet\nTOKEN=\nKEY=""\n',

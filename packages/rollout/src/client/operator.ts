@@ -295,7 +295,7 @@ export class Operator {
 function subjectOf(change: Change, draft: Draft) {
   switch (change.type) {
     case 'update': {
-      const { version, content, to, isKept, restartsOwner, migrateOn } = change;
+      const { version, content, to, isKept, restartsOwner, migrateOn, ignoresCache } = change;
       const { before, migrated } = draft;
       return {
         version,
@@ -304,6 +304,7 @@ function subjectOf(change: Change, draft: Draft) {
         before,
         migrated,
         migrateOn,
+        ignoresCache,
         restartsOwner,
         isKept: isKept || undefined,
       };

@@ -22,6 +22,8 @@ export interface Update<C extends Content = Content> {
    * `content.manifest` is set to identify them. The plugin must declare `files`.
    */
   readonly files?: FileSet | undefined;
+  /** Sets the spec's field of this name, which asks `prepare` to reuse no earlier work. */
+  readonly ignoresCache?: boolean;
   /**
    * Parameters for the plugin's `admit` and `resolveContent` hooks. The parameters are neither
    * signed nor stored.

@@ -21,11 +21,12 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
     result: progress.end?.result ?? null,
     code: progress.end?.code?.replaceAll('-', '_') ?? null,
     reason: progress.end?.reason ?? null,
-    nodes: progress.nodes.map(({ name, state, reason, output }) => ({
+    nodes: progress.nodes.map(({ name, state, reason, output, remark }) => ({
       name,
       state: state.replace('-', '_'),
       reason: reason ?? null,
       output: output || null,
+      remark: remark ?? null,
     })),
     migration: progress.migration ? { node: null, ...progress.migration } : null,
     unknown: { count: progress.unknown.count, names: progress.unknown.names },

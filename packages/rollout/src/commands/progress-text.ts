@@ -55,6 +55,9 @@ const activeStates: ReadonlySet<NodeState> = new Set([
 /** Maximum number of problem nodes in the text result. `-format=json` lists all of them. */
 const problemsLimit = 20;
 
+/** Maximum number of different remarks on a terminal. */
+const remarksLimit = 5;
+
 /**
  * When the output is not a terminal, a progress line in which only a number has changed is
  * reprinted at most this often.
@@ -110,6 +113,8 @@ export function openRolloutView({
       migration?.state === 'succeeded' ? [showValue(`Migrated on ${migration.node}`)] : [];
     if (stdout.isTTY !== true) {
       printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
+      for (const { name, remark } of nodes)
+        if (remark !== undefined) printChange(`remark ${name}`, showValue(`  ${name}: ${remark}`));
       for (const line of migrated) printChange('migration', line);
       for (const node of nodes) {
         const text = isActive(node) ? node.phase : labelOf(node.state, progress);
@@ -119,7 +124,7 @@ export function openRolloutView({
       if (footer !== undefined) printChange('footer', footer);
       return;
     }
-    const footerLines = [...migrated, ...(footer?.split('\n') ?? [])];
+    const footerLines = [...remarkLines(nodes), ...migrated, ...(footer?.split('\n') ?? [])];
     const room = (stdout.rows || 24) - 3 - footerLines.length;
     const changing = nodes.filter(
       (node) => isActive(node) && stateLabels[node.state] !== 'waiting',
@@ -339,6 +344,15 @@ function migrationNoteOf({ migration, end, version, spec }: Progress): readonly 
     unknown,
   };
   return [showValue(notes[state])];
+}
+
+/** Nodes with the same remark share a line. */
+function remarkLines(nodes: readonly NodeProgress[]): string[] {
+  const remarks = new Set(nodes.flatMap(({ remark }) => remark ?? []));
+  return [...remarks].slice(0, remarksLimit).map((remark) => {
+    const names = nodes.filter((node) => node.remark === remark).map(({ name }) => name);
+    return showValue(`${names.length === 1 ? names[0] : countNodes(names.length)}: ${remark}`);
+  });
 }
 
 function isActive({ state }: NodeProgress): boolean {

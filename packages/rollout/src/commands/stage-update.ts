@@ -9,6 +9,7 @@ const updateKeys: readonly string[] = [
   'version',
   'content',
   'files',
+  'ignoresCache',
   'params',
   'signedContent',
 ] satisfies (keyof Update)[];

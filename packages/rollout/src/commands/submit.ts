@@ -120,7 +120,15 @@ export class Submitter {
     const known = signedContent === undefined ? content : signedContent(offered);
     const signed = this.signedAction === undefined ? offered : known;
     const isKept = signed === undefined;
-    return { type: 'update', resource, version, to, content: signed ?? offered, isKept };
+    return {
+      type: 'update',
+      resource,
+      version,
+      to,
+      content: signed ?? offered,
+      isKept,
+      ...(update.ignoresCache && { ignoresCache: true }),
+    };
   }
 
   /** Stops managing the resource. Rejects if it was never managed, unless `mayBeUnknown` is set. */

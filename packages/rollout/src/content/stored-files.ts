@@ -31,6 +31,10 @@ export class StoredFiles implements Files {
     return this.#jobs.run('readFile', { manifest: this.manifest, path, limitBytes });
   }
 
+  digestOf(path: string): ReturnType<Files['digestOf']> {
+    return this.#jobs.run('digestOf', { manifest: this.manifest, path });
+  }
+
   changesSince(since: string | undefined): ReturnType<Files['changesSince']> {
     return this.#jobs.run('listChanges', { manifest: this.manifest, since });
   }
@@ -54,11 +58,12 @@ export class StoredFiles implements Files {
     await withDiskFullContext(dir, write());
   }
 
-  async archive(pipe: Socket, { modifiedMs, signal, onProgress }: InstallOptions): Promise<void> {
+  async archive(pipe: Socket, options: Parameters<Files['archive']>[1]): Promise<void> {
+    const { modifiedMs, only, signal, onProgress } = options;
     const write = promisify<Uint8Array, void>(pipe.write.bind(pipe));
     let from: ArchivePosition | undefined = { entry: 0, chunk: 0 };
     while (from !== undefined) {
-      const input = { manifest: this.manifest, modifiedMs, from };
+      const input = { manifest: this.manifest, modifiedMs, only, from };
       const slice: ArchiveSlice = await this.#jobs.run('archiveSlice', input, signal);
       onProgress?.(slice.fraction);
       await write(slice.bytes);

@@ -27,6 +27,7 @@ export type Intent = Pick<
   | 'isRestart'
   | 'restartsOwner'
   | 'migrateOn'
+  | 'ignoresCache'
 >;
 
 /** A rollback's intent has no content, because that depends on the state when its turn comes. */
@@ -57,11 +58,12 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  const { resource, version, migrateOn } = intent;
+  const { resource, version, migrateOn, ignoresCache } = intent;
   // Only what the operator has asked for counts, not what the agent has filled in.
   const content = intent.isRollback ? undefined : intent.content;
   const to = intent.inheritsTargets ? {} : intent.to;
-  return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent), migrateOn]);
+  const manner = [actionOf(intent), migrateOn, ignoresCache];
+  return hashOfJson([kind.plugin, resource, version, content, to, ...manner]);
 }
 
 /** Returns an error if the rollout cannot proceed with the targets that admitted it. */

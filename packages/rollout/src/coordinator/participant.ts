@@ -123,6 +123,7 @@ export class Participant implements PlanNode {
   readonly #context: ParticipantContext;
   readonly #wakeup: Wakeup;
   #phase: string | undefined;
+  #remark: string | undefined;
   #reason: string | undefined;
   #output: string | undefined;
   /** What the operator should know if the node ends up with the version. */
@@ -189,7 +190,16 @@ export class Participant implements PlanNode {
   get progress(): NodeProgress | undefined {
     const { name, state } = this;
     const reason = this.#reason ?? this.leftover ?? (this.#isSettled ? this.#note : undefined);
-    return state && { name, state, phase: this.#phase, reason, output: this.#output };
+    return (
+      state && {
+        name,
+        state,
+        phase: this.#phase,
+        remark: this.#remark,
+        reason,
+        output: this.#output,
+      }
+    );
   }
 
   /** The step that the node is currently running. */
@@ -504,6 +514,7 @@ export class Participant implements PlanNode {
     this.#watch = unobserved;
     this.#phase = undefined;
     this.leftover = undefined;
+    if (outcome.remark !== undefined) this.#remark = clipReason(outcome.remark);
     if (outcome.status === 'done') {
       this.impact = outcome.impact;
       this.leftover = outcome.leftover && clipReason(outcome.leftover);

@@ -143,7 +143,7 @@ export class Admission {
 }
 
 /** What the coordinator needs to know about a node after a step. */
-export type Aftermath = Omit<Extract<StepOutcome, { status: 'done' }>, 'status'>;
+export type Aftermath = Omit<Extract<StepOutcome, { status: 'done' }>, 'status' | 'remark'>;
 
 /** Converts a step's error, if any, to the outcome reported to the coordinator. */
 export function outcomeOf(

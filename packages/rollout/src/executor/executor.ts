@@ -481,7 +481,8 @@ export class Executor {
     const waiting = error === undefined ? stepOf(task) : undefined;
     const outcome = outcomeOf(error, await this.#aftermath(admission.spec, step, waiting));
     // A later admission has taken over the file.
-    if (this.#admission === admission) await admission.record(step, outcome);
+    if (this.#admission === admission)
+      await admission.record(step, { ...outcome, remark: task.remark });
   }
 
   /** Never rejects, because the step must get its outcome. */

@@ -32,6 +32,7 @@ export interface Task extends TaskOptions {
   readonly awaitsRelease: boolean;
   readonly drain: Drain;
   phase: string | undefined;
+  remark?: string;
   readonly aborter: AbortController;
   /** Resolves to whether the task succeeded. */
   readonly finished: Promise<boolean>;
@@ -166,6 +167,9 @@ export class TaskRunner {
       mustOverlap: task.mustOverlap ?? false,
       drain: task.drain,
       ...stepOf(task),
+      remark(text) {
+        task.remark = clipReason(text);
+      },
       sources: task.sources ?? [],
       isReconciling: task.attempt?.step === undefined,
       setSwitching: async (isSwitching) => {

@@ -118,6 +118,7 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
     impact: impactSchema.optional(),
     /** Why visitors may still reach the instance that the step has replaced. */
     leftover: reasonSchema.optional(),
+    remark: reasonSchema.optional(),
   }),
   z.object({
     status: z.literal('failed'),
@@ -128,6 +129,7 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
     /** The step was stopped before it finished. */
     isInterrupted: z.boolean().optional(),
     halted: haltResultSchema.optional(),
+    remark: reasonSchema.optional(),
   }),
 ]);
 

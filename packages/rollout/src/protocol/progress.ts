@@ -70,6 +70,8 @@ const nodeProgressSchema = z.object({
   state: reportedStateSchema,
   /** What the node is doing, such as `fetching 40 %`. */
   phase: reasonSchema.optional(),
+  /** See `StepContext.remark`. */
+  remark: reasonSchema.optional(),
   reason: reasonSchema.optional(),
   output: outputSchema.optional(),
 });

@@ -54,6 +54,7 @@ const changeSchema = z.discriminatedUnion('type', [
      */
     isKept: z.boolean().optional(),
     restartsOwner: specSchema.shape.restartsOwner,
+    ignoresCache: specSchema.shape.ignoresCache,
     migrateOn: specSchema.shape.migrateOn,
   }),
   z.object({

@@ -113,6 +113,8 @@ export const specSchema = assignmentSchema.extend({
   migrated: migratedSchema.optional(),
   /** The target that runs the migration, even if the version is known to have migrated. */
   migrateOn: nameSchema.optional(),
+  /** Asks `prepare` to reuse nothing that it has made for earlier versions. */
+  ignoresCache: z.boolean().optional(),
   isRollback: z.boolean().optional(),
   /** Set if the signer of a rollback named no targets, and obtained `to` from the cluster. */
   inheritsTargets: z.boolean().optional(),

@@ -7,7 +7,7 @@ import type { Difference } from '../store/tree-reader.js';
 /**
  * The files of one manifest in this node's store. All work happens in job threads. Call `fetch`
  * first, because the other methods reject if the data they need is missing. `summary`,
- * `changesSince` and `verify` need only the file list.
+ * `digestOf`, `changesSince` and `verify` need only the file list.
  */
 export interface Files {
   /** The SHA-256 that identifies the manifest. */
@@ -32,6 +32,11 @@ export interface Files {
    */
   readFile(path: string, limitBytes: number): Promise<Uint8Array | undefined>;
   /**
+   * Hashes the names, modes and contents of a file, a link or a whole directory. Resolves to
+   * undefined if the manifest has nothing at this path.
+   */
+  digestOf(path: string): Promise<string | undefined>;
+  /**
    * Lists the changes since another manifest, or resolves to undefined if this node does not have
    * that manifest. If `manifest` is undefined, all files count as added.
    */
@@ -43,9 +48,12 @@ export interface Files {
   install(dir: string, options: InstallOptions): Promise<void>;
   /**
    * Writes the files to a pipe as a GNU tar archive, for a process that installs them as another
-   * user. Leaves the pipe open.
+   * user. Leaves the pipe open. `only` limits the archive to some files and directories.
    */
-  archive(pipe: Socket, options: Omit<InstallOptions, 'previous'>): Promise<void>;
+  archive(
+    pipe: Socket,
+    options: Omit<InstallOptions, 'previous'> & { readonly only?: readonly string[] | undefined },
+  ): Promise<void>;
   /** Compares a directory with the manifest. Extra files are ignored. */
   verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]>;
   /** Fixes the differences found by `verify`, and syncs the result to disk. */

@@ -230,6 +230,11 @@ export interface StepContext {
   /** Reports the current phase to the operator, such as `installing`. */
   enter(phase: string): void;
   /**
+   * Tells the operator something that stays on the screen, such as why work was skipped. A rollout
+   * shows the last remark of each node. It is absent where nobody would see it, as in `verify`.
+   */
+  remark?(text: string): void;
+  /**
    * Fetches and verifies the files of the spec's `content.manifest`, unless this node already has
    * them.
    *

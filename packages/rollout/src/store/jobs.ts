@@ -13,6 +13,7 @@ import {
   chunksOf,
   type Entry,
   type ManifestLimits,
+  sha256Of,
 } from '../manifest/manifest.js';
 import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
 import { ChunkStore } from './chunk-store.js';
@@ -139,6 +140,17 @@ export function readFile(
   return bytesOf(store, entry);
 }
 
+export function digestOf(input: JobInput & { readonly path: string }): string | undefined {
+  const entries = entriesAt(open(input).manifest, [input.path]);
+  return entries.length === 0 ? undefined : sha256Of(JSON.stringify(entries));
+}
+
+/** Returns the entries at these paths, and inside them. */
+function entriesAt({ entries }: ValidManifest, paths: readonly string[]): readonly Entry[] {
+  const prefixes = paths.map((path) => `${path}/`);
+  return entries.filter(({ path }) => prefixes.some((prefix) => `${path}/`.startsWith(prefix)));
+}
+
 function bytesOf(store: ChunkStore, entry: Entry): Uint8Array {
   const chunks = entry.type === 'file' ? chunksOf(entry) : [];
   return Buffer.concat(chunks.map((chunk) => Buffer.from(store.readSized(chunk))));
@@ -181,10 +193,14 @@ export interface ArchiveSlice {
 }
 
 export function archiveSlice(
-  input: JobInput & { readonly from: ArchivePosition; readonly modifiedMs: number },
+  input: JobInput & {
+    readonly from: ArchivePosition;
+    readonly modifiedMs: number;
+    readonly only?: readonly string[] | undefined;
+  },
 ): ArchiveSlice {
   const { store, manifest } = open(input);
-  const { entries } = manifest;
+  const entries = input.only === undefined ? manifest.entries : entriesAt(manifest, input.only);
   // This leaves room for the last chunk and its header.
   const bytes = Buffer.allocUnsafe(archiveSliceBytes + 1.5 * chunkBytes);
   let sizeBytes = 0;

@@ -36,3 +36,18 @@ test('without a terminal, prints one line per phase, and its percentage every te
   web-1: done
 `);
 });
+
+test.each([
+  [false, '  web-1: reused\n  web-2: reused\n  web-3: built\n'],
+  [true, '2 nodes: reused\nweb-3: built\n'],
+])('shows the remarks of the nodes once (terminal: %s)', (isTTY, lines) => {
+  const { io, stdout } = recordIo();
+  const show = openRolloutView({ ...io, stdout: { ...io.stdout, isTTY } });
+  const nodes = ['reused', 'reused', 'built'].map((remark, index) => ({ name: `web-${index + 1}`, state: 'waiting', remark }));
+  const progress = { resource: 'shop', version: '1.2', action: 'update', nodes } as Progress;
+
+  show(progress, undefined);
+  show(progress, undefined);
+
+  expect(stdout().split(lines)).toHaveLength(2);
+});

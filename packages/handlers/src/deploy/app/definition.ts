@@ -24,6 +24,7 @@ export const definitionLimitBytes = 16 * 1_024;
  * options whose effect stays within the app's sandbox and its own rollouts belong here.
  */
 export const definableOptions: readonly string[] = [
+  'install',
   'build',
   'migrate',
   'run',
@@ -137,6 +138,14 @@ export function combinationProblem(
   );
 }
 
+/** Describes an input of `install` that a release lacks. */
+export function missingInputText(path: string): string {
+  const hint = /[*?]/.test(path)
+    ? 'patterns are not supported: list the files or their directory'
+    : 'check its name, and .tserfignore';
+  return `'install' has the input ${path}, which is not in the release (${hint})`;
+}
+
 /** Returns why a name is not that of a job or a process, including those of other nodes. */
 export function processProblem(
   name: string,
@@ -146,7 +155,7 @@ export function processProblem(
   if (kindOf(entry) !== 'run') return 'only apps that tserf runs have processes';
   const all = [undefined, ...definitions].map((definition) => merged(entry, definition));
   const names = new Set(all.flatMap(({ run, jobs }) => Object.keys({ ...run, ...jobs })));
-  for (const step of ['build', 'migrate'] as const)
+  for (const step of ['install', 'build', 'migrate'] as const)
     if (all.some((options) => options[step] !== undefined)) names.add(step);
   if (names.has(name)) return undefined;
   return `the app has no process or job '${name}' (it has ${[...names].join(', ') || 'none yet'})`;

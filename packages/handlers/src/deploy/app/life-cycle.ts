@@ -133,11 +133,12 @@ export class App implements Resource {
     // From here on, the app leaves traces that `lostSecrets` must not mistake for older ones.
     await this.#context.secrets.recordNone();
     await runtime.setUp?.(settings, step, known !== undefined);
+    const { install, build } = this.#settings.optionsOf(settings);
     const preparation = preparationFor(spec, {
       known,
       exists: await runtime.has(settings),
       isCurrent: await this.#state.isCurrent(settings),
-      hasBuild: this.#settings.optionsOf(settings).build !== undefined,
+      hasBuild: (install ?? build) !== undefined,
     });
     let damage: string | undefined;
     if (preparation === 'install') await this.#install(settings, step);
@@ -225,6 +226,7 @@ export class App implements Resource {
   async prune(specs: readonly Spec[]): Promise<void> {
     this.#settings.assertReadable();
     await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
+    await this.#state.runtime.prune?.();
   }
 
   /** A version that has been healthy on this node keeps its content, even if its tag has moved. */
@@ -443,6 +445,9 @@ export class App implements Resource {
   }
 
   async #install(settings: Settings, step: InstallStep): Promise<void> {
+    const { install } = this.#settings.optionsOf(settings);
+    if (step.spec.ignoresCache && !step.isReconciling && install === undefined)
+      throw new StepError("-reinstall has nothing to run, because the app has no 'install'");
     const failed = this.#list.all.filter(hasFailed);
     await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));
     await this.#list.put(settings, 'installing');

@@ -77,7 +77,24 @@ export type Job = Readonly<z.output<typeof jobSchema>>;
 
 const portSchema = z.int().min(1).max(65_535).optional();
 
-const dirsSchema = z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).max(100);
+const pathsSchema = z.array(z.string().transform((path) => path.replace(/(?<=.)\/$/, ''))).max(100);
+
+const installSchema = z.strictObject(
+  {
+    run: scriptSchema.describe('The command, such as `npm ci`.'),
+    inputs: pathsSchema.describe(
+      'The files and directories that the command reads, such as `[package.json, package-lock.json]`. It sees no others.',
+    ),
+  },
+  {
+    error: ({ code }) =>
+      code === 'invalid_type'
+        ? "must have 'run' and 'inputs', as in { run: npm ci, inputs: [package.json, package-lock.json] }"
+        : undefined,
+  },
+);
+
+export type Install = Readonly<z.output<typeof installSchema>>;
 
 const appFieldsSchema = z.strictObject({
   run: runSchema
@@ -137,6 +154,11 @@ const appFieldsSchema = z.strictObject({
     .describe(
       'The container image of the app, without a tag. The deployed version is used as the tag.',
     ),
+  install: installSchema
+    .optional()
+    .describe(
+      'Installs dependencies before `build`. Releases share the result, read-only, until the command, its inputs or `env` change. Only for apps that tserf runs.',
+    ),
   build: commandSchema.describe(
     'A command that runs once per release on each node, in the release directory, while the previous release is still serving. Not supported for apps with `image`.',
   ),
@@ -155,17 +177,17 @@ const appFieldsSchema = z.strictObject({
     .describe(
       'The variables of `env`, and the options, that are meant to differ between nodes, such as `[WORKERS, run]`. `tserf status` warns about other differences.',
     ),
-  shared: dirsSchema
+  shared: pathsSchema
     .default([])
     .describe(
       "Directories that persist across releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A new volume inherits the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
     ),
-  writable: dirsSchema
+  writable: pathsSchema
     .default([])
     .describe(
       'Directories that the running app may write to, but that belong to one release, such as `[tmp, bootstrap/cache]`. Only for apps that tserf runs.',
     ),
-  assets: dirsSchema
+  assets: pathsSchema
     .default([])
     .describe(
       "Directories of files with hashed names, such as `[public/assets]`. The previous release's files stay available in them, for pages that are still open. Only for apps that tserf runs.",
@@ -249,6 +271,7 @@ const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
   jobs: ['run'],
   writable: ['run'],
   assets: ['run'],
+  install: ['run'],
   build: ['run', 'dir'],
   before: ['dir', 'image'],
   after: ['dir', 'image'],
@@ -297,6 +320,12 @@ export function* layerProblems(app: Layer): Generator<OptionProblem> {
   for (const name of Object.keys(app.jobs ?? {}))
     if (Object.hasOwn(app.run ?? {}, name))
       yield { path: ['jobs', name], message: 'is also the name of a process' };
+  for (const [index, input] of app.install?.inputs.entries() ?? [])
+    if (!isPlainPath(input))
+      yield {
+        path: ['install', 'inputs', index],
+        message: 'must be a path in the release, such as requirements.txt',
+      };
   yield* dirProblems(app);
 }
 
@@ -322,11 +351,14 @@ function* dirProblems(app: Layer): Generator<OptionProblem> {
 }
 
 function pathProblem(path: string, isInContainer: boolean): string | undefined {
-  const names = (isInContainer ? path.slice(1) : path).split('/');
-  const isPlain = names.every((name) => /^(?!\.\.?$)[^\p{Cc}]+$/u.test(name));
+  const isPlain = isPlainPath(isInContainer ? path.slice(1) : path);
   if (isInContainer && !(isPlain && path.startsWith('/')))
     return 'must be the absolute path of a directory in the container, such as /data';
   return isPlain ? undefined : 'must be the path of a directory in the release, such as uploads';
+}
+
+function isPlainPath(path: string): boolean {
+  return path.split('/').every((name) => /^(?!\.\.?$)[^\p{Cc}]+$/u.test(name));
 }
 
 /** An agent with no apps can still coordinate deploys. */

@@ -98,6 +98,8 @@ export interface Runtime {
 
   /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */
   delete(release: Release, kept: readonly Release[]): Promise<void>;
+  /** Deletes what releases have shared, once none of them is left. */
+  prune?(): Promise<void>;
   /** Stops the app permanently, and deletes these releases. */
   remove(releases: readonly Release[], options: RemoveOptions): Promise<Removal>;
 }

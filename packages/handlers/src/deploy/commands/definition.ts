@@ -2,7 +2,12 @@ import { TserfError, z } from '@tserf/agent/plugin';
 import { CommandError, defineCommand, printLine } from '@tserf/command';
 import type { FileSet } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
-import { definableOptions, definitionLimitBytes, parseDefinition } from '../app/definition.js';
+import {
+  definableOptions,
+  definitionLimitBytes,
+  missingInputText,
+  parseDefinition,
+} from '../app/definition.js';
 import { definitionFile } from '../app/names.js';
 import { layerShape } from '../app/options.js';
 
@@ -41,12 +46,14 @@ export async function definitionContent(files: FileSet): Promise<Content> {
       `${definitionFile} must be a regular file of at most ${definitionLimitBytes / 1_024} KiB`,
     );
   const bytes = Buffer.concat(entry.sha256.map((hash) => files.read(hash)));
-  try {
-    return { defines: Object.keys(await parseDefinition(bytes)) };
-  } catch (error) {
+  const definition = await parseDefinition(bytes).catch((error) => {
     if (!(error instanceof TserfError)) throw error;
     throw refusal(`${error.message}\n(The file can have ${definableOptions.join(', ')}.)`);
-  }
+  });
+  const inputs = layerShape.install.safeParse(definition['install']).data?.inputs ?? [];
+  const missing = inputs.filter((input) => !entries.some(({ path }) => path === input));
+  if (missing.length > 0) throw refusal(missing.map(missingInputText).join('\n'));
+  return { defines: Object.keys(definition) };
 }
 
 function refusal(problems: string): CommandError {

@@ -24,6 +24,10 @@ export const command = defineRolloutCommand(kind, {
   flags: {
     checksum: text('sha256:HEX', 'The expected SHA-256 of the archive, or the image digest.'),
     'keep-top-dir': bool('Do not strip the single top-level directory of an archive.', false),
+    reinstall: bool(
+      "Run the app's 'install' even if its inputs are unchanged, as after an upgrade of its runtime. Needs a new version.",
+      false,
+    ),
   },
   examples: [
     ['tserf deploy shop 1.8 ./build -to role=web', 'Deploy a directory to the web servers.'],
@@ -41,6 +45,8 @@ export const command = defineRolloutCommand(kind, {
       return 'the version must come before the source';
     if (flags.checksum !== undefined && hashIn(flags.checksum) === undefined)
       return '-checksum must be sha256: followed by 64 hexadecimal digits';
+    if (flags.reinstall && source === undefined)
+      return '-reinstall needs a new version and its source';
     return flags['keep-top-dir'] && source === undefined
       ? '-keep-top-dir needs an archive'
       : undefined;
@@ -84,7 +90,12 @@ export const command = defineRolloutCommand(kind, {
       const { refusal, warnings } = reviewFiles(files);
       if (refusal !== undefined) throw new CommandError(refusal);
       for (const warning of warnings) printNote(`Warning: ${warning}`);
-      return { version: nameOf(files), files, content: await definitionContent(files) };
+      return {
+        version: nameOf(files),
+        files,
+        content: await definitionContent(files),
+        ...(flags.reinstall && { ignoresCache: true, params: { mustBeNew: true } }),
+      };
     } catch (error) {
       files.close();
       throw error;

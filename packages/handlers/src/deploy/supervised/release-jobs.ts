@@ -14,6 +14,7 @@ import { readProgram, withArguments } from '../app/shell-program.js';
 import { type AppUnits, buildSlot, type Slot } from './units.js';
 
 const jobProgram = readProgram('release-job.sh');
+const dependenciesProgram = readProgram('link-dependencies.sh');
 
 /** The root script connects this slot's standard input to `inputPipe`. */
 const unpackSlot: Slot = { kind: 'build', name: 'unpack' };
@@ -52,8 +53,14 @@ export class ReleaseJobs {
   /**
    * Writes the files to their final location, because a build may embed absolute paths. They are
    * piped to the app's user, so that they are written once, and root need not change their owner.
+   *
+   * @param only The paths to write. Default: all.
    */
-  async unpack(shared: readonly string[], step: InstallStep): Promise<void> {
+  async unpack(
+    shared: readonly string[],
+    step: InstallStep,
+    only?: readonly string[],
+  ): Promise<void> {
     const { enter, spec } = step;
     const files = await step.fetchFiles();
     enter('installing');
@@ -68,7 +75,9 @@ export class ReleaseJobs {
     const failed = new AbortController();
     const fail = (error: unknown) => failed.abort(error);
     pipe.on('error', fail);
-    files.archive(pipe, { modifiedMs: spec.atMs, signal: step.signal, onProgress }).catch(fail);
+    files
+      .archive(pipe, { modifiedMs: spec.atMs, only, signal: step.signal, onProgress })
+      .catch(fail);
     try {
       const signal = AbortSignal.any([step.signal, failed.signal]);
       await this.#run('installing the release', script, signal, unpackSlot);
@@ -77,6 +86,20 @@ export class ReleaseJobs {
     } finally {
       pipe.destroy();
     }
+  }
+
+  /** Makes what `install` has created in another directory appear in the release. */
+  async addDependencies(
+    from: string,
+    inputs: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const words = [join(this.#units.releasesDir, from), this.#dir, ...inputs];
+    await this.#run(
+      "linking the result of 'install'",
+      withArguments(dependenciesProgram, words),
+      signal,
+    );
   }
 
   /** Adds the assets of another release, except those that it has taken over itself. */
@@ -117,11 +140,13 @@ export class ReleaseJobs {
    * Describes how the release differs from its inventory, or returns undefined if it matches.
    * Additional files don't count as damage, and neither do changes in writable directories.
    */
-  async verify(writable: readonly string[], signal: AbortSignal): Promise<string | undefined> {
-    const script = this.#action('verify', this.#inventory, ...writable);
-    const output = await this.#run('verifying the release', script, signal);
-    const [count, ...findings] = output.trimEnd().split('\n');
-    return describeDamage(findings, Number(count));
+  verify(writable: readonly string[], signal: AbortSignal): Promise<string | undefined> {
+    return this.#findDamage(this.#action('verify', this.#inventory, ...writable), signal);
+  }
+
+  /** Like `verify`, but reads no file unless something has been touched since the inventory. */
+  recheck(signal: AbortSignal): Promise<string | undefined> {
+    return this.#findDamage(this.#action('recheck', this.#inventory), signal);
   }
 
   async touch(modifiedMs: number, signal: AbortSignal): Promise<void> {
@@ -149,6 +174,12 @@ export class ReleaseJobs {
     if (await this.#units.hasRelease(aside.#version)) await aside.#deleteDirs();
     await this.#deleteDirs();
     await rm(this.#inventory, { force: true });
+  }
+
+  async #findDamage(script: string, signal: AbortSignal): Promise<string | undefined> {
+    const output = await this.#run('verifying the release', script, signal);
+    const [count, ...findings] = output.trimEnd().split('\n');
+    return describeDamage(findings, Number(count));
   }
 
   async #deleteDirs(): Promise<void> {

@@ -23,6 +23,7 @@ import type {
 } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { runConsoleUnit } from './console.js';
+import { Dependencies } from './dependencies.js';
 import { foreignListener } from './foreign-listener.js';
 import { readJournal } from './journal.js';
 import { ProcessHealth, withListener } from './process-health.js';
@@ -42,12 +43,14 @@ export class SystemdRuntime implements Runtime {
   readonly #units: AppUnits;
   readonly #processes: AppProcesses;
   readonly #health: ProcessHealth;
+  readonly #dependencies: Dependencies;
 
   constructor(context: RuntimeContext) {
     this.#context = context;
     this.#units = new AppUnits(context.name);
     this.#processes = new AppProcesses(this.#units);
     this.#health = new ProcessHealth(context, this.#processes);
+    this.#dependencies = new Dependencies(context, this.#units);
   }
 
   async current(): Promise<Current | undefined> {
@@ -124,7 +127,10 @@ export class SystemdRuntime implements Runtime {
 
   async verify(release: Settings, { signal }: StepContext): Promise<string | undefined> {
     if (!(await this.has(release))) return this.#missing(release);
-    return this.#jobs(release).verify(release.writable, signal);
+    const own = await this.#jobs(release).verify(release.writable, signal);
+    // This runs in any case, or the repair might reuse damaged dependencies.
+    const ofDependencies = await this.#dependencies.verify(release.version, signal);
+    return own ?? ofDependencies;
   }
 
   /**
@@ -262,6 +268,11 @@ export class SystemdRuntime implements Runtime {
       throw new StepError(`${who} is still running in the release ${release.version}`);
     }
     await this.#jobs(release).delete();
+    await this.#dependencies.detach(release.version);
+  }
+
+  prune(): Promise<void> {
+    return this.#dependencies.prune();
   }
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
@@ -276,6 +287,7 @@ export class SystemdRuntime implements Runtime {
     for (const slot of [buildSlot, ...(await this.#units.slots(['job', 'task']))])
       await this.#units.cancel(slot);
     for (const release of releases) await this.delete(release);
+    await this.prune();
     return { keptData: this.#units.sharedDir };
   }
 
@@ -294,10 +306,14 @@ export class SystemdRuntime implements Runtime {
   }
 
   async #build(settings: Settings, step: InstallStep): Promise<void> {
-    const { build, assets } = this.#context.optionsOf(settings);
+    const { install, build, assets } = this.#context.optionsOf(settings);
     const { enter, signal } = step;
     const jobs = this.#jobs(settings);
+    const current = await this.#processes.current();
+    // This comes first, so that `install` finds none of the release's other files.
+    const result = install && (await this.#dependencies.provide(install, settings, step, current));
     await jobs.unpack(settings.shared, step);
+    if (install && result) await jobs.addDependencies(result, install.inputs, signal);
     if (build !== undefined) {
       enter("running 'build'");
       const env = { HOME: this.#units.cacheDir, ...settings.env };
@@ -308,11 +324,11 @@ export class SystemdRuntime implements Runtime {
       );
     }
     enter('syncing');
-    const current = await this.#processes.current();
     if (current !== undefined && current !== settings.version)
       await jobs.addAssets(current, assets, signal);
     if (settings.writable.length > 0) await jobs.link(settings, signal);
     await jobs.seal(signal);
+    await this.#dependencies.detach(settings.version, result);
   }
 
   /** The node's entry may have gained directories since the release was installed. */
@@ -336,7 +352,9 @@ export class SystemdRuntime implements Runtime {
 
   /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
   async #freeDisk(release: Release): Promise<void> {
-    if (await this.#units.isDiskNearlyFull()) await this.delete(release);
+    if (!(await this.#units.isDiskNearlyFull())) return;
+    await this.delete(release);
+    await this.prune();
   }
 
   async #run(

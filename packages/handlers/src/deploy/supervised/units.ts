@@ -236,9 +236,13 @@ export class AppUnits {
     return users;
   }
 
+  async controlFiles(): Promise<string[]> {
+    return (await unlessMissing(readdir(this.controlDir))) ?? [];
+  }
+
   /** Lists the names of the scripts `KIND.NAME`. */
   async scriptNames(kind: Slot['kind'] | 'run'): Promise<string[]> {
-    const files = (await unlessMissing(readdir(this.controlDir))) ?? [];
+    const files = await this.controlFiles();
     const pattern = new RegExp(`^${kind}\\.([\\w-]+)$`);
     return files.flatMap((file) => pattern.exec(file)?.[1] ?? []);
   }

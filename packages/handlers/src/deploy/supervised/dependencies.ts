@@ -1,0 +1,226 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readJson, reasonOf, syncDir } from '@tserf/agent/experimental';
+import { type Files, StepError } from '@tserf/rollout';
+import { unlessMissing } from '../../shared/unless-missing.js';
+import { missingInputText } from '../app/definition.js';
+import type { Install } from '../app/options.js';
+import type { InstallStep, RuntimeContext } from '../app/runtime.js';
+import type { Settings } from '../app/settings.js';
+import {
+  type Fingerprint,
+  fingerprintSchema,
+  type InstallPlan,
+  type InstallResult,
+  planInstall,
+  resultNameOf,
+  resultPrefix,
+} from './install-plan.js';
+import { ReleaseJobs } from './release-jobs.js';
+import { type AppUnits, buildSlot, commandScript } from './units.js';
+
+/** A release's use of a result. */
+interface Use {
+  readonly name: string;
+  readonly version: string;
+}
+
+/**
+ * The results of an app's `install`. To root, each is just another release, so only the run that
+ * creates it can write to it. Two kinds of files in `control` keep track of them:
+ *
+ * - `reusable.NAME` has the fingerprint. It is written last, so an unfinished run is never reused.
+ * - `uses.NAME.VERSION` is empty. It is written before a release links to the result, and keeps that
+ *   from being deleted.
+ */
+export class Dependencies {
+  readonly #context: RuntimeContext;
+  readonly #units: AppUnits;
+
+  constructor(context: RuntimeContext, units: AppUnits) {
+    this.#context = context;
+    this.#units = units;
+  }
+
+  /**
+   * Runs `install` for a release, unless an earlier result will do. Resolves to the result's name.
+   *
+   * @param current The version that the node runs.
+   */
+  async provide(
+    install: Install,
+    settings: Settings,
+    step: InstallStep,
+    current: string | undefined,
+  ): Promise<string> {
+    const fingerprint = await fingerprintOf(install, settings, await step.fetchFiles());
+    const plan = await this.#plan(fingerprint, step, current);
+    const remark =
+      plan.action === 'run'
+        ? `ran 'install', because ${plan.reason}`
+        : "skipped 'install', because it has run with the same inputs";
+    step.remark?.(remark);
+    const name =
+      plan.action === 'run' ? await this.#create(fingerprint, settings, step) : plan.name;
+    await this.#units.writeScript(useFileOf({ name, version: settings.version }), '');
+    this.#context.log.info(`${this.#context.name} ${settings.version}: ${remark}`);
+    return name;
+  }
+
+  /** Describes the damage to a release's dependencies, which no later release then gets. */
+  async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
+    for (const name of await this.#usedBy(version)) {
+      const damage = (await this.#units.hasRelease(name))
+        ? await this.#jobs(name).verify([], signal)
+        : `${join(this.#units.releasesDir, name)} is missing`;
+      if (damage === undefined) continue;
+      await this.#invalidate(name);
+      return damage;
+    }
+    return undefined;
+  }
+
+  /** Records that a release no longer links to any result, or only to the `kept` one. */
+  async detach(version: string, kept?: string): Promise<void> {
+    for (const name of await this.#usedBy(version))
+      if (name !== kept) await this.#units.deleteScript(useFileOf({ name, version }));
+  }
+
+  /** Deletes the results that no release uses. */
+  async prune(): Promise<void> {
+    const uses = await this.#uses();
+    for (const name of await this.#names()) {
+      if (uses.some((use) => use.name === name)) continue;
+      await this.#invalidate(name);
+      await this.#jobs(name).delete();
+    }
+  }
+
+  async #plan(
+    wanted: Fingerprint,
+    { spec, signal }: InstallStep,
+    current: string | undefined,
+  ): Promise<InstallPlan> {
+    if (spec.ignoresCache) {
+      // The results for other inputs are just as outdated.
+      for (const name of await this.#names()) await this.#invalidate(name);
+      return { action: 'run', reason: 'the deploy has -reinstall' };
+    }
+    const plan = planInstall(wanted, await this.#reusable(current));
+    if (plan.action === 'run') return plan;
+    if ((await this.#jobs(plan.name).recheck(signal)) === undefined) return plan;
+    await this.#invalidate(plan.name);
+    return { action: 'run', reason: 'its earlier result is damaged' };
+  }
+
+  async #create(fingerprint: Fingerprint, settings: Settings, step: InstallStep): Promise<string> {
+    await this.#pruneOrWarn();
+    const taken = [...(await this.#names()), ...(await this.#uses()).map(({ name }) => name)];
+    const name = resultNameOf(fingerprint, taken);
+    const jobs = this.#jobs(name, this.#context.optionsOf(settings));
+    // If someone has deleted a directory of this name, its fingerprint is still there.
+    await this.#invalidate(name);
+    try {
+      await jobs.unpack(
+        [],
+        step,
+        fingerprint.inputs.map(([path]) => path),
+      );
+      await this.#run(fingerprint.run, name, settings, step);
+      step.enter('syncing');
+      await jobs.seal(step.signal);
+    } catch (error) {
+      if (!step.signal.aborted) await this.#pruneOrWarn();
+      throw error;
+    }
+    await this.#units.writeScript(fingerprintFileOf(name), JSON.stringify(fingerprint));
+    return name;
+  }
+
+  async #run(command: string, name: string, settings: Settings, step: InstallStep): Promise<void> {
+    const { name: app, masking, optionsOf } = this.#context;
+    const { cacheDir, releasesDir } = this.#units;
+    // The version and the port differ between the releases that share the result.
+    const environment = { HOME: cacheDir, ...settings.env, ...settings.secrets, DEPLOY_APP: app };
+    step.enter("running 'install'");
+    await masking.masked(
+      this.#units.run(commandScript(command, join(releasesDir, name), environment), {
+        name: "'install', which sees only its 'inputs',",
+        label: 'install',
+        slot: buildSlot,
+        version: name,
+        timeoutMs: optionsOf(settings).command_timeout,
+        signal: step.signal,
+      }),
+    );
+  }
+
+  #pruneOrWarn(): Promise<void> {
+    const { name, log } = this.#context;
+    return this.prune().catch((error) =>
+      log.warn(`${name}: cannot delete unused dependencies: ${reasonOf(error)}`),
+    );
+  }
+
+  /** The result of the `current` version comes first. One with an unreadable fingerprint is left out. */
+  async #reusable(current: string | undefined): Promise<InstallResult[]> {
+    const inUse = await this.#usedBy(current);
+    const results: InstallResult[] = [];
+    for (const name of await this.#names()) {
+      const path = join(this.#units.controlDir, fingerprintFileOf(name));
+      const text = await unlessMissing(readFile(path, 'utf8'));
+      const fingerprint = text && readJson(fingerprintSchema, text);
+      if (!fingerprint) continue;
+      if (inUse.includes(name)) results.unshift({ name, fingerprint });
+      else results.push({ name, fingerprint });
+    }
+    return results;
+  }
+
+  /** Keeps a result from being reused, even after a power cut. */
+  async #invalidate(name: string): Promise<void> {
+    await this.#units.deleteScript(fingerprintFileOf(name));
+    await syncDir(this.#units.controlDir);
+  }
+
+  async #names(): Promise<string[]> {
+    return (await this.#units.releaseNames()).filter((name) => name.startsWith(resultPrefix));
+  }
+
+  async #uses(): Promise<Use[]> {
+    return (await this.#units.controlFiles()).flatMap((file) => {
+      const [, name, version] = /^uses\.([^.]+)\.(.+)$/.exec(file) ?? [];
+      return name && version ? { name, version } : [];
+    });
+  }
+
+  async #usedBy(version: string | undefined): Promise<string[]> {
+    return (await this.#uses()).flatMap((use) => (use.version === version ? use.name : []));
+  }
+
+  #jobs(name: string, options = this.#context.options): ReleaseJobs {
+    return new ReleaseJobs(this.#units, name, options.command_timeout);
+  }
+}
+
+async function fingerprintOf(
+  { run, inputs }: Install,
+  { env }: Settings,
+  files: Files,
+): Promise<Fingerprint> {
+  const digests: Fingerprint['inputs'] = [];
+  for (const path of inputs) {
+    const digest = await files.digestOf(path);
+    if (digest === undefined) throw new StepError(missingInputText(path));
+    digests.push([path, digest]);
+  }
+  return { run, inputs: digests, env: Object.entries(env) };
+}
+
+function fingerprintFileOf(name: string): string {
+  return `reusable.${name}`;
+}
+
+function useFileOf({ name, version }: Use): string {
+  return `uses.${name}.${version}`;
+}

@@ -1,0 +1,138 @@
+// @module-tag nightly
+// @module-tag needs/debian-servers
+// See docs/reference/app-runtime.md, "Dependencies". The tests build on each other.
+
+import { expect, test } from 'vitest';
+import { eventually } from '../../harness/eventually.ts';
+import { shop, soon, useAppServer } from './app-server.ts';
+
+const entry = { drain: '1ms', healthy_for: '1ms', keep: 2 };
+const { sh } = useAppServer([
+  { use: '@tserf/handlers/deploy', with: { apps: { shop: entry, blog: entry } } },
+]);
+
+const current = `${shop}/control/current`;
+const skipped = "web-1: skipped 'install'";
+
+/** Each run leaves a unique ID. Files in its HOME make it fail or wait. */
+const install = {
+  run: `echo sees $(find . ../next -type f 2>/dev/null | sort) "[$TOKEN] [$DEPLOY_VERSION$PORT]"
+    mkdir -p deps/lib
+    cat /proc/sys/kernel/random/uuid > deps/lib/id
+    test ! -e ~/fail
+    while [ -e ~/wait ]; do cp deps/lib/id ~/waiting; sleep 0.1; done`,
+  inputs: ['lock', 'patches'],
+};
+
+function deploy(args: string, options = {}): Promise<string> {
+  const definition = { install, run: 'cat deps/lib/id; exec sleep infinity', ...options };
+  return sh(`echo '${JSON.stringify(definition)}' > app/tserf.yaml
+    date +%N > app/code; tserf deploy ${args} ./app`);
+}
+
+const runningId = () => sh(`cat ${current}/deps/lib/id`);
+const results = async () => (await sh(`ls ${shop}/releases`)).match(/^__install-/gm) ?? [];
+
+test('it sees its inputs and the secrets, but no other file and no version', async () => {
+  await sh(`mkdir -p app/patches; touch app/lock app/locked app/patches/one
+    echo first-secret | tserf secret set shop TOKEN -new-recipients=accept`);
+
+  expect(await deploy('shop next')).toContain("ran 'install', because the node has no result");
+
+  expect(await sh('journalctl -o cat -t tserf-app-job-install@shop')).toBe(
+    'sees ./lock ./patches/one [first-secret] []',
+  );
+  expect(await sh('tserf logs shop -process=install')).toMatch(/sees(?!.*first-secret)/);
+});
+
+test('it is skipped for other code and other secrets, but not for another app', async () => {
+  const id = await runningId();
+  await sh('echo second-secret | tserf secret set shop TOKEN -no-restart');
+
+  expect(await deploy('shop 2')).toContain(skipped);
+
+  expect(await runningId()).toBe(id);
+  expect(await deploy('blog 1')).toContain("ran 'install'");
+});
+
+test('no later command can alter the result, though a build can add to its own release', async () => {
+  const id = await runningId();
+  const attack = `for id in ../__install-*/deps/lib/id; do
+      if echo x >> $id || rm $id || ln $id alias || ln $id ~/alias; then exit 1; fi
+    done`;
+  const run = `${attack}; exec sleep infinity`;
+
+  await deploy('shop 3', { build: `${attack}; mkdir deps/.cache`, migrate: attack, run });
+  await deploy('shop 4', { install: { ...install, run: `${attack}; ${install.run}` } });
+
+  await sh('tserf deploy rollback shop 3; tserf deploy status shop -verify');
+  expect(await runningId()).toBe(id);
+});
+
+test('a failed run is deleted, and a good one outlasts a failed build', async () => {
+  const before = await results();
+  await sh(`touch app/patches/two ${shop}/cache/fail`);
+  await expect(deploy('shop 5')).rejects.toThrow("'install', which sees only its 'inputs',");
+  expect(await results()).toEqual(before);
+  await sh(`rm ${shop}/cache/fail`);
+
+  await expect(deploy('shop 5', { build: 'false' })).rejects.toThrow('because patches changed');
+
+  expect(await deploy('shop 5')).toContain(skipped);
+});
+
+test('a run that ends without its agent is not reused', async () => {
+  await sh(`echo 6 > app/lock; touch ${shop}/cache/wait`);
+  const deploying = deploy('shop 6').catch(String);
+  const id = await eventually(() => sh(`grep . ${shop}/cache/waiting`), soon);
+
+  await sh(`systemctl kill -s KILL tserf; rm ${shop}/cache/wait`);
+  await deploying;
+  await eventually(() => sh('tserf deploy shop 6 ./app'), { ...soon, withinMs: 120_000 });
+
+  expect(await runningId()).not.toBe(id);
+});
+
+test('-reinstall runs it again, and also discards the results for other inputs', async () => {
+  await expect(deploy('shop -reinstall 6')).rejects.toThrow('needs a new version');
+  await expect(deploy('shop -reinstall 7', { install: undefined })).rejects.toThrow("no 'install'");
+  await sh(': > app/lock');
+
+  expect(await deploy('shop -reinstall 7')).toContain('because the deploy has -reinstall');
+
+  await sh('echo 6 > app/lock');
+  expect(await deploy('shop 8')).toContain('because lock changed');
+});
+
+test('results that no release uses are deleted', async () => {
+  expect(await deploy('shop 9')).toContain(skipped);
+
+  await eventually(async () => expect(await results()).toHaveLength(1), soon);
+});
+
+test('a new release does not get a damaged result, and a rollback repairs it', async () => {
+  await sh(`echo damaged > ${current}/deps/lib/id`);
+
+  expect(await deploy('shop 10')).toContain('because its earlier result is damaged');
+  await sh('tserf deploy rollback shop 9');
+
+  expect(await runningId()).not.toBe('damaged');
+});
+
+test.each([`${current}/deps/lib/id`, `${shop}/releases/__install-*`])(
+  'the loss of %s is reported and repaired',
+  async (path) => {
+    await sh(`rm -r ${path}`);
+
+    await expect(sh('tserf deploy status shop -verify')).rejects.toThrow('is missing');
+    await sh('tserf deploy shop 9; tserf deploy status shop -verify');
+
+    expect(await runningId()).toMatch(/^[\da-f-]+$/);
+  },
+);
+
+test('removing the app deletes its results', async () => {
+  await sh('tserf deploy remove shop -yes');
+
+  expect(await sh(`ls ${shop}/releases`)).toBe('');
+});
