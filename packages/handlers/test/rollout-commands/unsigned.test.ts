@@ -311,7 +311,7 @@ test("a rollout's JSON has the documented fields and no internal ones", async ()
     result: 'failed',
     code: 'node_failed',
     reason: 'no disk',
-    nodes: [{ name: 'web-1', state: 'undo_failed', reason: 'no disk', output: null }],
+    nodes: [{ name: 'web-1', state: 'undo_failed', reason: 'no disk', output: null, remark: null }],
     migration: null,
     unknown: { count: 0, names: [] },
   });

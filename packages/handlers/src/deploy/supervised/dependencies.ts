@@ -30,7 +30,7 @@ interface Use {
  * creates it can write to it. Two kinds of files in `control` keep track of them:
  *
  * - `reusable.NAME` has the fingerprint. It is written last, so an unfinished run is never reused.
- * - `uses.NAME.VERSION` is empty. It is written before a release links to the result, and keeps that
+ * - `uses.VERSION.NAME` is empty. It is written before a release links to the result, and keeps that
  *   from being deleted.
  */
 export class Dependencies {
@@ -189,8 +189,8 @@ export class Dependencies {
 
   async #uses(): Promise<Use[]> {
     return (await this.#units.controlFiles()).flatMap((file) => {
-      const [, name, version] = /^uses\.([^.]+)\.(.+)$/.exec(file) ?? [];
-      return name && version ? { name, version } : [];
+      const [, version, name] = /^uses\.(.+)\.([^.]+)$/.exec(file) ?? [];
+      return version && name?.startsWith(resultPrefix) ? { name, version } : [];
     });
   }
 
@@ -222,5 +222,5 @@ function fingerprintFileOf(name: string): string {
 }
 
 function useFileOf({ name, version }: Use): string {
-  return `uses.${name}.${version}`;
+  return `uses.${version}.${name}`;
 }

@@ -32,7 +32,7 @@ export const command = defineAgentCommand({
     lines: integer('N', `Number of past lines to show per node, up to ${linesLimit}.`, 100),
     process: text(
       'NAME',
-      'Show only the output of this process or job, or that of build or migrate.',
+      'Show only the output of this process or job, or that of install, build or migrate.',
     ),
     timestamps: bool('Show when each line was printed, in UTC.', false),
     ...toFlag,
