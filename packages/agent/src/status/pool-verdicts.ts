@@ -60,7 +60,7 @@ export function isRunning({ state, isAbsent }: PlacedPool): boolean {
 
 /** Whether a drained node still gets requests, because a pool keeps its last servers. */
 export function isKept(node: string, all: readonly PlacedPool[]): boolean {
-  return withSay(all).some((pool) => isRunning(pool) && pool.kept?.includes(node));
+  return withSay(all).some((pool) => !pool.isAbsent && pool.kept?.includes(node));
 }
 
 /** Whether all running pools say that a node is not one of their servers, as for a worker. */

@@ -179,6 +179,18 @@ test('a last server that a rollout has drained is starting while its pool uses i
     expect(services).toMatchObject([{ state: 'outage', isInGrace: false }]);
 });
 
+test('a last server in maintenance is not down just because its pool is slow to answer', () => {
+  const node = 'web-1';
+  const pools = [{ ...healthy, state: 'unknown', reason: 'timed out', kept: [node] }] as const;
+  const { services } = statusOf([], {
+    members: [{ name: node, status: 'alive', tags: { drain: 'true' } }],
+    inventory: [{ node, services: [{ name: 'shop', condition: 'ready' }], pools }],
+    records: [{ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }],
+  });
+
+  expect(services).toMatchObject([{ serving: 1 }]);
+});
+
 test('a last server that restarts in maintenance is starting', () => {
   const node = 'web-1';
   const pools = [{ ...healthy, kept: [node] }];

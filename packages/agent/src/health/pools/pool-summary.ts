@@ -43,7 +43,8 @@ export class PoolSummary {
       if (nowMs - this.#lastUpMs < lastingMs) return;
       this.#hasJudged = false;
       this.#unusedSinceMs = new Map();
-      this.#publish(reading, []);
+      // A balancer that is only slow to answer goes on routing as before.
+      this.#publish(reading, [], reading.state === 'unknown' ? this.published?.kept : []);
       return;
     }
     this.#lastUpMs = nowMs;

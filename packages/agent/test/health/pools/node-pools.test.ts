@@ -159,6 +159,19 @@ test('two pools of one service get different names', async () => {
 });
 
 test.each([
+  ['unknown', ['web-0']],
+  ['down', undefined],
+] as const)('a pool that becomes %s still keeps %j', async (state, kept) => {
+  let read = playing('used');
+  const { pools } = await watch((...args) => read(...args), { drain: 'true' });
+
+  read = () => ({ service: 'shop', state, reason: 'no answer' });
+  await vi.advanceTimersByTimeAsync(7_000);
+
+  expect(pools.list()?.map((pool) => [pool.state, pool.kept])).toEqual([[state, kept]]);
+});
+
+test.each([
   ['used', 'true', ['web-0']],
   ['rejected', 'true', undefined],
   ['used', 'shop', ['web-0']],
