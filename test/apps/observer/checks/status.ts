@@ -10,7 +10,7 @@ import {
   type Timeline,
   visitsTo,
 } from '../timeline.ts';
-import { recoveryMs, starvedSlowdown, statusDelayMs } from '../timing.ts';
+import { recoveryMs, rolloutDetectionMs, starvedSlowdown, statusDelayMs } from '../timing.ts';
 
 /** When visitors get only errors, `tserf status` says so within `statusDelayMs`. */
 export function unreportedOutages(timeline: Timeline): string[] {
@@ -40,9 +40,11 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
   // There is no site until the first episode has deployed it.
   const span = { startMs: timeline.episodes[0]?.endMs ?? Infinity, endMs: Infinity };
   return outagesIn(visitsTo(timeline, entrance, span)).flatMap(({ startMs, endMs }) => {
-    const recoveringMs = endMs - recoveryMs * slowdownDuring(timeline, { startMs, endMs });
+    const slowdown = slowdownDuring(timeline, { startMs, endMs });
+    const noticedMs = startMs + Math.max(statusDelayMs, rolloutDetectionMs * slowdown);
+    const recoveringMs = endMs - recoveryMs * slowdown;
     const samples = timeline.statuses.filter(
-      (sample) => sample.startMs >= startMs + statusDelayMs && sample.endMs <= recoveringMs,
+      (sample) => sample.startMs >= noticedMs && sample.endMs <= recoveringMs,
     );
     return samples.length > 0 ? { startMs, samples } : [];
   });
