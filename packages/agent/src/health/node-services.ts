@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { LogLevel, Tags } from '@tserf/core';
 import { byCodePoint, errorText, within } from '@tserf/core/internal';
 import { downServices, hasUnlistedDown, mayBeDown } from '../node/tags/down-tag.js';
@@ -178,7 +179,7 @@ export class NodeServices {
         if (!this.isChanging(name)) each.changed(name);
       }
     }
-    this.#host.changed?.();
+    if (!isDeepStrictEqual(before, this.#declarations.get(plugin))) this.#host.changed?.();
     // Tags change in order, so no member sees the end of a drain with the old port.
     await Promise.all([this.#updatePorts(), this.#updateDrain()]);
   }
@@ -206,9 +207,9 @@ export class NodeServices {
     for (const name of downServices(tags))
       if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
         this.#fresh.forget(name);
-    if (hasUnlistedDown(tags) !== hasUnlistedDown(this.#announced)) this.#host.changed?.();
     this.#announced = tags;
     this.#operatorTags = operatorTags;
+    this.#host.changed?.();
     this.#host.balancers?.tagsAnnounced(tags, this.names());
   }
 

@@ -308,7 +308,7 @@ export class ServiceTracker implements Services {
       }
     }
     this.#services.set(name, service);
-    this.#watcher.watch(this.#services);
+    if (!this.#watcher.replaceCheck(name, service)) this.#watcher.watch(this.#services);
   }
 
   #warnAbout(name: string, { warning, isFlapping, reason }: CheckState): void {

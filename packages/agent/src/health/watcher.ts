@@ -110,6 +110,15 @@ export class Watcher {
     this.#host.changed?.();
   }
 
+  /** Replaces the check of a watched service. Returns false if more than that would change. */
+  replaceCheck(name: string, service: Service): boolean {
+    const watched = this.#watched.get(name);
+    if (watched?.service.every !== service.every) return false;
+    if (watched.service.failures !== service.failures) return false;
+    watched.service = service;
+    return true;
+  }
+
   /**
    * Ignores the failures of a service until a check passes, or until `untilMs`. Call it before the
    * service is watched.
@@ -243,6 +252,7 @@ export class Watcher {
     const startsUntilMs = this.#starting.get(name) ?? Number.NEGATIVE_INFINITY;
     if (result.problem !== undefined && performance.now() < startsUntilMs) {
       this.states.set(name, { ...before, reason: result.problem });
+      if (wasInDoubt) this.#host.changed?.();
       return;
     }
     const state = afterCheck(before, result, watched.service);

@@ -57,7 +57,6 @@ export async function startHandlers(
     changed: () => status.servicesChanged(),
     log: agent.log,
   });
-  agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
   const leases = nodeLeases(services, {
     recordOf: (node) => records.effectOn(node),
   });
@@ -72,6 +71,7 @@ export async function startHandlers(
     handlerWarnings: () => handlers.warnings(),
     hasJoined: async () => hasMetOthers(agent) || readiness.check(),
   });
+  agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
   const maintenance: MaintenanceService = new MaintenanceService(agent, {
     store: records,
     services,

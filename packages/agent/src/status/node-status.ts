@@ -169,6 +169,8 @@ export class NodeStatus {
       members: () => agent.members(),
     };
     this.#inventory = await Inventory.open(host, (table) => new InventoryFile(file, table));
+    // It has missed any change while it was being opened.
+    this.#inventory.changed();
     this.#watch(this.#inventory, warnings);
     return this.#inventory;
   }

@@ -35,6 +35,7 @@ class Network {
   tserfVersion = '1.0.0';
   losesGossip = false;
   transferredEntries = 0;
+  builtEntries = 0;
 
   async start(self: string, services: readonly LocalService[], isEphemeral = false) {
     const stopping = new AbortController();
@@ -57,7 +58,10 @@ class Network {
         clock: realClock,
         plugins: () => ['deploy'],
         records: () => [],
-        services: () => own.services,
+        services: () => {
+          this.builtEntries += 1;
+          return own.services;
+        },
         isExpected: () => false,
         arePluginsRunning: () => own.arePluginsRunning,
       },
@@ -436,4 +440,29 @@ test('an absent node keeps a removed app in its entry for as long as a live node
 
   await network.change('web-1', { services: [] });
   expect(services()).toEqual([]);
+});
+
+test("reading the inventory rebuilds this node's entry only after a change", async () => {
+  await network.start('idle', [notes]);
+  const { inventory, own } = network.agent('idle');
+  const ownServices = () => inventory.nodes().find(({ node }) => node === 'idle')?.services;
+  own.services = [];
+  inventory.changed();
+  network.builtEntries = 0;
+
+  for (let count = 0; count < 10; count += 1) expect(ownServices()).toEqual([]);
+
+  expect(network.builtEntries).toBe(1);
+});
+
+test('a change that nothing has announced is found by the next round', async () => {
+  // A sync with a peer would count as a change.
+  for (const name of [...network.agents.keys()]) await network.stop(name, 'left');
+  await network.start('idle', [notes]);
+  const { inventory, own } = network.agent('idle');
+
+  own.services = [];
+  await vi.advanceTimersByTimeAsync(minuteMs);
+
+  expect(inventory.nodes().find(({ node }) => node === 'idle')?.services).toEqual([]);
 });

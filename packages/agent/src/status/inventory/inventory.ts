@@ -88,6 +88,8 @@ export class Inventory {
   readonly #dropped = new Map<string, number>();
   readonly #openedMs: number;
   #isAnnounced = false;
+  /** What this node's entry was built from, besides its services and pools. `changed` resets it. */
+  #builtFrom: readonly unknown[] | undefined;
   /** Since when some plugin has not been running. */
   #incompleteSinceMs: number | undefined;
   #updateTimer: Pick<Timer, 'cancel'> | undefined;
@@ -134,8 +136,9 @@ export class Inventory {
     return this.#table.nodes;
   }
 
-  /** Call this when the members or this node's services may have changed. */
+  /** Call this when the members, or this node's services or pools, may have changed. */
   changed(delayMs = batchMs): void {
+    this.#builtFrom = undefined;
     if (this.#host.signal.aborted) return;
     this.#updateTimer ??= this.#host.clock.after(delayMs, () => {
       this.#updateTimer = undefined;
@@ -149,6 +152,7 @@ export class Inventory {
    */
   async remove(node: string): Promise<void> {
     if (this.#table.remove(node)) this.replicator.announce([node]);
+    this.#builtFrom = undefined;
     // Don't await the disk operation, because a hung disk must not delay leaving. `stop` waits for
     // it instead.
     void (node === this.#host.self ? this.#file.delete() : this.#file.save());
@@ -177,7 +181,17 @@ export class Inventory {
     const host = this.#host;
     if (host.leaving.aborted) return;
     const nowMs = this.#host.clock.clockMs();
-    this.#updateOwnEntry(nowMs);
+    // Nothing announces a change of these, but they are cheap to compare.
+    const inputs = [
+      host.plugins(),
+      host.arePluginsRunning(),
+      host.warnings(),
+      host.config().isEphemeral,
+    ];
+    if (!isDeepStrictEqual(inputs, this.#builtFrom)) {
+      this.#builtFrom = inputs;
+      this.#updateOwnEntry(nowMs);
+    }
     this.#table.observe(host.members(), nowMs);
     if (this.isSettled) this.#removeWhatIsGone(nowMs);
     this.#saveTimer ??= this.#host.clock.after(saveMs, () => {
@@ -266,6 +280,7 @@ export class Inventory {
   #runRounds(): Promise<void> {
     const { supervise, clock, signal, leaving } = this.#host;
     const round = () => {
+      this.#builtFrom = undefined;
       this.#update();
       if (!leaving.aborted) this.replicator.round();
     };
