@@ -39,7 +39,7 @@ export { portsTag } from './node/tags/ports-tag.js';
 
 // Load balancers.
 
-export type { PoolReading, PoolServer, PoolSite } from './health/pools/pool.js';
+export type { PoolReading, PoolServer, PoolSite, ReadOccasion } from './health/pools/pool.js';
 export type { Routing } from './health/pools/routing.js';
 
 // Cluster status.
@@ -163,4 +163,5 @@ export {
   within,
   withSignal,
 } from '@tserf/core/internal';
+export { alignedDelayMs, nextSecond } from './system/aligned-delay.js';
 export { reasonOf } from './system/reason-of.js';

@@ -253,7 +253,9 @@ export class ServiceTracker implements Services {
   readonly watchPool: Services['watchPool'] = (name, read) => {
     checkName(name);
     if (this.#isStopped) return;
-    this.#node.pools.watch(this, name, async (signal) => checkedReading(await read(signal)));
+    this.#node.pools.watch(this, name, async (signal, occasion) =>
+      checkedReading(await read(signal, occasion)),
+    );
   };
 
   readonly routing: Services['routing'] = (name, nextPort) => this.#node.routing(name, nextPort);

@@ -152,13 +152,13 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
       const check = checks.get(name) ?? (() => 'unknown' as const);
       return resultOfCheck(check, aborter.signal).finally(() => calls.delete(id));
     },
-    async readPool(id, name) {
+    async readPool(id, name, occasion) {
       const read = pools.get(name);
       if (read === undefined) throw new Error(`this thread has no pool '${name}'`);
       const aborter = new AbortController();
       calls.set(id, aborter);
       try {
-        return checkedReading(await read(aborter.signal));
+        return checkedReading(await read(aborter.signal, occasion));
       } finally {
         calls.delete(id);
       }

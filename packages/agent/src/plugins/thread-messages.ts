@@ -10,7 +10,7 @@ import type {
   SerfMember,
 } from '@tserf/core';
 import type { CheckResult } from '../health/check.js';
-import type { PoolReading } from '../health/pools/pool.js';
+import type { PoolReading, ReadOccasion } from '../health/pools/pool.js';
 import type { Routing } from '../health/pools/routing.js';
 import type { ServiceStatus } from '../health/protocol.js';
 import type { ServiceDeclaration } from '../health/service-report.js';
@@ -81,7 +81,7 @@ export interface ThreadFunctions {
   /** Runs the check of a service. `abort` with the same id aborts its signal. */
   checkService(id: number, name: string): Promise<CheckResult | undefined>;
   /** Reads a pool. `abort` with the same id aborts its signal. */
-  readPool(id: number, name: string): Promise<PoolReading>;
+  readPool(id: number, name: string, occasion: ReadOccasion): Promise<PoolReading>;
   reconfigure(config: PluginConfig): Promise<Result>;
   retire(): Promise<Result>;
   stop(): Promise<Result>;

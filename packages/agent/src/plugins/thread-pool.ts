@@ -252,7 +252,9 @@ export class PluginThreads {
       warn: services.warn,
       runChecks: services.check,
       watchPool: (name) =>
-        services.watchPool(name, (signal) => thread.readPool(idFor(signal), name)),
+        services.watchPool(name, (signal, occasion) =>
+          thread.readPool(idFor(signal), name, occasion),
+        ),
       routing: services.routing,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       status: this.#context.status,

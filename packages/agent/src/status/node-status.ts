@@ -7,6 +7,7 @@ import type { Warning } from '../health/protocol.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { stateWarning } from '../state/state-files.js';
+import { nextSecond } from '../system/aligned-delay.js';
 import { realClock } from '../system/clock.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { balancerNodes, clusterStatus, inventoryNodes } from './cluster-status.js';
@@ -189,7 +190,11 @@ export class NodeStatus {
       this.#compute();
       seenChanges = inventory.changes;
     };
-    void supervise('updating the status', update, { waitsFirst: true, signal: leaving });
+    void supervise('updating the status', update, {
+      wait: nextSecond,
+      waitsFirst: true,
+      signal: leaving,
+    });
   }
 
   #ownWarnings(): Promise<OwnWarnings> {

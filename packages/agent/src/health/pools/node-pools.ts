@@ -10,6 +10,7 @@ import {
   withSignal,
 } from '@tserf/core/internal';
 import { isDrained } from '../../node/tags/drain-tag.js';
+import { alignedDelayMs } from '../../system/aligned-delay.js';
 import { reasonOf } from '../../system/reason-of.js';
 import {
   mayRoute,
@@ -19,6 +20,7 @@ import {
   type PoolServer,
   type PublishedPool,
   poolLimits,
+  type ReadOccasion,
 } from './pool.js';
 import { PoolSummary } from './pool-summary.js';
 import { isWithdrawn } from './routing.js';
@@ -162,6 +164,7 @@ class WatchedPool {
   #rested: Promise<void> = Promise.resolve();
   #last: PoolReading | undefined;
   #next: Promise<PoolReading> | undefined;
+  #nextOccasion: ReadOccasion = 'routine';
   #timer: Timer | undefined;
   #rejected: ReadonlyMap<string, PoolServer> = new Map();
 
@@ -182,7 +185,8 @@ class WatchedPool {
    * Resolves to a reading that started after this call, because an earlier one may predate the
    * caller's drain or restart. Callers that wait together share it. Never rejects.
    */
-  read(): Promise<PoolReading> {
+  read(occasion: ReadOccasion = 'requested'): Promise<PoolReading> {
+    if (occasion === 'requested') this.#nextOccasion = occasion;
     if (this.#next !== undefined) return this.#next;
     this.#next = this.#rested.then(() => this.#readNow());
     this.#rested = this.#next.then(() => pause(spacingMs, this.#stopping.signal));
@@ -195,10 +199,12 @@ class WatchedPool {
   }
 
   async #readNow(): Promise<PoolReading> {
+    const occasion = this.#nextOccasion;
     this.#next = undefined;
+    this.#nextOccasion = 'routine';
     this.#timer?.cancel();
     const reading = await withSignal([this.#stopping.signal], readLimitMs, (signal) =>
-      abortable(signal, async () => this.#withRejections(await this.#reader(signal))),
+      abortable(signal, async () => this.#withRejections(await this.#reader(signal, occasion))),
     ).catch(
       (error): PoolReading => ({
         service: this.#last?.service,
@@ -208,7 +214,7 @@ class WatchedPool {
       }),
     );
     if (this.#stopping.signal.aborted) return reading;
-    this.#timer = after(intervalMs, () => void this.read());
+    this.#timer = after(alignedDelayMs(intervalMs), () => void this.read('routine'));
     this.#last = reading;
     this.#publish(reading);
     return reading;

@@ -3,8 +3,11 @@
 import { FlappingServers } from './flapping.js';
 import type { PoolReading, PoolServer, PublishedPool } from './pool.js';
 
-/** Trouble is published once it has lasted this long, which a restart or reload doesn't. */
-const lastingMs = 5_000;
+/**
+ * Trouble is published once it has lasted five seconds, which a restart or reload doesn't. Readings
+ * that start that far apart may end a little closer together.
+ */
+const lastingMs = 4_900;
 
 type Unused = PublishedPool['unused'][number];
 

@@ -62,8 +62,16 @@ export type PoolReading = {
   | { readonly state: 'down' | 'unknown'; readonly reason: string }
 );
 
-/** Reads a pool from its balancer. If it throws or takes five seconds, the state is `unknown`. */
-export type PoolReader = (signal: AbortSignal) => PoolReading | Promise<PoolReading>;
+/**
+ * Reads a pool from its balancer. If it throws or takes five seconds, the state is `unknown`.
+ * A `routine` reading only feeds the status. A rollout may act on a `requested` one.
+ */
+export type PoolReader = (
+  signal: AbortSignal,
+  occasion: 'routine' | 'requested',
+) => PoolReading | Promise<PoolReading>;
+
+export type ReadOccasion = Parameters<PoolReader>[1];
 
 interface PoolHeader {
   readonly name: string;

@@ -145,6 +145,38 @@ test('servers that ask together share one new reading', async () => {
   expect(read).toHaveBeenCalledTimes(2);
 });
 
+test('pools are read at the same moment, whenever they were added', async () => {
+  const timesMs = new Set<number>();
+  const read = () => {
+    timesMs.add(performance.now());
+    return rejecting(0);
+  };
+  const { pools } = await watch(read);
+  await vi.advanceTimersByTimeAsync(300);
+  pools.watch({}, 'other', read);
+  await vi.advanceTimersByTimeAsync(100);
+  timesMs.clear();
+
+  await vi.advanceTimersByTimeAsync(10_000);
+
+  expect(timesMs.size).toBe(10);
+});
+
+test('a routine reading that a server has joined counts as requested', async () => {
+  const read = vi.fn<PoolReader>(() => rejecting(0));
+  const { pools } = await watch(read);
+  // The routine reading has to wait for the pause after this one.
+  await vi.advanceTimersByTimeAsync(980);
+  await pools.answer('shop', 'web-1');
+  await vi.advanceTimersByTimeAsync(30);
+  read.mockClear();
+
+  void pools.answer('shop', 'web-1');
+  await vi.advanceTimersByTimeAsync(1_000);
+
+  expect(read.mock.calls.map(([, occasion]) => occasion)).toEqual(['requested', 'routine']);
+});
+
 test('two pools of one service get different names', async () => {
   const { pools } = await watch(() => rejecting(0));
   pools.watch({}, 'proxy', () => ({ ...rejecting(0), service: 'blog' }));

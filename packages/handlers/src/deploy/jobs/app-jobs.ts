@@ -1,6 +1,11 @@
 // See docs/reference/app-runtime.md, "When and where jobs run".
 
-import { reasonOf, type ScheduledTask, ScheduledTasks } from '@tserf/agent/experimental';
+import {
+  nextSecond,
+  reasonOf,
+  type ScheduledTask,
+  ScheduledTasks,
+} from '@tserf/agent/experimental';
 import { type HandlerContext, nodesWithPlugin, shellWord, TserfError } from '@tserf/agent/plugin';
 import type { Rollouts } from '@tserf/rollout';
 import type { App } from '../app/life-cycle.js';
@@ -42,10 +47,11 @@ export class AppJobs {
   }
 
   start(): void {
-    void this.#context.supervise('scheduling jobs', () => {
+    const round = () => {
       this.#schedule();
       return this.#findNodes();
-    });
+    };
+    void this.#context.supervise('scheduling jobs', round, { wait: nextSecond });
   }
 
   reportsOf(app: string): JobReport[] {

@@ -1,11 +1,13 @@
 import {
   after,
+  alignedDelayMs,
   memberSelector,
   type PoolReading,
   type PoolServer,
   type PoolSite,
   plural,
   problemText,
+  type ReadOccasion,
   type Timer,
   withSignal,
 } from '@tserf/agent/experimental';
@@ -31,7 +33,7 @@ export interface PoolTarget {
   readonly name: string;
   /**
    * How often to call `apply` when nothing has changed, to correct outside changes and retry
-   * failures.
+   * failures. A whole number of seconds.
    */
   readonly intervalMs: number;
   /**
@@ -41,7 +43,7 @@ export interface PoolTarget {
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
   /** Finds out what a load balancer does with its servers. Rejects if it cannot tell. */
-  read?(signal: AbortSignal): Promise<PoolContents>;
+  read?(signal: AbortSignal, occasion: ReadOccasion): Promise<PoolContents>;
   /** Returns the addresses at which visitors reach the pool. */
   sites?(): readonly PoolSite[];
   /** Puts removed servers back, provided that the balancer checks them before it uses them. */
@@ -120,7 +122,7 @@ function keepTarget(
     const pool = table.update(members, performance.now());
     if (pool.backEnds.length > 0 || members.length === 0 || options.port !== undefined) return pool;
     // A failure to read the balancer shows in the pool's own report.
-    const contents = await target.read?.(signal).catch(() => undefined);
+    const contents = await target.read?.(signal, 'requested').catch(() => undefined);
     if (contents?.state !== 'up') return pool;
     table.inherit(enabledAddresses(contents), members);
     return table.update(members, performance.now());
@@ -145,7 +147,7 @@ function keepTarget(
     report(problem === undefined ? problems : [...problems, problem]);
   }
 
-  async function read(limit: AbortSignal): Promise<PoolReading> {
+  async function read(limit: AbortSignal, occasion: ReadOccasion): Promise<PoolReading> {
     const members = await currentMembers();
     // No event announces a change of the inventory.
     if (options.service && lastUpdate && namesOf(members) !== lastNames) updates.changed(false);
@@ -156,7 +158,7 @@ function keepTarget(
       return { service, state: 'unknown', reason: 'its plugin is starting' };
     try {
       const given = lastGiven;
-      const contents = await target.read(limit);
+      const contents = await target.read(limit, occasion);
       if (contents.state === 'down') return { service, ...contents };
       owners = ownersOf(contents, [...lastUpdate.backEnds, ...given, ...lastGiven], owners);
       const facts = {
@@ -175,8 +177,8 @@ function keepTarget(
   }
 
   const updates = schedule(context, target, update);
-  context.services.watchPool(target.name, async (limit) => ({
-    ...(await read(limit)),
+  context.services.watchPool(target.name, async (limit, occasion) => ({
+    ...(await read(limit, occasion)),
     ...(target.sites && { sites: target.sites() }),
   }));
   return {
@@ -220,7 +222,7 @@ function schedule(
     new Promise<void>((resolve) => {
       wake = resolve;
       if (!hasStarted) runAfter(joinMs);
-      else if (firstChangeMs === undefined) runAfter(intervalMs);
+      else if (firstChangeMs === undefined) runAfter(alignedDelayMs(intervalMs));
       else runAfter(isUrgent ? 0 : quietMs);
     });
   const run = () => {
