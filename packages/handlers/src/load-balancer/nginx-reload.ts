@@ -1,11 +1,16 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { pause } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
+import { sharedRead } from '../shared/shared-read.js';
 import { isRunning } from './is-running.js';
 
 const reloadLimitMs = 10_000;
 const pollMs = 50;
 const masterTitle = 'nginx: master';
+
+const titleOfMaster = sharedRead(async (pidFile: string) =>
+  visibleText(`/proc/${Number(await visibleText(pidFile))}/cmdline`),
+);
 
 /**
  * Returns a function that waits until nginx has replaced its workers. `nginx -s reload` only sends a
@@ -46,7 +51,7 @@ export async function expectNginxReload(
 /** Says why `expectNginxReload` would not notice a reload that nginx ignores, if it wouldn't. */
 export async function whyReloadIsUnseen(pidFile: string | undefined): Promise<string | undefined> {
   if (pidFile === undefined) return "its reloads cannot be confirmed without the 'pid' option";
-  const title = await visibleText(`/proc/${Number(await visibleText(pidFile))}/cmdline`);
+  const title = await titleOfMaster(pidFile);
   if (title.startsWith(masterTitle)) return undefined;
   return "its reloads cannot be confirmed, because /proc doesn't show nginx";
 }

@@ -2,10 +2,15 @@ import { readFile } from 'node:fs/promises';
 import { TserfError } from '@tserf/agent/plugin';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
+import { sharedRead } from '../shared/shared-read.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { isRunning } from './is-running.js';
 
 export const usualPidFile = '/run/nginx.pid';
+
+const namesProcess = sharedRead(async (pidFile: string) =>
+  isRunning(Number(await unlessMissing(readFile(pidFile, 'utf8')))),
+);
 
 /** Adds the little that is known about nginx: whether it runs, and which servers it was given. */
 export function observeNginx(
@@ -18,10 +23,6 @@ export function observeNginx(
   let isPathKnown = pidFile !== undefined;
   /** Undefined after a failed update. */
   let loaded: readonly BackEnd[] | undefined = [];
-
-  async function isAlive(): Promise<boolean> {
-    return isRunning(Number(await unlessMissing(readFile(path, 'utf8'))));
-  }
 
   return {
     ...target,
@@ -36,10 +37,11 @@ export function observeNginx(
       }
     },
     async read() {
-      isPathKnown ||= await isAlive();
+      const isAlive = await namesProcess(path);
+      isPathKnown ||= isAlive;
       if (!isPathKnown)
         throw new TserfError('FAILED', `${path} names no process (start nginx, or set 'pid')`);
-      if (!(await isAlive())) return { state: 'down', reason: `${path} names no process` };
+      if (!isAlive) return { state: 'down', reason: `${path} names no process` };
       if (loaded === undefined) throw new TserfError('FAILED', 'the last update failed');
       const servers = new Map(loaded.map((each) => [addressOf(each), { state: 'used' } as const]));
       return { state: 'up', servers, whyFixed: await whyFixed() };

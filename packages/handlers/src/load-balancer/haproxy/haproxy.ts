@@ -14,7 +14,7 @@ import {
   restoreCommands,
   unservedBackEnds,
 } from './next-commands.js';
-import { askHaproxy } from './runtime-api.js';
+import { askHaproxy, showHaproxy } from './runtime-api.js';
 import { type HaproxyServer, parseServers } from './servers.js';
 import { contentsOf } from './stats.js';
 
@@ -46,7 +46,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     let responses = '';
     for (let step = 0; step < stepLimit; step += 1) {
-      const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
+      const text = await showHaproxy(socket, `servers state ${backend}`, signal);
       const servers = parseServers(text, backend);
       noteHeldStates(held, servers);
       const commands = nextCommands(servers, backEnds, held, placed);
@@ -70,10 +70,10 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   }
 
   async function read(signal: AbortSignal): Promise<PoolContents> {
-    let response: string;
+    let outputs: string[];
     try {
-      const commands = `show servers state ${backend};show stat ${backend} 4 -1;show info`;
-      response = await askHaproxy(socket, commands, signal);
+      const subjects = [`servers state ${backend}`, `stat ${backend} 4 -1`, 'info'];
+      outputs = await Promise.all(subjects.map((subject) => showHaproxy(socket, subject, signal)));
     } catch (error) {
       // After any other error, such as a lack of permission, HAProxy may well be running.
       if (!['ECONNREFUSED', 'ENOENT'].includes(errorCode((error as Error).cause) ?? ''))
@@ -81,7 +81,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
       return { state: 'down', reason: `nothing listens on ${socket}` };
     }
     if (refusal !== undefined) throw refusal;
-    const [servers = '', stats = '', info = ''] = response.split(/\n\n+/);
+    const [servers = '', stats = '', info = ''] = outputs;
     // After a reload, the old process finishes its requests, which the new one doesn't count.
     const pid = Number(/^Pid: (\d+)$/m.exec(info)?.[1]);
     pids = [pid, ...pids.filter((old) => old !== pid && isRunning(old))];
@@ -89,7 +89,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   }
 
   async function restore(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void> {
-    const show = () => askHaproxy(socket, `show servers state ${backend}`, signal);
+    const show = () => showHaproxy(socket, `servers state ${backend}`, signal);
     for (const command of restoreCommands(parseServers(await show(), backend), backEnds, held))
       await askHaproxy(socket, command, signal);
     const text = await show();
