@@ -1,11 +1,16 @@
-import { createMutex, joinHostPort, type PoolSite } from '@tserf/agent/experimental';
+import {
+  createMutex,
+  joinHostPort,
+  type PoolSite,
+  type ReadOccasion,
+} from '@tserf/agent/experimental';
 import { publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import type { PoolContents, ServerUse } from '../shared/pool/pool-report.js';
 import type { Caddy } from './caddy.js';
-import { type LocalPorts, localHost } from './local-ports.js';
+import { hasLocalListener, type LocalPorts, localHost } from './local-ports.js';
 import { Markers, serverLimit } from './markers.js';
 import { Reachability } from './reachability.js';
 
@@ -45,6 +50,10 @@ export class CaddyPool implements PoolTarget {
     return this.#used.some((backEnd) => this.#reachability.isReachable(backEnd));
   }
 
+  uses(node: string): boolean {
+    return this.#used.some(({ name }) => name === node);
+  }
+
   async apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     if (!this.#caddy.hasDir) return false;
     this.#given = backEnds;
@@ -68,10 +77,21 @@ export class CaddyPool implements PoolTarget {
     });
   }
 
-  async read(signal: AbortSignal): Promise<PoolContents> {
+  /** A pool keeps its only server in any case, so it is enough to see that a local one listens. */
+  async isSettled(): Promise<boolean> {
+    const [server, ...others] = this.#given;
+    if (server?.host !== localHost || others.length > 0) return false;
+    if (!this.#reachability.isReachable(server)) return false;
+    const marked = await this.#exclusively(() => this.markers.recent());
+    return marked.join() === addressOf(server) && hasLocalListener(server.port);
+  }
+
+  async read(signal: AbortSignal, occasion: ReadOccasion): Promise<PoolContents> {
     const reason = await this.#caddy.whyUnrouted(this.service, signal);
     if (reason !== undefined) return { state: 'down', reason };
-    const marked = await this.#exclusively(() => this.markers.read());
+    const marked = await this.#exclusively(() =>
+      occasion === 'routine' ? this.markers.recent() : this.markers.read(),
+    );
     const servers = new Map<string, ServerUse>();
     for (const address of [...marked, ...this.#wanted.map(addressOf)]) {
       const problem = this.#reachability.problemOf(address);
@@ -97,7 +117,7 @@ export class CaddyPool implements PoolTarget {
   /** A pool keeps its last server, but a site must not show the next app that gets that port. */
   dropTakenPorts(): Promise<void> {
     return this.#exclusively(async () => {
-      const marked = await this.markers.read();
+      const marked = await this.markers.recent();
       const isTaken = this.#takenFilter();
       const kept = marked.filter((address) => !isTaken(address));
       if (kept.length < marked.length) await this.markers.write(kept);
@@ -107,7 +127,7 @@ export class CaddyPool implements PoolTarget {
   /** Whether the service runs somewhere, but its markers have yet to be written. */
   async isUnfilled(): Promise<boolean> {
     const isRunning = this.#members().some(({ tags }) => publishedPorts(tags).has(this.service));
-    return (await this.markers.read()).length === 0 && isRunning;
+    return (await this.#exclusively(() => this.markers.recent())).length === 0 && isRunning;
   }
 
   /** Returns a predicate for whether another app publishes an address, or listens on it. */

@@ -1,6 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import {
+  abortable,
   createPublicDir,
   joinHostPort,
   reasonOf,
@@ -9,6 +10,7 @@ import {
 } from '@tserf/agent/experimental';
 import { HttpError, httpRequest, runCommand, TserfError } from '@tserf/agent/plugin';
 import { writeChecked } from '../shared/pool/checked-file.js';
+import { sharedRead } from '../shared/shared-read.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import type { CaddyOptions } from './options.js';
 import { digestHeader, type SitesFile, statusHost, statusPath } from './sites-file.js';
@@ -33,6 +35,9 @@ export class Caddy {
   readonly #reloadCommand: string | undefined;
   /** The digest of the last reload, until Caddy has confirmed it. */
   #unconfirmed: string | undefined;
+  /** The digest of the last successful `load`. */
+  #loaded: string | undefined;
+  readonly #sharedRequest = sharedRead((path: string) => this.#request(path));
 
   constructor({ dir, reload, address, http_port }: CaddyOptions) {
     this.dir = resolve(dir ?? systemDir);
@@ -76,11 +81,20 @@ export class Caddy {
         `the server on ${this.#address} has not loaded ${this.#file} (check 'http_port', and that Caddy imports the file)`,
       );
     this.#unconfirmed = undefined;
+    this.#loaded = digest;
     return hasReloaded;
+  }
+
+  /** Whether Caddy still has the sites that `load` gave it. Rejects if it doesn't answer in time. */
+  async hasAllSites(signal: AbortSignal): Promise<boolean> {
+    if (this.#loaded === undefined) return false;
+    const answer = await this.#ask(statusPath(), signal);
+    return answer.isRunning && answer.digest === this.#loaded;
   }
 
   /** Undefined if Caddy follows the markers of this service. Rejects if it doesn't answer. */
   async whyUnrouted(service: string, signal: AbortSignal): Promise<string | undefined> {
+    if (await this.hasAllSites(signal)) return undefined;
     const answer = await this.#ask(statusPath(service), signal);
     if (!answer.isRunning) return answer.reason;
     return answer.digest === undefined ? 'Caddy has not loaded the site' : undefined;
@@ -96,10 +110,14 @@ export class Caddy {
       });
   }
 
-  async #ask(path: string, stopping: AbortSignal): Promise<Answer> {
+  #ask(path: string, signal: AbortSignal): Promise<Answer> {
+    return abortable(signal, () => this.#sharedRequest(path));
+  }
+
+  async #request(path: string): Promise<Answer> {
     const options = { headers: { host: statusHost }, direct: true, redirects: 'none' } as const;
     try {
-      const response = await withSignal([stopping], answerLimitMs, (signal) =>
+      const response = await withSignal([], answerLimitMs, (signal) =>
         httpRequest(`http://${this.#address}${path}`, { ...options, signal }),
       );
       response.close();

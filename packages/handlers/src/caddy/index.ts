@@ -1,4 +1,4 @@
-import { pause, plural, problemText, reasonOf } from '@tserf/agent/experimental';
+import { nextSecond, pause, plural, problemText, reasonOf } from '@tserf/agent/experimental';
 import {
   defineHandler,
   type HandlerContext,
@@ -10,10 +10,10 @@ import { keepPool } from '../shared/pool/pool-keeper.js';
 import { Caddy } from './caddy.js';
 import { CaddyPool } from './caddy-pool.js';
 import { LocalPorts, localHost } from './local-ports.js';
-import { keepOnlyMarkers } from './markers.js';
+import { keepOnlyMarkers, rereadMs } from './markers.js';
 import { type CaddyOptions, optionsSchema, sitesOf } from './options.js';
 import { watchSite } from './site-watch.js';
-import { sitesFile } from './sites-file.js';
+import { type SitesFile, sitesFile } from './sites-file.js';
 
 type Context = HandlerContext<CaddyOptions>;
 
@@ -66,10 +66,11 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       (name) => new CaddyPool(name, caddy, localPorts, () => membersOf(context)),
     );
     const loading = keepLoaded(contextOf(caddy), caddy, pools);
-    const guarding = context.supervise('checking the ports', async () => {
+    const guard = async () => {
       await localPorts.update();
       if (caddy.hasDir) for (const pool of pools) await pool.dropTakenPorts();
-    });
+    };
+    const guarding = context.supervise('checking the ports', guard, { wait: nextSecond });
     const keepers = await Promise.all(pools.map((pool) => keepServers(contextOf(pool), pool)));
     return {
       onMembers() {
@@ -91,17 +92,32 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
   );
   const fillByMs = performance.now() + fillLimitMs;
   let silentSinceMs: number | undefined;
+  /** The last complete load. Of the inputs of the file, only the capacities can change. */
+  let loaded:
+    | { readonly file: SitesFile; readonly capacities: string; readonly atMs: number }
+    | undefined;
+  const currentCapacities = () => markers.map(({ capacity }) => capacity).join();
+
+  async function isUpToDate(signal: AbortSignal): Promise<boolean> {
+    if (loaded?.capacities !== currentCapacities()) return false;
+    return performance.now() - loaded.atMs < rereadMs && caddy.hasAllSites(signal);
+  }
 
   async function load(signal: AbortSignal): Promise<void> {
+    const before = loaded;
+    loaded = undefined;
     await caddy.createDir(signal);
     for (const pool of pools) {
       // Reading the markers also updates their capacity.
       const isUnfilled = await pool.isUnfilled();
       if (isUnfilled && performance.now() < fillByMs) return;
     }
-    if (await caddy.load(sitesFile(sites), signal))
+    const capacities = currentCapacities();
+    const file = before?.capacities === capacities ? before.file : sitesFile(sites);
+    if (await caddy.load(file, signal))
       context.log.info(`reloaded Caddy with ${plural(sites.length, 'site')}`);
     await keepOnlyMarkers(caddy.dir, markers);
+    loaded = { file, capacities, atMs: performance.now() };
   }
 
   /** A silent Caddy may just be restarting, but a refusal lasts, and fails `tserf setup`. */
@@ -113,9 +129,9 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
     context.services.warn('sites', refusal && `cannot configure Caddy: ${refusal}`);
   }
 
-  return context.supervise('configuring Caddy', async (signal) => {
+  async function configure(signal: AbortSignal): Promise<void> {
     try {
-      await load(signal);
+      if (!(await isUpToDate(signal))) await load(signal);
       report({});
     } catch (error) {
       if (signal.aborted) return;
@@ -124,7 +140,9 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
       // Asking again takes no reload, and ends the problem as soon as Caddy is back.
       if (!isSilent) await pause(retryMs, signal);
     }
-  });
+  }
+
+  return context.supervise('configuring Caddy', configure, { wait: nextSecond });
 }
 
 function keepServers(context: Context, pool: CaddyPool) {

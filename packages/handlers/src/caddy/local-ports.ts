@@ -1,5 +1,5 @@
 import { createMutex } from '@tserf/agent/experimental';
-import { allListeners, appUserPrefix, type Listener } from '../shared/listeners.js';
+import { allListeners, appUserPrefix, type Listener, listenersOn } from '../shared/listeners.js';
 
 /** Caddy reaches this node's own apps here, so they need not listen anywhere else. */
 export const localHost = '127.0.0.1';
@@ -12,6 +12,11 @@ const matchingAddresses = [
   '0000000000000000FFFF00000100007F', // ::ffff:127.0.0.1
   '0100007F', // 127.0.0.1
 ];
+
+/** Whether anything listens on a port of `localHost`. Always false except on Linux. */
+export async function hasLocalListener(port: number): Promise<boolean> {
+  return (await listenersOn(port)).some(({ address }) => matchingAddresses.includes(address));
+}
 
 /**
  * Knows which app listens on each of this node's ports. Apps share the network, so one of them can

@@ -9,25 +9,36 @@ const slotStep = 8;
 /** Caddy reads every marker for each request. */
 export const serverLimit = 64;
 
+/** How often the plugin's files are checked for changes that it hasn't made itself. */
+export const rereadMs = 10_000;
+
 const prefix = 'pool-';
+
+type Slots = readonly (readonly string[])[];
 
 /**
  * The servers of one service, as Caddy reads them. The directories `1`, `2`, … are slots, and each
- * holds an empty file that is named after an address. The first empty slot ends the list.
+ * holds an empty file that is named after an address. The first empty slot ends the list. Calls
+ * must not overlap.
  */
 export class Markers {
   readonly dir: string;
   /** The number of slots that Caddy must look at, as of the last `read`. It doesn't shrink. */
   capacity = slotStep;
+  /** What was last read, unless anything has been written since. */
+  #known: { readonly slots: Slots; readonly atMs: number } | undefined;
 
   constructor(parent: string, service: string) {
     this.dir = join(parent, prefix + service);
   }
 
   async read(): Promise<string[]> {
-    const slots = await this.#slots();
-    const end = slots.findIndex((names) => names.length === 0);
-    return slots.slice(0, end < 0 ? undefined : end).flat();
+    return addressesIn(await this.#slots());
+  }
+
+  /** Like `read`, but it may take `rereadMs` to notice what someone else has done to the files. */
+  async recent(): Promise<string[]> {
+    return addressesIn(await this.#recentSlots());
   }
 
   /**
@@ -35,18 +46,22 @@ export class Markers {
    * addresses.
    */
   async write(addresses: readonly string[]): Promise<boolean> {
+    if (differingIndexes(await this.#recentSlots(), addresses).length === 0) return false;
     const slots = await this.#slots();
-    let hasChanged = false;
-    for (let index = 0; index < Math.max(slots.length, addresses.length); index += 1) {
-      const names = slots[index] ?? [];
-      if (names.join() === (addresses[index] ?? '')) continue;
-      await fill(this.#slotDir(index), names, addresses[index]);
-      hasChanged = true;
-    }
-    return hasChanged;
+    const indexes = differingIndexes(slots, addresses);
+    this.#known = undefined;
+    for (const index of indexes)
+      await fill(this.#slotDir(index), slots[index] ?? [], addresses[index]);
+    return indexes.length > 0;
   }
 
-  async #slots(): Promise<string[][]> {
+  async #recentSlots(): Promise<Slots> {
+    const known = this.#known;
+    return known && performance.now() - known.atMs < rereadMs ? known.slots : this.#slots();
+  }
+
+  async #slots(): Promise<Slots> {
+    this.#known = undefined;
     const slots: string[][] = [];
     for (;;) {
       const names = await namesIn(this.#slotDir(slots.length));
@@ -54,6 +69,7 @@ export class Markers {
       slots.push(names);
     }
     this.capacity = Math.max(1, Math.ceil(slots.length / slotStep)) * slotStep;
+    this.#known = { slots, atMs: performance.now() };
     return slots;
   }
 
@@ -68,6 +84,18 @@ export async function keepOnlyMarkers(parent: string, kept: readonly Markers[]):
     const path = join(parent, name);
     if (name.startsWith(prefix) && !kept.some(({ dir }) => dir === path)) await removeDir(path);
   }
+}
+
+function addressesIn(slots: Slots): string[] {
+  const end = slots.findIndex((names) => names.length === 0);
+  return slots.slice(0, end < 0 ? undefined : end).flat();
+}
+
+function differingIndexes(slots: Slots, addresses: readonly string[]): number[] {
+  const length = Math.max(slots.length, addresses.length);
+  return Array.from({ length }, (_, index) => index).filter(
+    (index) => (slots[index] ?? []).join() !== (addresses[index] ?? ''),
+  );
 }
 
 async function fill(dir: string, names: readonly string[], address?: string): Promise<void> {

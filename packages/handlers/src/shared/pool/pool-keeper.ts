@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   after,
   alignedDelayMs,
@@ -16,7 +17,7 @@ import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { RoutingWatch } from './drain.js';
-import { poolMembers } from './pool-members.js';
+import { needsInventory, poolMembers } from './pool-members.js';
 import {
   enabledAddresses,
   ownersOf,
@@ -42,6 +43,11 @@ export interface PoolTarget {
    * a worse state than before.
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
+  /**
+   * Whether repeating the last `apply` would find nothing new, as far as a cheap check can tell. It
+   * is then repeated only every `settledMs`.
+   */
+  isSettled?(): Promise<boolean>;
   /** Finds out what a load balancer does with its servers. Rejects if it cannot tell. */
   read?(signal: AbortSignal, occasion: ReadOccasion): Promise<PoolContents>;
   /** Returns the addresses at which visitors reach the pool. */
@@ -49,6 +55,8 @@ export interface PoolTarget {
   /** Puts removed servers back, provided that the balancer checks them before it uses them. */
   restore?(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void>;
 }
+
+const settledMs = 10_000;
 
 /** The debounce delay for changes. */
 const quietMs = 300;
@@ -112,9 +120,18 @@ function keepTarget(
   /** The servers that the last update began with. */
   let lastGiven: readonly BackEnd[] = [];
   let owners: ReadonlyMap<string, string> = new Map();
+  /** Set after an update without problems. */
+  let settled: { readonly selected: readonly SerfMember[]; readonly atMs: number } | undefined;
+
+  async function isSettled(): Promise<boolean> {
+    if (settled === undefined || performance.now() - settled.atMs >= settledMs) return false;
+    // If the check fails, so will the update, which reports it.
+    if (!(await target.isSettled?.().catch(() => false))) return false;
+    return isDeepStrictEqual(selected(), settled.selected);
+  }
 
   async function currentMembers(): Promise<readonly SerfMember[]> {
-    const inventory = options.service === undefined ? [] : await context.inventory();
+    const inventory = needsInventory(selected(), options) ? await context.inventory() : [];
     return poolMembers(selected(), options, inventory);
   }
 
@@ -128,7 +145,10 @@ function keepTarget(
     return table.update(members, performance.now());
   }
 
-  async function update(): Promise<void> {
+  async function update(isPeriodic: boolean): Promise<void> {
+    if (isPeriodic && (await isSettled())) return;
+    settled = undefined;
+    const start = { selected: selected(), atMs: performance.now() };
     const members = await currentMembers();
     lastNames = namesOf(members);
     const { backEnds, problems } = await nextPool(members);
@@ -144,7 +164,9 @@ function keepTarget(
       problems.unshift(`${target.name}: ${lastUpdate.failure}`);
     }
     const problem = target.read && serviceProblem(options, members, await context.inventory());
-    report(problem === undefined ? problems : [...problems, problem]);
+    if (problem !== undefined) problems.push(problem);
+    report(problems);
+    if (problems.length === 0) settled = start;
   }
 
   async function read(limit: AbortSignal, occasion: ReadOccasion): Promise<PoolReading> {
@@ -205,7 +227,7 @@ function fileServers(members: readonly SerfMember[], backEnds: readonly BackEnd[
 function schedule(
   context: HandlerContext,
   { name, intervalMs }: PoolTarget,
-  work: () => Promise<void>,
+  work: (isPeriodic: boolean) => Promise<void>,
 ) {
   let hasStarted = false;
   let timer: Timer | undefined;
@@ -226,11 +248,12 @@ function schedule(
       else runAfter(isUrgent ? 0 : quietMs);
     });
   const run = () => {
+    const isPeriodic = firstChangeMs === undefined;
     wake = undefined;
     hasStarted = true;
     firstChangeMs = undefined;
     isUrgent = false;
-    return work();
+    return work(isPeriodic);
   };
   const running = context.supervise(`updating ${name}`, run, { wait, waitsFirst: true });
 

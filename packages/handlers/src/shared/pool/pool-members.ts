@@ -26,3 +26,11 @@ export function poolMembers(
     return port !== undefined || (drained !== 'all' && drained.includes(service));
   });
 }
+
+/** Whether the result of `poolMembers` depends on the inventory. */
+export function needsInventory(
+  selected: readonly SerfMember[],
+  { service }: Pick<BackEndOptions, 'service'>,
+): boolean {
+  return service !== undefined && selected.some(({ tags }) => !publishedPorts(tags).has(service));
+}
