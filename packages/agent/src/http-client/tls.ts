@@ -5,7 +5,9 @@ import {
   type ConnectionOptions,
   checkServerIdentity,
   connect,
+  createSecureContext,
   type PeerCertificate,
+  type SecureContext,
   type TLSSocket,
 } from 'node:tls';
 import { toHttpError } from './http-error.js';
@@ -18,6 +20,9 @@ export interface TrustOptions {
   readonly insecure?: boolean | undefined;
 }
 
+/** Node.js would otherwise create one for each connection. */
+let insecureContext: SecureContext | undefined;
+
 /**
  * Returns `tls.connect` options that verify the certificate of `host` against the machine's trust
  * store.
@@ -29,7 +34,10 @@ export async function tlsOptions(
   // SNI has no trailing dot, and is never an IP address (RFC 6066 §3).
   const name = host.replace(/\.$/, '');
   const servername = isIP(name) ? '' : name;
-  if (insecure) return { servername, rejectUnauthorized: false };
+  if (insecure) {
+    insecureContext ??= createSecureContext();
+    return { servername, secureContext: insecureContext, rejectUnauthorized: false };
+  }
   return {
     servername,
     secureContext: await trustedContext(caFile),

@@ -13,6 +13,7 @@ import { ContentStore } from '../content/content-store.js';
 import { StoreJobs } from '../content/store-jobs.js';
 import { selectedNames } from '../desired-state/placement.js';
 import { Engine } from '../engine/engine.js';
+import type { ManagedResource } from '../host/managed-resource.js';
 import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
 import { uninstall } from '../reconciliation/uninstall.js';
@@ -135,10 +136,14 @@ async function start(
     if (!definition.neededBy?.(context.options).includes(service)) return undefined;
     return started ? started.missingFor(service) : `waiting for the plugin ${kind.plugin} to start`;
   }, context.signal);
+  // The engine looks up each resource several times in every round.
+  const managed = new WeakMap<object, ManagedResource>();
   function lookUp(name: string) {
     try {
       const resource = functions.resource(name, context);
-      return { resource: resource && manageResource(resource, kind, content) };
+      if (resource && !managed.has(resource))
+        managed.set(resource, manageResource(resource, kind, content));
+      return { resource: resource && managed.get(resource) };
     } catch (error) {
       // Return the error instead of throwing it. The engine also looks up resources during
       // bookkeeping, where an exception would halt steps and reconciliation for every resource.
