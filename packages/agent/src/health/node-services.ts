@@ -113,6 +113,7 @@ export class NodeServices {
       const declarations = this.#declarationsOf(name);
       const version = declarations.findLast((each) => each.version)?.version;
       const settings = declarations.findLast((each) => each.settings)?.settings;
+      const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
         condition: this.#isEmpty(name) ? 'empty' : running,
@@ -120,6 +121,7 @@ export class NodeServices {
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
         ...(settings && { settings }),
+        ...(healthPath && { healthPath }),
         ...(isBehind(declarations) && { isBehind: true }),
       };
     });

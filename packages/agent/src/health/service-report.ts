@@ -27,6 +27,13 @@ export interface ServiceDeclaration {
    */
   readonly port?: number | undefined;
   /**
+   * The HTTP path on `port` that load balancers should probe, such as `/up`. Every member can read
+   * it, so one with a query is not published. Neither is one of more than 100 characters.
+   *
+   * @experimental
+   */
+  readonly healthPath?: string | undefined;
+  /**
    * Set if this node lacks part of the service's desired state (`behindOn` names those resources), or
    * has only just come back and cannot tell yet (`unconfirmed`). It explains `isDrained` to rollouts
    * and to the status.
@@ -61,8 +68,12 @@ export interface LocalService {
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */
   readonly isDown?: boolean | undefined;
+  readonly healthPath?: string | undefined;
   readonly version?: string | undefined;
 }
+
+/** See `ServiceDeclaration.healthPath`. The characters are those of RFC 3986 §3.3. */
+export const healthPathPattern = /^\/[\w.~%!$&'()*+,;=:@/-]{0,99}$/;
 
 /** Maximum length of a service's version. */
 export const versionLimit = 100;

@@ -16,7 +16,7 @@ import {
   serviceLimit,
   type Warning,
 } from './protocol.js';
-import { type ServiceDeclaration, versionLimit } from './service-report.js';
+import { healthPathPattern, type ServiceDeclaration, versionLimit } from './service-report.js';
 import { areValidDigests } from './setting-digests.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
@@ -370,7 +370,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(`the settings of the service "${name}" are invalid or too large`);
     if (port !== undefined && !isPort(port))
       throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
-    const { downtime } = service;
+    const { downtime, healthPath = '' } = service;
     if (downtime !== undefined && !(downtime.forMs >= 0))
       throw new TypeError(`the downtime of the service "${name}" must be 0 ms or more`);
     return {
@@ -378,6 +378,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       condition,
       isDrained: Boolean(isDrained),
       ...(port !== undefined && { port }),
+      ...(healthPathPattern.test(healthPath) && { healthPath }),
       ...(downtime && {
         downtime: { forMs: downtime.forMs, reason: shortText(downtime.reason) ?? '' },
       }),

@@ -176,6 +176,8 @@ const inventoryNodeSchema = z.object({
         isBehind: z.boolean().optional(),
         /** Why the node cannot tell the service's health, if it can't. */
         doubt: openEnum(doubts, 'inconclusive').optional(),
+        /** The HTTP path that load balancers should probe. */
+        healthPath: z.string().optional(),
         version: z.string().optional(),
       }),
     )

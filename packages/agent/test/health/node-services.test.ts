@@ -24,7 +24,9 @@ async function openNode(operatorTags: Tags = {}) {
   const settings = { tags: operatorTags, tagsFile: undefined, protocol: 5 };
   const tags = await LocalTags.open(settings, () => {});
   const send = async () => void announced.push(tags.current);
+  const changed = vi.fn();
   const node = new NodeServices({
+    changed,
     setTag: (owner, name, value) => tags.setForPlugin(owner, name, value, send),
     flushTags: () => tags.flush(send),
     log: (level, text) => void log.push(`${level} ${text}`),
@@ -34,6 +36,7 @@ async function openNode(operatorTags: Tags = {}) {
     node,
     log,
     announced,
+    changed,
     loss: () => tags.loss,
     operator: (set: Tags, deleted: string[] = []) => tags.update({ set, delete: deleted }, send),
     probe: async () => (await node.probe('shop'))?.availability,
@@ -50,6 +53,7 @@ async function openNode(operatorTags: Tags = {}) {
           problem: ignore,
           stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
           setTag: (name, value) => tags.setForPlugin(owner, name, value, send),
+          changed: () => node.checksChanged(),
           isPaused: (name) => node.isChanging(name),
         },
         node,
@@ -461,4 +465,32 @@ test.each([
 
   await services.declare([{ name: 'shop', condition: 'changing', isDrained: false }]);
   expect(node.list()).toMatchObject([{ condition: 'ready' }]);
+});
+
+test('repeating a declaration and its check is no change', async () => {
+  const { plugin, changed } = await openNode();
+  const tracker = plugin();
+  const declare = (condition: ServiceDeclaration['condition']) => {
+    tracker.watch('shop', () => true);
+    return tracker.declare(undrained(condition));
+  };
+  await declare('ready');
+  changed.mockClear();
+
+  await declare('ready');
+  expect(changed).not.toHaveBeenCalled();
+
+  await declare('empty');
+  expect(changed).toHaveBeenCalled();
+});
+
+test.each([
+  ['/up', '/up'],
+  ['/up?token=secret', undefined],
+])('the health path %s is published as %s', async (healthPath, published) => {
+  const { node, plugin } = await openNode();
+
+  await plugin().declare([{ name: 'shop', condition: 'ready', isDrained: false, healthPath }]);
+
+  expect(node.list()[0]?.healthPath).toBe(published);
 });

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { errorCode, type PoolSite, tlsOptions } from '@tserf/agent/experimental';
 
-interface Certificate {
+export interface Certificate {
   readonly issuer: string;
   readonly fromMs: number;
   readonly untilMs: number;

@@ -28,7 +28,7 @@ const siteSchema = z.strictObject({
     .regex(/^\/\S*$/, 'expected a path, such as /up')
     .optional()
     .describe(
-      'The path that is requested through Caddy every ten seconds. Any status below 500 is an answer. Default: `/`.',
+      "The path that is requested through Caddy every ten seconds. Any status below 500 is an answer. By default, it is the app's `health` if that is a path without a query, and otherwise `/`.",
     ),
 });
 

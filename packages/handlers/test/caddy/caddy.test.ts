@@ -4,13 +4,13 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { TestHandler, testMember } from '@tserf/agent/testing';
+import { TestHandler, type TestInventoryNode, testMember } from '@tserf/agent/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Caddy } from '../../src/caddy/caddy.js';
 import caddy from '../../src/caddy/index.js';
 import { Markers } from '../../src/caddy/markers.js';
-import { optionsSchema } from '../../src/caddy/options.js';
-import { sitesFile } from '../../src/caddy/sites-file.js';
+import { type CaddyOptions, optionsSchema } from '../../src/caddy/options.js';
+import { sitesFile, statusHost } from '../../src/caddy/sites-file.js';
 
 const eventually = <T>(check: () => T) => vi.waitFor(check, { timeout: 20_000 });
 const web = (name: string, port: number) =>
@@ -27,18 +27,24 @@ async function listen(respond?: RequestListener): Promise<number> {
 }
 
 /** Starts the plugin with a stand-in for Caddy, which only says what it has loaded. */
-async function start({ importsSites = true, isRunning = (): boolean => true } = {}) {
+async function start({
+  importsSites = true,
+  isRunning = (): boolean => true,
+  sites = { 'http://shop.localhost': 'shop' } as CaddyOptions['sites'],
+  inventory = [] as TestInventoryNode[],
+} = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-caddy-'));
   const read = (name: string) =>
     existsSync(join(dir, name)) ? readFileSync(join(dir, name), 'utf8') : '';
-  const http_port = await listen((_, response) => {
+  const requests: string[] = [];
+  const http_port = await listen(({ headers, url }, response) => {
+    requests.push(`${headers.host?.split(':')[0]}${url}`);
     if (!isRunning()) return void response.destroy();
     const digest = /tserf-sites (\w+)/.exec(read('sites.caddy'))?.[1];
     response.writeHead(200, importsSites && digest ? { 'tserf-sites': digest } : {}).end();
   });
-  const sites = { 'http://shop.localhost': 'shop' };
   const options = { sites, dir, http_port, reload: 'true' };
-  const handler = await TestHandler.start(caddy, { options });
+  const handler = await TestHandler.start(caddy, { options, inventory: () => inventory });
   onTestFinished(() => handler.stop().then(() => rmSync(dir, { recursive: true })));
   const untilPorts = (...ports: number[]) =>
     eventually(async () =>
@@ -46,7 +52,7 @@ async function start({ importsSites = true, isRunning = (): boolean => true } = 
     );
   const untilPool = (pool: object) =>
     eventually(async () => expect((await handler.pools())['caddy-shop']).toMatchObject(pool));
-  return { handler, options, read, untilPorts, untilPool };
+  return { handler, options, read, requests, untilPorts, untilPool };
 }
 
 test('a server keeps its old port while the new one is unreachable', async () => {
@@ -89,6 +95,78 @@ test('the ninth server gets a slot', async () => {
   for (let index = 1; index <= 9; index += 1) await handler.join(web(`w${index}`, await listen()));
 
   await eventually(() => expect(read('sites.caddy')).toContain('pool-shop/9'));
+});
+
+test('Caddy is asked once for all pools', async () => {
+  const apps = Array.from({ length: 20 }, (_, index) => `app${index}`);
+  const sites = Object.fromEntries(
+    [...apps, 'shop'].map((app) => [`http://${app}.localhost`, app]),
+  );
+  const { handler, requests, untilPool } = await start({ sites });
+  await handler.join(web('web-1', await listen()));
+  await untilPool({ state: 'up', sites: [{ state: 'up' }] });
+  requests.length = 0;
+
+  await handler.pools();
+
+  // The plugin's own loop may have asked as well.
+  const { length } = requests.filter((request) => request.startsWith(statusHost));
+  expect(length).toBeGreaterThan(0);
+  expect(length).toBeLessThan(apps.length / 2);
+});
+
+test('a requested reading looks at the markers themselves', async () => {
+  const { handler, options, untilPool } = await start();
+  await handler.join(web('web-1', await listen()));
+  await untilPool({ servers: [{ state: 'used' }] });
+  const write = vi.spyOn(Markers.prototype, 'write').mockResolvedValue(false);
+  onTestFinished(() => write.mockRestore());
+
+  rmSync(join(options.dir, 'pool-shop'), { recursive: true });
+
+  expect((await handler.pools())['caddy-shop']).toMatchObject({ servers: [{ state: 'checking' }] });
+});
+
+test.runIf(process.platform === 'linux')(
+  'an only, local server is left alone until it stops listening',
+  async () => {
+    const { handler, requests, untilPool } = await start();
+    const connected = vi.fn();
+    const server = createServer().on('connection', connected).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    await handler.join(web('web-1', (server.address() as AddressInfo).port));
+    await untilPool({ servers: [{ state: 'used' }], sites: [{ state: 'up' }] });
+    connected.mockClear();
+    requests.length = 0;
+
+    // Caddy gets a request every second.
+    await eventually(() => expect(requests.length).toBeGreaterThan(3));
+    expect(connected.mock.calls.length).toBeLessThan(2);
+
+    server.close();
+    requests.length = 0;
+    await eventually(() => expect(requests.length).toBeGreaterThan(1));
+    const pool = async () => (await handler.pools())['caddy-shop'];
+    await expect.poll(pool, { timeout: 2_000 }).toMatchObject({ servers: [{ state: 'rejected' }] });
+  },
+);
+
+test("a site is visited at its servers' health path, unless it has a check of its own", async () => {
+  const node = (name: string, healthPath: string): TestInventoryNode => ({
+    name,
+    isAlive: true,
+    services: [{ name: 'shop', condition: 'ready', healthPath }],
+  });
+  const { handler, requests } = await start({
+    sites: { 'http://a.localhost': 'shop', 'http://b.localhost': { service: 'shop', check: '/b' } },
+    inventory: [node('outsider', '/admin'), node('web-1', '/up')],
+  });
+
+  await handler.join(web('web-1', await listen()));
+
+  const visits = () => new Set(requests.filter((request) => !request.startsWith(statusHost)));
+  await eventually(() => expect(visits()).toEqual(new Set(['a.localhost/up', 'b.localhost/b'])));
 });
 
 test('a reload that has no effect is reported', async () => {

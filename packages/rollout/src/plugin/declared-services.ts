@@ -41,7 +41,12 @@ export class DeclaredServices {
     for (const name of this.#watched) if (!watched.has(name)) this.#services.remove(name);
     this.#watched = watched;
     this.#assumesUp = true;
-    return this.#services.declare(services.map(({ checks: _checks, ...declared }) => declared));
+    return this.#services.declare(
+      services.map(({ checks, ...declared }) => ({
+        ...declared,
+        healthPath: checks.find(({ path }) => path)?.path,
+      })),
+    );
   }
 }
 

@@ -282,6 +282,8 @@ export interface ResourceHealth {
    * this object are checked only once.
    */
   readonly watch?: Pick<Check, 'every' | 'failures' | 'recoveries'> | undefined;
+  /** The HTTP path that the check requests on the resource's `port`, for load balancers to probe. */
+  readonly path?: string | undefined;
   /**
    * Runs the check once. Rejects with the reason if the service is unhealthy. May resolve to a
    * response time and a warning.

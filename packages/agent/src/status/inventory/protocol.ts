@@ -3,7 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { publishedPoolsSchema } from '../../health/pools/protocol.js';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
-import { versionLimit } from '../../health/service-report.js';
+import { healthPathPattern, versionLimit } from '../../health/service-report.js';
 import { areValidDigests } from '../../health/setting-digests.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
@@ -56,6 +56,7 @@ const entrySchema = z.object({
         settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
+        healthPath: z.string().regex(healthPathPattern).optional(),
         version: versionSchema.optional(),
       }),
     )

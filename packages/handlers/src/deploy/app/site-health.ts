@@ -14,11 +14,12 @@ export function siteHealth(
   healthOf: (check: Check | undefined) => ResourceHealth | undefined,
 ): ResourceHealth | undefined {
   const health = healthOf(check);
-  if (health === undefined || check === undefined || pathOn(check, port) === undefined)
-    return health;
+  const path = pathOn(check, port);
+  if (health === undefined || check === undefined || path === undefined) return health;
   const own = Object.entries(check.headers).map(([name, value]) => [name.toLowerCase(), value]);
   return {
     ...health,
+    path,
     async check(signal) {
       const site = await context.site();
       if (site === undefined) return health.check(signal);
