@@ -340,6 +340,11 @@ const doubtVerdicts: Record<Doubt, Verdict> = {
   'no-plugin': { state: 'unknown', reason: 'the plugin that checks it is not running' },
 };
 
+const unconfirmedVerdict: Verdict = {
+  state: 'unknown',
+  reason: 'it was the last server of a pool that cannot be read now',
+};
+
 const restartingVerdict: Verdict = {
   state: 'starting',
   reason: 'it is drained, but gets requests as the last server',
@@ -359,7 +364,7 @@ function isDrainedByName({ tags }: Node, service: LocalService): boolean {
 
 function instanceState({ node, service, pools }: Placement): Verdict {
   if (isKept(node.name, pools) && !isDrainedByName(node, service) && isWorking(node, service))
-    return { state: service.doubt === 'no-check' ? 'unchecked' : 'serving' };
+    return pools.some(isRunning) ? checkVerdict(service) : unconfirmedVerdict;
   if (node.maintenance) return { state: 'maintenance' };
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };
@@ -375,7 +380,11 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   const lowered = poolVerdict(node.name, pools);
   if (lowered !== undefined) return lowered;
   if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };
-  return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
+  return checkVerdict(service);
+}
+
+function checkVerdict({ doubt }: LocalService): Verdict {
+  return doubt === undefined ? { state: 'serving' } : doubtVerdicts[doubt];
 }
 
 function isDown({ tags }: Node, service: LocalService): boolean {
@@ -385,8 +394,7 @@ function isDown({ tags }: Node, service: LocalService): boolean {
 /** Whether a live node has nothing against its own service, apart from a drain. */
 function isWorking(node: Node, service: LocalService): boolean {
   if (node.absence || node.isUnreached || Object.hasOwn(node.tags, hungTag)) return false;
-  if (service.condition !== 'ready' || isDown(node, service)) return false;
-  return service.doubt === undefined || service.doubt === 'no-check';
+  return service.condition === 'ready' && !isDown(node, service);
 }
 
 function serviceState(

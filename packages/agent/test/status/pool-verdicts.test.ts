@@ -179,16 +179,19 @@ test('a last server that a rollout has drained is starting while its pool uses i
     expect(services).toMatchObject([{ state: 'outage', isInGrace: false }]);
 });
 
-test('a last server in maintenance is not down just because its pool is slow to answer', () => {
+test.each([
+  ['its pool is slow to answer', { state: 'unknown', reason: 'timed out' }, undefined],
+  ['its agent is starting', {}, 'no-plugin'],
+] as const)('a last server in maintenance is unknown, and not down, while %s', (_, pool, doubt) => {
   const node = 'web-1';
-  const pools = [{ ...healthy, state: 'unknown', reason: 'timed out', kept: [node] }] as const;
+  const pools = [{ ...healthy, ...pool, kept: [node] }];
   const { services } = statusOf([], {
     members: [{ name: node, status: 'alive', tags: { drain: 'true' } }],
-    inventory: [{ node, services: [{ name: 'shop', condition: 'ready' }], pools }],
+    inventory: [{ node, services: [{ name: 'shop', condition: 'ready', doubt }], pools }],
     records: [{ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }],
   });
 
-  expect(services).toMatchObject([{ serving: 1 }]);
+  expect(services).toMatchObject([{ state: 'unknown' }]);
 });
 
 test('a last server that restarts in maintenance is starting', () => {

@@ -273,7 +273,7 @@ export class Inventory {
     const unknown = { state: 'unknown', reason: 'its plugin is not running', unused: [] } as const;
     const missing = before
       .filter((old) => !current.some((it) => it.name === old.name && it.service === old.service))
-      .map(({ kept, ...pool }) => ({ ...pool, ...unknown }));
+      .map((pool) => ({ ...pool, ...unknown }));
     return [...current, ...missing].slice(0, poolLimits.pools);
   }
 
