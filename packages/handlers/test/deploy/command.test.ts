@@ -126,7 +126,9 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     ['{ run: make }', 'inputs'],
     ['{ run: make, inputs: [../x] }', 'must be a path in the release'],
   ])('refuses "install: %s"', async (install, problem) => {
-    expect(await deployTree({ 'tserf.yaml': `run: x\ninstall: ${install}` })).toEqual(refusal(problem));
+    expect(await deployTree({ 'tserf.yaml': `run: x\ninstall: ${install}` })).toEqual(
+      refusal(problem),
+    );
   });
 
   test('accepts what only resembles a secret', async () => {

@@ -5,22 +5,40 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { readProgram, withArguments } from '../../src/deploy/app/shell-program.js';
-import { type Fingerprint, planInstall, resultNameOf } from '../../src/deploy/supervised/install-plan.js';
+import {
+  type Fingerprint,
+  planInstall,
+  resultNameOf,
+} from '../../src/deploy/supervised/install-plan.js';
 import { readTree, testDir, writeTree } from '../shared/files.js';
 
 const fingerprint: Fingerprint = {
   run: 'bundle install',
-  inputs: [['Gemfile', 'a'], ['Gemfile.lock', 'b']],
+  inputs: [
+    ['Gemfile', 'a'],
+    ['Gemfile.lock', 'b'],
+  ],
   env: [['RAILS_ENV', 'production']],
 };
 
 test.each<[string, Partial<Fingerprint>]>([
   ['its command changed', { run: 'bundle' }],
-  ['Gemfile.lock changed', { inputs: [['Gemfile', 'a'], ['Gemfile.lock', 'c']] }],
+  [
+    'Gemfile.lock changed',
+    {
+      inputs: [
+        ['Gemfile', 'a'],
+        ['Gemfile.lock', 'c'],
+      ],
+    },
+  ],
   ['Gemfile changed', { inputs: [['Gemfile.lock', 'b']] }],
   ['env.CC changed', { env: [...fingerprint.env, ['CC', '']] }],
 ])('it runs again because %s', (reason, change) => {
-  expect(planInstall({ ...fingerprint, ...change }, [{ name: 'old', fingerprint }])).toEqual({ action: 'run', reason });
+  expect(planInstall({ ...fingerprint, ...change }, [{ name: 'old', fingerprint }])).toEqual({
+    action: 'run',
+    reason,
+  });
 });
 
 test('any kept result is reused, whatever the order of its inputs', () => {
@@ -49,7 +67,8 @@ describe('linking a result', () => {
   type Tree = Record<string, string>;
 
   function link(result: Tree, release: Tree, inputs: readonly string[] = []) {
-    const [from, to] = [testDir(), testDir()];
+    const from = testDir();
+    const to = testDir();
     writeTree(from, result);
     writeTree(to, release);
     const script = withArguments(readProgram('link-dependencies.sh'), [from, to, ...inputs]);
@@ -83,7 +102,9 @@ describe('linking a result', () => {
   test('never writes through a link, such as that of a shared directory', () => {
     const shared = testDir();
 
-    expect(() => link({ 'data/seed': '' }, { data: `→ ${shared}` }, ['data'])).toThrow('has created data,');
+    expect(() => link({ 'data/seed': '' }, { data: `→ ${shared}` }, ['data'])).toThrow(
+      'has created data,',
+    );
     expect(readdirSync(shared)).toEqual([]);
   });
 });

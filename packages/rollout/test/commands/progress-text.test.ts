@@ -43,7 +43,11 @@ test.each([
 ])('shows the remarks of the nodes once (terminal: %s)', (isTTY, lines) => {
   const { io, stdout } = recordIo();
   const show = openRolloutView({ ...io, stdout: { ...io.stdout, isTTY } });
-  const nodes = ['reused', 'reused', 'built'].map((remark, index) => ({ name: `web-${index + 1}`, state: 'waiting', remark }));
+  const nodes = ['reused', 'reused', 'built'].map((remark, index) => ({
+    name: `web-${index + 1}`,
+    state: 'waiting',
+    remark,
+  }));
   const progress = { resource: 'shop', version: '1.2', action: 'update', nodes } as Progress;
 
   show(progress, undefined);

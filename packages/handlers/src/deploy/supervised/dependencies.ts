@@ -118,14 +118,11 @@ export class Dependencies {
     const taken = [...(await this.#names()), ...(await this.#uses()).map(({ name }) => name)];
     const name = resultNameOf(fingerprint, taken);
     const jobs = this.#jobs(name, this.#context.optionsOf(settings));
+    const inputs = fingerprint.inputs.map(([path]) => path);
     // If someone has deleted a directory of this name, its fingerprint is still there.
     await this.#invalidate(name);
     try {
-      await jobs.unpack(
-        [],
-        step,
-        fingerprint.inputs.map(([path]) => path),
-      );
+      await jobs.unpack([], step, inputs);
       await this.#run(fingerprint.run, name, settings, step);
       step.enter('syncing');
       await jobs.seal(step.signal);
