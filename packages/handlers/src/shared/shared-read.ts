@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pause } from '@tserf/agent/experimental';
 
 /** Timers that are due together still fire a millisecond or two apart. */
 const gatherMs = 5;
@@ -13,7 +13,7 @@ export function sharedRead<Result, Key = void>(
   const upcoming = new Map<Key, Promise<Result>>();
 
   async function readSoon(key: Key): Promise<Result> {
-    await sleep(gatherMs);
+    await pause(gatherMs);
     upcoming.delete(key);
     return read(key);
   }
