@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { downloadWheels, type Site } from '../../test/harness/debian-site.ts';
+import { downloadWheels, type Site, siteName } from '../../test/harness/debian-site.ts';
 import { serve, withCaddyServer } from './caddy-server.ts';
 import type { Benchmark } from './figures.ts';
 import { timeline } from './timeline.ts';
@@ -21,7 +21,7 @@ const command = 'python3 -m venv venv && venv/bin/pip install -r requirements.tx
 export const dependencies: Benchmark = () => {
   downloadWheels(requirements, '3.11');
   return withCaddyServer(async (site) => {
-    await serve(site, { [`http://${site.address('web-1')}`]: 'shop' });
+    await serve(site, { [`http://${siteName}`]: 'shop' });
     const withInstall = { install: { run: command, inputs: ['requirements.txt'] } };
     await secondsUntilLive(site, 'first', withInstall);
     const base: number[] = [];

@@ -1,5 +1,8 @@
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Site } from '../../test/harness/debian-site.ts';
+import { type Site, siteName } from '../../test/harness/debian-site.ts';
 import { Running } from '../../test/harness/processes.ts';
 
 const visitEveryMs = 50;
@@ -15,7 +18,11 @@ export async function timeline(site: Site, args: readonly string[], page: string
     'deploy',
     ...args,
   ]);
-  const visit = async () => (await fetch(`http://${site.address('web-1')}/`)).text();
+  async function visit(): Promise<string> {
+    const request = get({ host: site.address('web-1'), headers: { host: siteName } });
+    const [response] = await once(request, 'response');
+    return text(response);
+  }
   async function when(hasHappened: () => boolean | Promise<boolean>): Promise<number> {
     while (command.alive && !(await hasHappened())) await sleep(visitEveryMs);
     return elapsed();
