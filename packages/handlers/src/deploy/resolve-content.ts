@@ -26,7 +26,12 @@ export async function resolveContent(
   rollouts: Rollouts,
 ): Promise<Content> {
   const { to, mustBeNew } = paramsSchema.parse(params);
-  if (mustBeNew && (await rollouts.find(app, version)).content !== undefined)
+  if (
+    mustBeNew &&
+    // `find` misses a release that runs but is not confirmed, as after an interrupted deploy.
+    (nodesWithApp(await context.inventory(), app, version).length > 0 ||
+      (await rollouts.find(app, version)).content !== undefined)
+  )
     throw new TserfError(
       'INVALID',
       `-reinstall needs a new version, because ${app} ${version} keeps its dependencies for a rollback (tserf deploy ${app} VERSION SOURCE -reinstall)`,

@@ -22,3 +22,15 @@ test.each([
     /no response from web-1$/,
   );
 });
+
+test('-reinstall is refused for a version that a node runs, but has not confirmed', async () => {
+  const context = {
+    inventory: async () => [{ name: 'web-1', services: [{ name: 'shop.worker', version: '1' }] }],
+  } as unknown as HandlerContext;
+  const rollouts = { find: async () => ({ silent: [] }) } as unknown as Rollouts;
+  const update = { resource: 'shop', content: { manifest: 'a' }, params: { mustBeNew: true } };
+  const resolve = (version: string) => resolveContent({ ...update, version }, context, rollouts);
+
+  await expect(resolve('1')).rejects.toThrow('needs a new version');
+  expect(await resolve('2')).toEqual(update.content);
+});

@@ -35,9 +35,19 @@ export function separatedData({ processes, shared = [] }: Layer): string | undef
   return `its processes don't see what other nodes write to ${shortList(shared, 3)}, unless you have mounted a network file system there`;
 }
 
-/** Returns the nodes on which an app is configured, including those that run only its workers. */
-export function nodesWithApp(nodes: readonly InventoryNode[], app: string): InventoryNode[] {
+/**
+ * Returns the nodes on which an app is configured, including those that run only its workers.
+ *
+ * @param version Selects only those that run it.
+ */
+export function nodesWithApp(
+  nodes: readonly InventoryNode[],
+  app: string,
+  version?: string,
+): InventoryNode[] {
   return nodes.filter(({ services }) =>
-    services.some(({ name }) => name === app || name.startsWith(`${app}.`)),
+    services
+      .filter((service) => version === undefined || service.version === version)
+      .some(({ name }) => name === app || name.startsWith(`${app}.`)),
   );
 }
