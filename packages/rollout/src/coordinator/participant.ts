@@ -127,7 +127,7 @@ export class Participant implements PlanNode {
   #reason: string | undefined;
   #output: string | undefined;
   /** What the operator should know if the node ends up with the version. */
-  #note: string | undefined;
+  #caveat: string | undefined;
   #lastHeardMs: number;
   /**
    * Whether this node has been seen alive. A freshly started coordinator considers all other
@@ -189,7 +189,7 @@ export class Participant implements PlanNode {
   /** Undefined for a bystander. */
   get progress(): NodeProgress | undefined {
     const { name, state } = this;
-    const reason = this.#reason ?? this.leftover ?? (this.#isSettled ? this.#note : undefined);
+    const reason = this.#reason ?? this.leftover ?? (this.#isSettled ? this.#caveat : undefined);
     return (
       state && {
         name,
@@ -300,7 +300,7 @@ export class Participant implements PlanNode {
     if (this.isGone) this.skip();
     else if (trouble !== undefined)
       this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
-    else if (reason !== undefined && !isUnsettled(availability)) this.#note = clipReason(reason);
+    else if (reason !== undefined && !isUnsettled(availability)) this.#caveat = clipReason(reason);
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */
@@ -357,7 +357,7 @@ export class Participant implements PlanNode {
       if (reply.holds === 'intact' && !isFaulty(this.availability(this.service)))
         this.state = 'unchanged';
       this.impact = reply.impact;
-      this.#note = reply.damage && clipReason(`repaired, because ${reply.damage}`);
+      this.#caveat = reply.damage && clipReason(`repaired, because ${reply.damage}`);
     } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';

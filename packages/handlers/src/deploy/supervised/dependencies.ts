@@ -55,15 +55,13 @@ export class Dependencies {
   ): Promise<string> {
     const fingerprint = await fingerprintOf(install, settings, await step.fetchFiles());
     const plan = await this.#plan(fingerprint, step, current);
-    const remark =
-      plan.action === 'run'
-        ? `ran 'install', because ${plan.reason}`
-        : "skipped 'install', because it has run with the same inputs";
-    step.remark?.(remark);
+    if (plan.action === 'reuse')
+      this.#report("skipped 'install', because it has run with the same inputs", step);
     const name =
-      plan.action === 'run' ? await this.#create(fingerprint, settings, step) : plan.name;
+      plan.action === 'run'
+        ? await this.#create(fingerprint, plan.reason, settings, step)
+        : plan.name;
     await this.#units.writeScript(useFileOf({ name, version: settings.version }), '');
-    this.#context.log.info(`${this.#context.name} ${settings.version}: ${remark}`);
     return name;
   }
 
@@ -113,7 +111,12 @@ export class Dependencies {
     return { action: 'run', reason: 'its earlier result is damaged' };
   }
 
-  async #create(fingerprint: Fingerprint, settings: Settings, step: InstallStep): Promise<string> {
+  async #create(
+    fingerprint: Fingerprint,
+    reason: string,
+    settings: Settings,
+    step: InstallStep,
+  ): Promise<string> {
     await this.#pruneOrWarn();
     const taken = [...(await this.#names()), ...(await this.#uses()).map(({ name }) => name)];
     const name = resultNameOf(fingerprint, taken);
@@ -123,6 +126,7 @@ export class Dependencies {
     await this.#invalidate(name);
     try {
       await jobs.unpack([], step, inputs);
+      this.#report(`ran 'install', because ${reason}`, step);
       await this.#run(fingerprint.run, name, settings, step);
       step.enter('syncing');
       await jobs.seal(step.signal);
@@ -150,6 +154,11 @@ export class Dependencies {
         signal: step.signal,
       }),
     );
+  }
+
+  #report(remark: string, step: InstallStep): void {
+    step.remark?.(remark);
+    this.#context.log.info(`${this.#context.name} ${step.spec.version}: ${remark}`);
   }
 
   #pruneOrWarn(): Promise<void> {

@@ -1,8 +1,8 @@
 // Decides whether `install` has to run. See docs/reference/app-runtime.md, "Dependencies".
 
-import { createHash } from 'node:crypto';
 import { shortList } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
+import { sha256Of } from '@tserf/rollout';
 
 const pairsSchema = z.array(z.tuple([z.string(), z.string()]));
 
@@ -43,9 +43,7 @@ export function planInstall(wanted: Fingerprint, results: readonly InstallResult
 
 /** Names the directory of a new run. Builds may embed the path, so nodes agree on it where they can. */
 export function resultNameOf({ run, inputs }: Fingerprint, taken: readonly string[]): string {
-  const hash = createHash('sha256')
-    .update(JSON.stringify([run, inputs]))
-    .digest('hex');
+  const hash = sha256Of(JSON.stringify([run, inputs]));
   for (let count = 1; ; count += 1) {
     const name = `${resultPrefix}${hash.slice(0, 8)}-${count}`;
     if (!taken.includes(name)) return name;
