@@ -364,7 +364,7 @@ function isDrainedByName({ tags }: Node, service: LocalService): boolean {
 
 function instanceState({ node, service, pools }: Placement): Verdict {
   if (isKept(node.name, pools) && !isDrainedByName(node, service) && isWorking(node, service))
-    return pools.some(isRunning) ? checkVerdict(service) : unconfirmedVerdict;
+    return isKept(node.name, pools.filter(isRunning)) ? checkVerdict(service) : unconfirmedVerdict;
   if (node.maintenance) return { state: 'maintenance' };
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };

@@ -184,7 +184,10 @@ test.each([
   ['its agent is starting', {}, 'no-plugin'],
 ] as const)('a last server in maintenance is unknown, and not down, while %s', (_, pool, doubt) => {
   const node = 'web-1';
-  const pools = [{ ...healthy, ...pool, kept: [node] }];
+  const pools = [
+    { ...healthy, ...pool, kept: [node] },
+    { ...healthy, name: 'other' },
+  ];
   const { services } = statusOf([], {
     members: [{ name: node, status: 'alive', tags: { drain: 'true' } }],
     inventory: [{ node, services: [{ name: 'shop', condition: 'ready', doubt }], pools }],
