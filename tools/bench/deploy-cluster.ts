@@ -20,7 +20,7 @@ export interface Cost {
 }
 
 /** The systemd unit and the image set this. */
-const serviceEnvironment = { MALLOC_ARENA_MAX: '1' };
+export const serviceEnvironment = { MALLOC_ARENA_MAX: '1' };
 
 /** Typical agents: they encrypt, deploy the `shop` app, configure Caddy and run an uptime check. */
 export class DeployCluster implements AsyncDisposable {

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
+import { serviceEnvironment } from './deploy-cluster.ts';
 import { EventCounter } from './event-counter.ts';
 import { type Benchmark, figureOf, interleave } from './figures.ts';
 import type { Flood, FloodResult } from './sender.ts';
@@ -18,6 +19,7 @@ export const flood: Benchmark = async (implementations) => {
     figureOf(pings, 'CPU per ping at 10,000/s', 'µs', (each) => each.cpuMicros),
     figureOf(events, 'CPU per event at 10,000/s', 'µs', (each) => each.cpuMicros),
     figureOf(many, '60,000 events/s: delivered', '%', (each) => each.donePercent),
+    figureOf(many, '60,000 events/s: CPU per event', 'µs', (each) => each.cpuMicros),
     figureOf(many, '60,000 events/s: peak memory', 'MiB', (each) => each.peakMiB),
     figureOf(many, '60,000 events/s: memory 15 s later', 'MiB', (each) => each.laterMiB),
   ];
@@ -32,7 +34,11 @@ const warmUpSeconds = 5;
 type Load = Omit<Flood, 'port' | 'before'>;
 
 async function measure(line: CommandLine, load: Load) {
-  const agent = await Agent.start(line, { node: 'bench', flags: ['-log-level=info'] });
+  const agent = await Agent.start(line, {
+    node: 'bench',
+    flags: ['-log-level=info'],
+    environment: serviceEnvironment,
+  });
   const counter = await EventCounter.open(agent.rpc);
   await sleep(500);
   const port = Number(agent.gossip.split(':')[1]);

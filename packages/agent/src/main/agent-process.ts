@@ -21,6 +21,7 @@ import { readLayers } from './config/read-layers.js';
 import { type ConfigInUse, resolveLayers } from './config/resolve-config.js';
 import { bannerLines } from './console/banner.js';
 import { Console, type TextSink } from './console/console.js';
+import { limitHeapGrowth } from './heap-policy.js';
 import { removePidFile, writePidFile } from './pid-file.js';
 import { Reloader } from './reload/reloader.js';
 import type { Agent } from './services.js';
@@ -159,6 +160,7 @@ export class AgentProcess {
       signal.throwIfAborted();
       this.#showBanner(agent);
       if (this.#parts.ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
+      if (this.#parts.ownsProcess && otherRuntime === undefined) limitHeapGrowth();
       await this.#startJoin(agent);
       signal.throwIfAborted();
       this.#console.info('');
@@ -219,9 +221,6 @@ export class AgentProcess {
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
     if (!this.#parts.ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
     this.#endGuard = guardProcess((text) => void this.#logPluginError(text));
-    // Loading plugins and relaying files would grow V8's young generation to as much as 40 MB. This
-    // stops that growth, at the cost of about a sixth more CPU time during an event flood.
-    (await import('node:v8')).setFlagsFromString('--semi-space-growth-factor=1');
     return layers;
   }
 

@@ -1,0 +1,31 @@
+import { PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+
+/**
+ * The young generation doubles until it holds this much, so it ends at 4 MiB. At V8's minimum of
+ * 1 MiB, an event takes up to a third more CPU time.
+ */
+const youngEnoughBytes = 3 * 2 ** 20;
+
+/** How far the heap may outgrow its live objects. With plenty of memory, V8 allows 300 percent. */
+const garbagePercent = 30;
+
+/**
+ * Keeps this process's heap small, because an agent shares its machine with the apps. See
+ * docs/internals/performance.md, "Memory".
+ *
+ * Options for `node` are no alternative: a portable `#!` line can't have any, and scripts would
+ * inherit `NODE_OPTIONS`. Call this after startup, because V8 rejects cached code once a flag changes.
+ */
+export function limitHeapGrowth(): void {
+  setFlagsFromString(`--heap-growing-percent=${garbagePercent}`);
+  // A running V8 ignores `--max-semi-space-size`, but reads this factor whenever it wants to grow.
+  new PerformanceObserver(() => {
+    setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngEnoughBytes ? 2 : 1}`);
+  }).observe({ type: 'gc' });
+}
+
+function youngBytes(): number {
+  const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+  return young === undefined ? 0 : young.space_used_size + young.space_available_size;
+}
