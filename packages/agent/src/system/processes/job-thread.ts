@@ -23,12 +23,20 @@ export async function run({ url, name, input }: JobTask): Promise<unknown> {
   if (typeof exported !== 'function') throw new Error(`${url} exports no function '${name}'`);
   try {
     const result = await exported(input);
-    const bytes = result?.bytes ?? result;
-    const buffers = bytes instanceof Uint8Array ? largeBuffer(bytes) : [];
-    return move({ [valueSymbol]: { result } satisfies JobOutcome, [transferableSymbol]: buffers });
+    if (result instanceof Uint8Array) return withBytes(result, (bytes) => bytes);
+    if (result?.bytes instanceof Uint8Array)
+      return withBytes(result.bytes, (bytes) => ({ ...result, bytes }));
+    return { result } satisfies JobOutcome;
   } catch (error) {
     return { error: { message: errorText(error), code: errorCode(error) } } satisfies JobOutcome;
   }
+}
+
+function withBytes(view: Uint8Array, resultOf: (bytes: Uint8Array) => unknown): unknown {
+  // Cloning a view would copy its whole buffer, of which it may be a tiny part.
+  const bytes = largeBuffer(view).length > 0 ? view : new Uint8Array(view);
+  const outcome: JobOutcome = { result: resultOf(bytes) };
+  return move({ [valueSymbol]: outcome, [transferableSymbol]: largeBuffer(bytes) });
 }
 
 async function load(url: string): Promise<Readonly<Record<string, unknown>>> {

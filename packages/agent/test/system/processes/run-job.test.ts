@@ -18,6 +18,13 @@ test('a function runs in another thread, and its error arrives with its code', a
   });
 });
 
+test('a few bytes of a large buffer arrive without the rest', async () => {
+  const result = await runJob<() => { bytes: Uint8Array }>(module, 'slice', undefined, { signal });
+
+  expect(result).toEqual({ bytes: Uint8Array.of(7, 7), isLast: true });
+  expect(result.bytes.buffer.byteLength).toBe(2);
+});
+
 test('a runaway job is terminated at its timeout or by its plugin, and the next one gets a thread', async () => {
   const plugin = new AbortController();
   const [late, endless] = [
