@@ -96,6 +96,7 @@ export class AgentProcess {
 
   /** Resolves to the exit code when the agent stops. */
   async run(): Promise<number> {
+    if (this.#parts.ownsProcess && otherRuntime === undefined) limitHeapGrowth();
     const start = await this.#orSignal(this.#start());
     if ('signal' in start) return this.#abandon(start.signal);
     const agent = start.value;
@@ -160,7 +161,6 @@ export class AgentProcess {
       signal.throwIfAborted();
       this.#showBanner(agent);
       if (this.#parts.ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
-      if (this.#parts.ownsProcess && otherRuntime === undefined) limitHeapGrowth();
       await this.#startJoin(agent);
       signal.throwIfAborted();
       this.#console.info('');

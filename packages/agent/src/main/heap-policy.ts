@@ -15,14 +15,17 @@ const garbagePercent = 30;
  * docs/internals/performance.md, "Memory".
  *
  * Options for `node` are no alternative: a portable `#!` line can't have any, and scripts would
- * inherit `NODE_OPTIONS`. Call this after startup, because V8 rejects cached code once a flag changes.
+ * inherit `NODE_OPTIONS`.
  */
 export function limitHeapGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${garbagePercent}`);
-  // A running V8 ignores `--max-semi-space-size`, but reads this factor whenever it wants to grow.
-  new PerformanceObserver(() => {
-    setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngEnoughBytes ? 2 : 1}`);
-  }).observe({ type: 'gc' });
+  adjustYoungGrowth();
+  new PerformanceObserver(adjustYoungGrowth).observe({ type: 'gc' });
+}
+
+/** A running V8 ignores `--max-semi-space-size`, but reads this factor whenever it wants to grow. */
+function adjustYoungGrowth(): void {
+  setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngEnoughBytes ? 2 : 1}`);
 }
 
 function youngBytes(): number {
