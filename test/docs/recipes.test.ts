@@ -158,7 +158,7 @@ describe('Next.js', () => {
 });
 
 describe('Node.js', () => {
-  testReleases('Node.js', 'api', ['install']);
+  testReleases('Node.js', 'api', []);
   testGracefulStop('api');
   testBrokenRelease('api', `echo ')' >> server.js`, /SyntaxError/);
 });

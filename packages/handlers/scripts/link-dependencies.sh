@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: link-dependencies.sh INSTALL_DIR RELEASE_DIR INPUT...
+# Usage: link-dependencies.sh INSTALL_DIR RELEASE_DIR OWN_DIR... -- INPUT...
 #
 # Makes a release look as if `install` had run in it. A directory that the command has created, such as node_modules, becomes
 # a real one with a link for each entry, so that a build can add its caches. Single files are copied.
@@ -44,5 +44,14 @@ merge() (
     fi
   done
 )
+
+while [ "$1" != -- ]; do
+  if exists "$from/$1"; then
+    echo "'install' cannot create $1 or have inputs there, because it is in 'shared', 'writable' or 'assets' (leave that to 'build')" >&2
+    exit 1
+  fi
+  shift
+done
+shift
 
 merge . "$@"

@@ -93,15 +93,21 @@ test('a run that ends without its agent is not reused', async () => {
   expect(await runningId()).not.toBe(id);
 });
 
-test('-reinstall runs it again, and also discards the results for other inputs', async () => {
+test('-reinstall runs it again, but a repair of that release does not', async () => {
   await expect(deploy('shop -reinstall 6')).rejects.toThrow('needs a new version');
   await expect(deploy('shop -reinstall 7', { install: undefined })).rejects.toThrow("no 'install'");
-  await sh(': > app/lock');
 
   expect(await deploy('shop -reinstall 7')).toContain('because the deploy has -reinstall');
 
-  await sh('echo 6 > app/lock');
-  expect(await deploy('shop 8')).toContain('because lock changed');
+  const id = await runningId();
+  expect(await sh(`rm ${current}/code; tserf deploy restart shop`)).toContain(skipped);
+  expect(await runningId()).toBe(id);
+});
+
+test('only the last result is reused, since its run may have changed HOME', async () => {
+  await deploy('shop 7.1', { env: { CC: 'clang' } });
+
+  expect(await deploy('shop 8')).toContain('because env.CC changed');
 });
 
 test('results that no release uses are deleted', async () => {
@@ -119,17 +125,24 @@ test('a new release does not get a damaged result, and a rollback repairs it', a
   expect(await runningId()).not.toBe('damaged');
 });
 
-test.each([`${current}/deps/lib/id`, `${shop}/releases/__install-*`])(
-  'the loss of %s is reported and repaired',
-  async (path) => {
-    await sh(`rm -r ${path}`);
+test('a lost file is reported by -verify, and repaired', async () => {
+  await sh(`rm ${current}/deps/lib/id`);
 
-    await expect(sh('tserf deploy status shop -verify')).rejects.toThrow('is missing');
-    await sh('tserf deploy shop 9; tserf deploy status shop -verify');
+  await expect(sh('tserf deploy status shop -verify')).rejects.toThrow('is missing');
+  expect(await sh('tserf deploy shop 9')).toContain('because its earlier result is damaged');
 
-    expect(await runningId()).toMatch(/^[\da-f-]+$/);
-  },
-);
+  await sh('tserf deploy status shop -verify');
+  expect(await runningId()).toMatch(/^[\da-f-]+$/);
+});
+
+test('a lost result is reported without -verify, and repaired', async () => {
+  await sh(`rm -r ${shop}/releases/__install-*`);
+
+  await expect(sh('tserf deploy status shop')).rejects.toThrow(/__install-\S+ is missing/);
+  await sh('tserf deploy shop 9; tserf deploy status shop -verify');
+
+  expect(await runningId()).toMatch(/^[\da-f-]+$/);
+});
 
 test('removing the app deletes its results', async () => {
   await sh('tserf deploy remove shop -yes');

@@ -121,6 +121,18 @@ describe.for(['a directory', 'an archive'])('from %s', (kind) => {
     );
   });
 
+  test("refuses an input of 'install' that links to a file which it would not see", async () => {
+    const withInputs = (inputs: string) =>
+      deployTree({
+        'tserf.yaml': `run: ./shop\ninstall: { run: make, inputs: [${inputs}] }`,
+        'web/.npmrc': '→ ../conf/npmrc',
+        'conf/npmrc': '',
+      });
+
+    expect((await withInputs('web, conf')).staged).toBeDefined();
+    expect(await withInputs('web')).toEqual(refusal('web/.npmrc, which is a link to conf/npmrc'));
+  });
+
   test.each([
     ['npm ci', "must have 'run' and 'inputs'"],
     ['{ run: make }', 'inputs'],

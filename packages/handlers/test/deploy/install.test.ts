@@ -21,6 +21,8 @@ const fingerprint: Fingerprint = {
   env: [['RAILS_ENV', 'production']],
 };
 
+const last = { name: 'old', version: '1.0', fingerprint };
+
 test.each<[string, Partial<Fingerprint>]>([
   ['its command changed', { run: 'bundle' }],
   [
@@ -35,19 +37,18 @@ test.each<[string, Partial<Fingerprint>]>([
   ['Gemfile changed', { inputs: [['Gemfile.lock', 'b']] }],
   ['env.CC changed', { env: [...fingerprint.env, ['CC', '']] }],
 ])('it runs again because %s', (reason, change) => {
-  expect(planInstall({ ...fingerprint, ...change }, [{ name: 'old', fingerprint }])).toEqual({
+  expect(planInstall({ ...fingerprint, ...change }, last)).toEqual({
     action: 'run',
     reason,
   });
 });
 
-test('any kept result is reused, whatever the order of its inputs', () => {
-  const results = [
-    { name: 'current', fingerprint: { ...fingerprint, run: 'bundle' } },
-    { name: 'older', fingerprint: { ...fingerprint, inputs: fingerprint.inputs.toReversed() } },
-  ];
-
-  expect(planInstall(fingerprint, results)).toEqual({ action: 'reuse', name: 'older' });
+test('the last result is reused, whatever the order of the inputs', () => {
+  expect(planInstall({ ...fingerprint, inputs: fingerprint.inputs.toReversed() }, last)).toEqual({
+    action: 'reuse',
+    name: 'old',
+    reason: 'it ran with the same inputs for 1.0',
+  });
 });
 
 test("nodes agree on a result's name, but never take that of another result", () => {
@@ -71,7 +72,13 @@ describe('linking a result', () => {
     const to = testDir();
     writeTree(from, result);
     writeTree(to, release);
-    const script = withArguments(readProgram('link-dependencies.sh'), [from, to, ...inputs]);
+    const script = withArguments(readProgram('link-dependencies.sh'), [
+      from,
+      to,
+      'tmp',
+      '--',
+      ...inputs,
+    ]);
     execFileSync('sh', ['-c', script], { stdio: 'pipe' });
     return { from, to };
   }
@@ -97,6 +104,10 @@ describe('linking a result', () => {
     expect(() => link({ 'venv/six.py': '' }, { 'venv/six.py': '' }, ['v'])).toThrow(
       "'install' has created venv/six.py, which the release has too",
     );
+  });
+
+  test('refuses to put read-only links into a directory that has to be writable', () => {
+    expect(() => link({ 'tmp/cache/seed': '' }, {})).toThrow("'install' cannot create tmp");
   });
 
   test('never writes through a link, such as that of a shared directory', () => {

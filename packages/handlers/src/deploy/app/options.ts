@@ -5,7 +5,7 @@ import { absolutePath } from '../../shared/absolute-path.js';
 import { healthPathOf, healthSchema } from './health-path.js';
 import { checkSchedules, jobCronPattern, jobLimit } from './job-schedules.js';
 import { appNameSchema, processNameSchema, webProcess } from './names.js';
-import { isShared } from './shared-dirs.js';
+import { isWithin } from './shared-dirs.js';
 
 /**
  * How long an app is drained before a restart, unless it sets the `drain` option. Apps that only
@@ -341,7 +341,7 @@ function* dirProblems(app: Layer): Generator<OptionProblem> {
         other !== entry &&
         (other.key === 'writable' && key !== 'writable'
           ? other.dir === dir
-          : isShared(dir, [other.dir])),
+          : isWithin(dir, [other.dir])),
     );
     const message =
       pathProblem(dir, kindOf(app) === 'image') ??

@@ -12,6 +12,6 @@ export function linkSharedScript(sharedDir: string, paths: readonly string[]): s
 }
 
 /** Whether a path of a release is one of the shared directories, or inside one. */
-export function isShared(path: string, shared: readonly string[]): boolean {
-  return shared.some((dir) => path === dir || path.startsWith(`${dir}/`));
+export function isWithin(path: string, dirs: readonly string[]): boolean {
+  return dirs.some((dir) => path === dir || path.startsWith(`${dir}/`));
 }

@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { TserfError, z } from '@tserf/agent/plugin';
 import { CommandError, defineCommand, printLine } from '@tserf/command';
 import type { FileSet } from '@tserf/rollout/commands';
@@ -10,6 +11,7 @@ import {
 } from '../app/definition.js';
 import { definitionFile } from '../app/names.js';
 import { layerShape } from '../app/options.js';
+import { isWithin } from '../app/shared-dirs.js';
 
 export const schemaCommand = defineCommand({
   usage: 'deploy schema [options]',
@@ -52,8 +54,20 @@ export async function definitionContent(files: FileSet): Promise<Content> {
   });
   const inputs = layerShape.install.safeParse(definition['install']).data?.inputs ?? [];
   const missing = inputs.filter((input) => !entries.some(({ path }) => path === input));
-  if (missing.length > 0) throw refusal(missing.map(missingInputText).join('\n'));
+  const problems = [...missing.map(missingInputText), ...linkProblems(files, inputs)];
+  if (problems.length > 0) throw refusal(problems.join('\n'));
   return { defines: Object.keys(definition) };
+}
+
+/** Describes the links that would lead nowhere for `install`, which may take that for a default. */
+function linkProblems({ contents: { entries } }: FileSet, inputs: readonly string[]): string[] {
+  return entries.flatMap((entry) => {
+    if (entry.type !== 'link' || !isWithin(entry.path, inputs) || posix.isAbsolute(entry.target))
+      return [];
+    const target = posix.join(posix.dirname(entry.path), entry.target, '.');
+    if (isWithin(target, inputs) || !entries.some(({ path }) => path === target)) return [];
+    return `'install' has the input ${entry.path}, which is a link to ${target} (add that to 'inputs' too)`;
+  });
 }
 
 function refusal(problems: string): CommandError {

@@ -3,7 +3,7 @@ import { createPublicDir } from '@tserf/agent/experimental';
 import { type HandlerContext, listFormat, z } from '@tserf/agent/plugin';
 import type { Difference, Files } from '@tserf/rollout';
 import { describeDamage } from '../app/file-release.js';
-import { isShared } from '../app/shared-dirs.js';
+import { isWithin } from '../app/shared-dirs.js';
 
 /**
  * Python's bytecode cache does not count as drift. Python rewrites it whenever a source file's
@@ -54,7 +54,7 @@ export async function findDrift(
   const differences = await files.verify(releaseDir, signal);
   return differences.filter(
     (each) =>
-      !expected.has(keyOf(each)) && !bytecodeCache.test(each.path) && !isShared(each.path, shared),
+      !expected.has(keyOf(each)) && !bytecodeCache.test(each.path) && !isWithin(each.path, shared),
   );
 }
 

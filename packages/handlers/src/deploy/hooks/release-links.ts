@@ -3,7 +3,7 @@ import { dirname, join, resolve, sep } from 'node:path';
 import { TserfError } from '@tserf/agent/plugin';
 import type { ExternalLink } from '@tserf/rollout';
 import { physicalPath } from '../../shared/physical-path.js';
-import { isShared } from '../app/shared-dirs.js';
+import { isWithin } from '../app/shared-dirs.js';
 
 /**
  * Rejects if a link points outside both the release and the allowed paths. The release need not
@@ -48,7 +48,7 @@ export async function checkLinksWithShared(
   if (shared.length === 0) return;
   for await (const path of linksIn(releaseDir, '')) {
     const problem = `the link ${path} cannot be checked`;
-    if (isShared(dirname(path), shared))
+    if (isWithin(dirname(path), shared))
       throw new TserfError('INVALID', `${problem}, because it is in a shared directory: remove it`);
     const target = await readlink(join(releaseDir, path));
     const names = target.replace(/^(\.{0,2}\/)*/, '').split('/');

@@ -9,15 +9,21 @@ import type { InstallStep, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
 import {
   type Fingerprint,
-  fingerprintSchema,
   type InstallPlan,
   type InstallResult,
+  installResultSchema,
   planInstall,
   resultNameOf,
   resultPrefix,
 } from './install-plan.js';
 import { ReleaseJobs } from './release-jobs.js';
 import { type AppUnits, buildSlot, commandScript } from './units.js';
+
+export type BuildPurpose = 'install' | 'repair';
+
+const lastFile = 'last-install';
+
+const afterDamage: InstallPlan = { action: 'run', reason: 'its earlier result is damaged' };
 
 /** A release's use of a result. */
 interface Use {
@@ -29,7 +35,7 @@ interface Use {
  * The results of an app's `install`. To root, each is just another release, so only the run that
  * creates it can write to it. Two kinds of files in `control` keep track of them:
  *
- * - `reusable.NAME` has the fingerprint. It is written last, so an unfinished run is never reused.
+ * - `last-install` describes the one that new releases may reuse, once its run has succeeded.
  * - `uses.VERSION.NAME` is empty. It is written before a release links to the result, and keeps that
  *   from being deleted.
  */
@@ -42,21 +48,19 @@ export class Dependencies {
     this.#units = units;
   }
 
-  /**
-   * Runs `install` for a release, unless an earlier result will do. Resolves to the result's name.
-   *
-   * @param current The version that the node runs.
-   */
+  /** Runs `install` for a release, unless an earlier result will do. Resolves to the result's name. */
   async provide(
     install: Install,
     settings: Settings,
     step: InstallStep,
-    current: string | undefined,
+    purpose: BuildPurpose,
   ): Promise<string> {
     const fingerprint = await fingerprintOf(install, settings, await step.fetchFiles());
-    const plan = await this.#plan(fingerprint, step, current);
-    if (plan.action === 'reuse')
-      this.#report("skipped 'install', because it has run with the same inputs", step);
+    const plan =
+      purpose === 'repair'
+        ? await this.#planRepair(fingerprint, settings.version, step.signal)
+        : await this.#planNew(fingerprint, step);
+    if (plan.action === 'reuse') this.#report(`skipped 'install', because ${plan.reason}`, step);
     const name =
       plan.action === 'run'
         ? await this.#create(fingerprint, plan.reason, settings, step)
@@ -65,15 +69,19 @@ export class Dependencies {
     return name;
   }
 
+  /** Describes a result that a release has lost. Unlike `verify`, this is cheap. */
+  async loss(version: string): Promise<string | undefined> {
+    const losses = await Promise.all(
+      (await this.#usedBy(version)).map((name) => this.#lossOf(name)),
+    );
+    return losses.find(Boolean);
+  }
+
   /** Describes the damage to a release's dependencies, which no later release then gets. */
   async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
     for (const name of await this.#usedBy(version)) {
-      const damage = (await this.#units.hasRelease(name))
-        ? await this.#jobs(name).verify([], signal)
-        : `${join(this.#units.releasesDir, name)} is missing`;
-      if (damage === undefined) continue;
-      await this.#invalidate(name);
-      return damage;
+      const damage = await this.#verifyResult(name, signal);
+      if (damage !== undefined) return damage;
     }
     return undefined;
   }
@@ -94,21 +102,42 @@ export class Dependencies {
     }
   }
 
-  async #plan(
+  async #planNew(wanted: Fingerprint, { spec, signal }: InstallStep): Promise<InstallPlan> {
+    if (!spec.ignoresCache) return this.#planReuse(wanted, signal);
+    // The last result is outdated even if this run fails.
+    await this.#forgetLast();
+    return { action: 'run', reason: 'the deploy has -reinstall' };
+  }
+
+  /** A release keeps its dependencies if it can, because a run may fail or get other versions. */
+  async #planRepair(
     wanted: Fingerprint,
-    { spec, signal }: InstallStep,
-    current: string | undefined,
+    version: string,
+    signal: AbortSignal,
   ): Promise<InstallPlan> {
-    if (spec.ignoresCache) {
-      // The results for other inputs are just as outdated.
-      for (const name of await this.#names()) await this.#invalidate(name);
-      return { action: 'run', reason: 'the deploy has -reinstall' };
-    }
-    const plan = planInstall(wanted, await this.#reusable(current));
+    for (const name of await this.#usedBy(version))
+      if ((await this.#verifyResult(name, signal)) === undefined)
+        return { action: 'reuse', name, reason: 'its result is intact' };
+    const plan = await this.#planReuse(wanted, signal);
+    return plan.action === 'reuse' ? plan : afterDamage;
+  }
+
+  async #planReuse(wanted: Fingerprint, signal: AbortSignal): Promise<InstallPlan> {
+    const plan = planInstall(wanted, await this.#last());
     if (plan.action === 'run') return plan;
-    if ((await this.#jobs(plan.name).recheck(signal)) === undefined) return plan;
-    await this.#invalidate(plan.name);
-    return { action: 'run', reason: 'its earlier result is damaged' };
+    const damage = (await this.#lossOf(plan.name)) ?? (await this.#jobs(plan.name).recheck(signal));
+    return damage === undefined ? plan : afterDamage;
+  }
+
+  async #verifyResult(name: string, signal: AbortSignal): Promise<string | undefined> {
+    const damage = (await this.#lossOf(name)) ?? (await this.#jobs(name).verify([], signal));
+    if (damage !== undefined) await this.#invalidate(name);
+    return damage;
+  }
+
+  async #lossOf(name: string): Promise<string | undefined> {
+    if (await this.#units.hasRelease(name)) return undefined;
+    return `${join(this.#units.releasesDir, name)} is missing`;
   }
 
   async #create(
@@ -122,7 +151,7 @@ export class Dependencies {
     const name = resultNameOf(fingerprint, taken);
     const jobs = this.#jobs(name, this.#context.optionsOf(settings));
     const inputs = fingerprint.inputs.map(([path]) => path);
-    // If someone has deleted a directory of this name, its fingerprint is still there.
+    // If someone has deleted a directory of this name, it may still be on record.
     await this.#invalidate(name);
     try {
       await jobs.unpack([], step, inputs);
@@ -134,7 +163,8 @@ export class Dependencies {
       if (!step.signal.aborted) await this.#pruneOrWarn();
       throw error;
     }
-    await this.#units.writeScript(fingerprintFileOf(name), JSON.stringify(fingerprint));
+    const result: InstallResult = { name, version: settings.version, fingerprint };
+    await this.#units.writeScript(lastFile, JSON.stringify(result));
     return name;
   }
 
@@ -168,24 +198,19 @@ export class Dependencies {
     );
   }
 
-  /** The result of the `current` version comes first. One with an unreadable fingerprint is left out. */
-  async #reusable(current: string | undefined): Promise<InstallResult[]> {
-    const inUse = await this.#usedBy(current);
-    const results: InstallResult[] = [];
-    for (const name of await this.#names()) {
-      const path = join(this.#units.controlDir, fingerprintFileOf(name));
-      const text = await unlessMissing(readFile(path, 'utf8'));
-      const fingerprint = text && readJson(fingerprintSchema, text);
-      if (!fingerprint) continue;
-      if (inUse.includes(name)) results.unshift({ name, fingerprint });
-      else results.push({ name, fingerprint });
-    }
-    return results;
+  /** An unreadable record only costs another run. */
+  async #last(): Promise<InstallResult | undefined> {
+    const text = await unlessMissing(readFile(join(this.#units.controlDir, lastFile), 'utf8'));
+    return text === undefined ? undefined : readJson(installResultSchema, text);
   }
 
   /** Keeps a result from being reused, even after a power cut. */
   async #invalidate(name: string): Promise<void> {
-    await this.#units.deleteScript(fingerprintFileOf(name));
+    if ((await this.#last())?.name === name) await this.#forgetLast();
+  }
+
+  async #forgetLast(): Promise<void> {
+    await this.#units.deleteScript(lastFile);
     await syncDir(this.#units.controlDir);
   }
 
@@ -200,7 +225,7 @@ export class Dependencies {
     });
   }
 
-  async #usedBy(version: string | undefined): Promise<string[]> {
+  async #usedBy(version: string): Promise<string[]> {
     return (await this.#uses()).flatMap((use) => (use.version === version ? use.name : []));
   }
 
@@ -221,10 +246,6 @@ async function fingerprintOf(
     digests.push([path, digest]);
   }
   return { run, inputs: digests, env: Object.entries(env) };
-}
-
-function fingerprintFileOf(name: string): string {
-  return `reusable.${name}`;
 }
 
 function useFileOf({ name, version }: Use): string {

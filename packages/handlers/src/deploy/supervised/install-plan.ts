@@ -7,7 +7,7 @@ import { sha256Of } from '@tserf/rollout';
 const pairsSchema = z.array(z.tuple([z.string(), z.string()]));
 
 /** Everything that the result of `install` depends on. */
-export const fingerprintSchema = z.object({
+const fingerprintSchema = z.object({
   run: z.string(),
   /** The digest of each path. */
   inputs: pairsSchema,
@@ -16,29 +16,35 @@ export const fingerprintSchema = z.object({
 
 export type Fingerprint = Readonly<z.output<typeof fingerprintSchema>>;
 
-/** The directory of a run that has succeeded. */
-export interface InstallResult {
-  readonly name: string;
-  readonly fingerprint: Fingerprint;
-}
+/** A run that has succeeded. */
+export const installResultSchema = z.object({
+  /** The name of its directory. */
+  name: z.string(),
+  /** The release for which it ran. */
+  version: z.string(),
+  fingerprint: fingerprintSchema,
+});
+
+export type InstallResult = Readonly<z.output<typeof installResultSchema>>;
 
 export type InstallPlan =
-  | { readonly action: 'reuse'; readonly name: string }
+  | { readonly action: 'reuse'; readonly name: string; readonly reason: string }
   | { readonly action: 'run'; readonly reason: string };
 
 /** No version starts with an underscore, and a release that is set aside has only one. */
 export const resultPrefix = '__install-';
 
-/** @param results The reason for a run compares with the first one. */
-export function planInstall(wanted: Fingerprint, results: readonly InstallResult[]): InstallPlan {
-  const same = results.find(({ fingerprint }) => changesBetween(fingerprint, wanted).length === 0);
-  if (same !== undefined) return { action: 'reuse', name: same.name };
-  const [first] = results;
-  if (first === undefined) return { action: 'run', reason: 'the node has no result to reuse' };
-  return {
-    action: 'run',
-    reason: `${shortList(changesBetween(first.fingerprint, wanted), 3)} changed`,
-  };
+/** Only the last result is reused, because a run may also change what it shares in `HOME`. */
+export function planInstall(wanted: Fingerprint, last: InstallResult | undefined): InstallPlan {
+  if (last === undefined) return { action: 'run', reason: 'the node has no result to reuse' };
+  const changes = changesBetween(last.fingerprint, wanted);
+  return changes.length > 0
+    ? { action: 'run', reason: `${shortList(changes, 3)} changed` }
+    : {
+        action: 'reuse',
+        name: last.name,
+        reason: `it ran with the same inputs for ${last.version}`,
+      };
 }
 
 /** Names the directory of a new run. Builds may embed the path, so nodes agree on it where they can. */

@@ -9,7 +9,7 @@ import { StepError } from '@tserf/rollout';
 import { describeDamage, touchScript } from '../app/file-release.js';
 import type { InstallStep } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
-import { isShared, linkSharedScript } from '../app/shared-dirs.js';
+import { isWithin, linkSharedScript } from '../app/shared-dirs.js';
 import { readProgram, withArguments } from '../app/shell-program.js';
 import { type AppUnits, buildSlot, type Slot } from './units.js';
 
@@ -88,13 +88,18 @@ export class ReleaseJobs {
     }
   }
 
-  /** Makes what `install` has created in another directory appear in the release. */
+  /**
+   * Makes what `install` has created in another directory appear in the release.
+   *
+   * @param ownDirs The directories in which read-only links wouldn't work.
+   */
   async addDependencies(
     from: string,
     inputs: readonly string[],
+    ownDirs: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
-    const words = [join(this.#units.releasesDir, from), this.#dir, ...inputs];
+    const words = [join(this.#units.releasesDir, from), this.#dir, ...ownDirs, '--', ...inputs];
     await this.#run(
       "linking the result of 'install'",
       withArguments(dependenciesProgram, words),
@@ -112,7 +117,7 @@ export class ReleaseJobs {
   /** Adds the missing links for `shared` and `writable`. Resolves to whether there were any. */
   async link({ shared, writable }: Settings, signal: AbortSignal): Promise<boolean> {
     if (shared.length + writable.length === 0) return false;
-    const inner = shared.filter((path) => isShared(path, writable));
+    const inner = shared.filter((path) => isWithin(path, writable));
     const outer = shared.filter((path) => !inner.includes(path));
     const steps = [
       'set -e',

@@ -23,7 +23,7 @@ import type {
 } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { runConsoleUnit } from './console.js';
-import { Dependencies } from './dependencies.js';
+import { type BuildPurpose, Dependencies } from './dependencies.js';
 import { foreignListener } from './foreign-listener.js';
 import { readJournal } from './journal.js';
 import { ProcessHealth, withListener } from './process-health.js';
@@ -93,7 +93,9 @@ export class SystemdRuntime implements Runtime {
       if (started !== undefined && started !== current && !this.#isSpare(name))
         return `its process ${name} runs another release`;
     }
-    return (await this.has(release)) ? undefined : this.#missing(release);
+    return (await this.has(release))
+      ? this.#dependencies.loss(release.version)
+      : this.#missing(release);
   }
 
   async preview(_: Settings, running: Release | undefined, step: StepContext): Promise<Preview> {
@@ -118,7 +120,7 @@ export class SystemdRuntime implements Runtime {
     }
     if (await this.has(settings)) await this.delete(settings);
     try {
-      await this.#build(settings, step);
+      await this.#build(settings, step, 'install');
     } catch (error) {
       await this.#freeDisk(settings).catch(reasonOf);
       throw error;
@@ -128,7 +130,7 @@ export class SystemdRuntime implements Runtime {
   async verify(release: Settings, { signal }: StepContext): Promise<string | undefined> {
     if (!(await this.has(release))) return this.#missing(release);
     const own = await this.#jobs(release).verify(release.writable, signal);
-    // This runs in any case, or the repair might reuse damaged dependencies.
+    // This runs in any case, so that no new release gets damaged dependencies.
     const ofDependencies = await this.#dependencies.verify(release.version, signal);
     return own ?? ofDependencies;
   }
@@ -140,7 +142,7 @@ export class SystemdRuntime implements Runtime {
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
     const { version } = settings;
     if ((await this.#processes.current()) === version) await this.#processes.stop();
-    await this.#jobs(settings).replace(() => this.#build(settings, step));
+    await this.#jobs(settings).replace(() => this.#build(settings, step, 'repair'));
     this.#context.log.warn(`${this.#context.name} ${version}: rebuilt, because ${damage}`);
   }
 
@@ -305,22 +307,26 @@ export class SystemdRuntime implements Runtime {
     );
   }
 
-  async #build(settings: Settings, step: InstallStep): Promise<void> {
+  async #build(settings: Settings, step: InstallStep, purpose: BuildPurpose): Promise<void> {
     const { install, build, assets } = this.#context.optionsOf(settings);
     const { enter, signal } = step;
     const jobs = this.#jobs(settings);
     const current = await this.#processes.current();
     // This comes first, so that `install` finds none of the release's other files.
-    const result = install && (await this.#dependencies.provide(install, settings, step, current));
+    const result = install && (await this.#dependencies.provide(install, settings, step, purpose));
     await jobs.unpack(settings.shared, step);
-    if (install && result) await jobs.addDependencies(result, install.inputs, signal);
+    const ownDirs = [...settings.shared, ...settings.writable, ...assets];
+    if (install && result) await jobs.addDependencies(result, install.inputs, ownDirs, signal);
     if (build !== undefined) {
       enter("running 'build'");
       const env = { HOME: this.#units.cacheDir, ...settings.env };
+      const name = install
+        ? "'build', which has read-only links to the result of 'install',"
+        : "'build'";
       await this.#run(
         build,
         { ...settings, env },
-        { name: "'build'", label: 'build', slot: buildSlot, signal },
+        { name, label: 'build', slot: buildSlot, signal },
       );
     }
     enter('syncing');
