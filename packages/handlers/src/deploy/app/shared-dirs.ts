@@ -11,7 +11,7 @@ export function linkSharedScript(sharedDir: string, paths: readonly string[]): s
   return withArguments(linkProgram, [copyProgram, sharedDir, ...paths]);
 }
 
-/** Whether a path of a release is one of the shared directories, or inside one. */
+/** Whether a path of a release is one of these directories, or inside one. */
 export function isWithin(path: string, dirs: readonly string[]): boolean {
   return dirs.some((dir) => path === dir || path.startsWith(`${dir}/`));
 }
