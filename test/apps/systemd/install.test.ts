@@ -76,7 +76,10 @@ test('a failed run is deleted, and a good one outlasts a failed build', async ()
   expect(await results()).toEqual(before);
   await sh(`rm ${shop}/cache/fail`);
 
-  await expect(deploy('shop 5', { build: 'false' })).rejects.toThrow('because patches changed');
+  // The last good run was that of release 4, which had another command.
+  await expect(deploy('shop 5', { build: 'false' })).rejects.toThrow(
+    'because its command, patches changed',
+  );
 
   expect(await deploy('shop 5')).toContain(skipped);
 });

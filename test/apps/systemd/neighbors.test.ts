@@ -11,7 +11,7 @@ import { useAppServer } from './app-server.ts';
 const { sh, deploy } = useAppServer();
 
 const recipes = readFileSync(join(root, 'docs/guides/recipes.md'), 'utf8');
-const [site = ''] = /^server \{\n {2}listen 8080;.*?^\}/ms.exec(recipes) ?? [];
+const [site = ''] = /^map [^\n]+\nserver \{\n {2}listen 8080;.*?^\}/ms.exec(recipes) ?? [];
 const [pool = ''] = /^\[global\].*?open_basedir.*?$/ms.exec(recipes) ?? [];
 const run = 'php-fpm8.2 --nodaemonize --force-stderr --fpm-config php-fpm.conf';
 

@@ -3,19 +3,18 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * The young generation doubles until it holds this much, so it ends at 4 MiB. At V8's minimum of
- * 1 MiB, an event takes up to a third more CPU time.
+ * 1 MiB, an event takes more CPU time.
  */
-const youngEnoughBytes = 3 * 2 ** 20;
+const youngThresholdBytes = 3 * 2 ** 20;
 
 /** How far the heap may outgrow its live objects. With plenty of memory, V8 allows 300 percent. */
 const garbagePercent = 30;
 
 /**
- * Keeps this process's heap small, because an agent shares its machine with the apps. See
- * docs/internals/performance.md, "Memory".
+ * Keeps this process's heap small, because an agent shares its machine with the apps.
  *
- * Options for `node` are no alternative: a portable `#!` line can't have any, and scripts would
- * inherit `NODE_OPTIONS`.
+ * The flags are set at run time, because a portable `#!` line can't pass options to `node`, and
+ * scripts would inherit `NODE_OPTIONS`.
  */
 export function limitHeapGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${garbagePercent}`);
@@ -25,7 +24,7 @@ export function limitHeapGrowth(): void {
 
 /** A running V8 ignores `--max-semi-space-size`, but reads this factor whenever it wants to grow. */
 function adjustYoungGrowth(): void {
-  setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngEnoughBytes ? 2 : 1}`);
+  setFlagsFromString(`--semi-space-growth-factor=${youngBytes() < youngThresholdBytes ? 2 : 1}`);
 }
 
 function youngBytes(): number {

@@ -29,7 +29,8 @@ test('-reinstall is refused for a version that a node runs, but has not confirme
   } as unknown as HandlerContext;
   const rollouts = { find: async () => ({ silent: [] }) } as unknown as Rollouts;
   const update = { resource: 'shop', content: { manifest: 'a' }, params: { mustBeNew: true } };
-  const resolve = (version: string) => resolveContent({ ...update, version }, context, rollouts);
+  const resolve = (version: string) =>
+    resolveContent({ ...update, version, files: undefined }, context, rollouts);
 
   await expect(resolve('1')).rejects.toThrow('needs a new version');
   expect(await resolve('2')).toEqual(update.content);

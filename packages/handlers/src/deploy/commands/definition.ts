@@ -59,7 +59,7 @@ export async function definitionContent(files: FileSet): Promise<Content> {
   return { defines: Object.keys(definition) };
 }
 
-/** Describes the links that would lead nowhere for `install`, which may take that for a default. */
+/** Describes the links that would dangle during `install`, which might silently ignore them. */
 function linkProblems({ contents: { entries } }: FileSet, inputs: readonly string[]): string[] {
   return entries.flatMap((entry) => {
     if (entry.type !== 'link' || !isWithin(entry.path, inputs) || posix.isAbsolute(entry.target))
