@@ -22,7 +22,7 @@ import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
 import { notResponding } from './classify.js';
-import { isChanging, type NodeStep, type PlanNode, statesBefore } from './plan.js';
+import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import { retryMs, StepDriver } from './step-driver.js';
 import { type EndedStep, pluginSilenceMs, type StepReply } from './step-machine.js';
@@ -246,12 +246,11 @@ export class Participant implements PlanNode {
     const { host } = this.#context;
     const silentMs = host.nowMs() - this.#lastHeardMs;
     const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
-    // A step may restart the agent without a leave, and on a busy machine, gossip gives up first.
-    if (status === 'failed' && !isChanging(this)) return true;
-    // Wait longer for a node that is changing or has changed, since that may restart the agent,
-    // which then leaves the cluster temporarily.
-    const mayReturn = status === 'alive' || this.state === 'applying' || this.#hasChanged;
-    return silentMs > (mayReturn ? leaseTtlMs : restartMs);
+    // Losing a node that is changing or has changed fails the rollout, so gossip alone doesn't
+    // decide that. A step or an upgrade may restart the agent, which looks like a failure if it is slow.
+    if (status === 'alive' || this.state === 'applying' || this.#hasChanged)
+      return silentMs > leaseTtlMs;
+    return status === 'failed' || silentMs > restartMs;
   }
 
   availability(service: string | undefined): ObservedAvailability | undefined {

@@ -54,6 +54,18 @@ test('a step outlasts a restart of the agent that is slow enough to be declared 
   expect(versions()).toEqual(['2', '2', '2']);
 });
 
+test('a rollout outlasts a slow restart of the agent on a node that is done', async () => {
+  const { world, web, begin, versions } = await runningCluster(3);
+  const rollout = begin('shop', '2');
+  await world.until(() => web[1].service().started.at(-1) === '2');
+
+  web[0].crash(20 * second);
+  await world.until(() => web[1].missing.get(web[0]) === 'failed');
+
+  expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
 test.for(['prepare', 'activate', 'start'] as const)(
   'a command of %s that is killed just before the agent runs again',
   async (phase) => {
