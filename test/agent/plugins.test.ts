@@ -41,6 +41,36 @@ test('an agent exits soon after leaving, even if a file read hangs', async () =>
   expect(await agent.process.exited).toBe(execve.includes('function') ? 0 : 137);
 });
 
+test("a plugin that allocates a lot doesn't make the agent's young generation grow", async () => {
+  writeFileSync(
+    join(dir, 'churn.mjs'),
+    `import { setImmediate } from 'node:timers/promises';
+     import { getHeapSpaceStatistics } from 'node:v8';
+     const survivors = [];
+     export default {
+       name: 'churn',
+       async onUser(_, { log }) {
+         for (let turn = 0; turn < 2_000; turn += 1) {
+           survivors[turn % 50] = Array.from({ length: 1_000 }, (_, index) => ({ turn, index }));
+           await setImmediate();
+         }
+         const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
+         log.info(\`young generation: \${young.space_size} bytes\`);
+       },
+     };`,
+  );
+  writeFileSync(join(dir, 'agent.yaml'), 'handlers: [{ use: ./churn.mjs }]\n');
+  const flags = [`-config-file=${join(dir, 'agent.yaml')}`];
+  const agent = await Agent.start(tserf, { node: 'web-1', flags });
+
+  await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${agent.rpc}`, 'churn');
+
+  const report = /young generation: (\d+)/;
+  await eventually(() => expect(agent.process.stdout).toMatch(report), { withinMs: 60_000 });
+  // Without a limit, it reaches at least 32 MiB.
+  expect(Number(report.exec(agent.process.stdout)?.[1])).toBeLessThanOrEqual(16 * 2 ** 20);
+});
+
 test('a misbehaving plugin stops neither the agent nor the other plugins', async () => {
   writeFileSync(
     join(dir, 'hostile.mjs'),
