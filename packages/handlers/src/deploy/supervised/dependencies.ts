@@ -115,11 +115,13 @@ export class Dependencies {
     version: string,
     signal: AbortSignal,
   ): Promise<InstallPlan> {
-    for (const name of await this.#usedBy(version))
+    const used = await this.#usedBy(version);
+    for (const name of used)
       if ((await this.#verifyResult(name, signal)) === undefined)
         return { action: 'reuse', name, reason: 'its result is intact' };
     const plan = await this.#planReuse(wanted, signal);
-    return plan.action === 'reuse' ? plan : afterDamage;
+    // A release has no result if the node's entry has gained `install` since it was built.
+    return plan.action === 'run' && used.length > 0 ? afterDamage : plan;
   }
 
   async #planReuse(wanted: Fingerprint, signal: AbortSignal): Promise<InstallPlan> {
