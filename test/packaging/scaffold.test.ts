@@ -26,6 +26,8 @@ async function shell(script: string, node = process.execPath): Promise<string> {
     npm_config_prefer_offline: 'true',
     npm_config_audit: 'false',
     npm_config_yes: 'true',
+    // `npm run --silent` passes its log level on, which would hide the list of `npm pack`.
+    npm_config_loglevel: 'notice',
   });
   expect(code, stdout + stderr).toBe(0);
   return stdout + stderr;
