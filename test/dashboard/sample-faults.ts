@@ -84,8 +84,8 @@ export function plannedWork(): Sample {
 
 /**
  * Builds a cluster in which no check fails, and yet little is well. lb-2's HAProxy is dead, and
- * lb-1's rejects web-2. web-3 is drained because it is behind, web-4's checks are inconclusive, and
- * web-5 has other settings. Nobody knows whether redis works, and mailer has no check.
+ * lb-1's rejects web-2. web-3 is drained because it is behind, and web-4's checks are inconclusive.
+ * Nobody knows whether redis works, and mailer has no check.
  */
 export function hiddenFaults(): Sample {
   const pool = { name: 'haproxy', service: 'shop', unused: [], isTruncated: false };
@@ -105,11 +105,11 @@ export function hiddenFaults(): Sample {
       'lb-2': {
         pools: [{ ...pool, state: 'down', reason: 'nothing listens on /run/haproxy.sock' }],
       },
-      'web-1': running('shop', { version: '2.8.0', settings: { env: 'aaaaaaaa' } }),
+      'web-1': running('shop', { version: '2.8.0' }),
       'web-3': running('shop', { version: '2.7.0', isBehind: true }),
       'web-4': running('shop', { version: '2.8.0', doubt: 'inconclusive' }),
-      'web-5': running('shop', { version: '2.8.0', settings: { env: 'bbbbbbbb' } }),
-      'web-6': running('shop', { version: '2.8.0', settings: { env: 'aaaaaaaa' } }),
+      'web-5': running('shop', { version: '2.8.0' }),
+      'web-6': running('shop', { version: '2.8.0' }),
       ...onThree('cache', running('redis', { doubt: 'no-plugin' })),
       ...onThree('worker', running('mailer', { doubt: 'no-check' })),
     },

@@ -128,7 +128,7 @@ test('faults that no check sees are explained, have remedies, and are never show
     /^redis Unknown \?\/3 serving .* shop Degraded 5\/8 serving .* mailer Unchecked 3\/3/,
   );
   await expectText(page.locator('.alerts')).toMatch(
-    /^redis: a failure .* shop: haproxy on lb-2 is not running.* shop: settings differ on web-5: env$/,
+    /^redis: a failure .* shop: haproxy on lb-2 is not running.*$/,
   );
   await expectText(page.locator('tbody .health')).toMatch(
     /^(the state of redis is unknown ){3}shop gets no requests .* the state of shop is unknown$/,

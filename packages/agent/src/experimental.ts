@@ -28,11 +28,6 @@ export {
   servicesQuery,
   warningsQuery,
 } from './health/protocol.js';
-export {
-  areValidDigests,
-  differingSettings,
-  type SettingDigests,
-} from './health/setting-digests.js';
 export { downServices, hasUnlistedDown, serviceNamePattern } from './node/tags/down-tag.js';
 export { drainedServices, drainTag } from './node/tags/drain-tag.js';
 export { portsTag } from './node/tags/ports-tag.js';

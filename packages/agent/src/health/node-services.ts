@@ -112,7 +112,6 @@ export class NodeServices {
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const declarations = this.#declarationsOf(name);
       const version = declarations.findLast((each) => each.version)?.version;
-      const settings = declarations.findLast((each) => each.settings)?.settings;
       const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
@@ -120,7 +119,6 @@ export class NodeServices {
         ...(version && { version }),
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
-        ...(settings && { settings }),
         ...(healthPath && { healthPath }),
         ...(isBehind(declarations) && { isBehind: true }),
       };

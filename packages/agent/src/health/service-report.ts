@@ -1,5 +1,4 @@
 import type { ObservedRouting } from './pools/routing.js';
-import type { SettingDigests } from './setting-digests.js';
 import type {
   Doubt,
   PublishedCondition,
@@ -44,8 +43,6 @@ export interface ServiceDeclaration {
    * from the declaration that ends `changing`. It lowers the uptime, and raises no alert.
    */
   readonly downtime?: Downtime | undefined;
-  /** Lets the status warn about settings that differ between the nodes of the service. */
-  readonly settings?: SettingDigests | undefined;
   /**
    * Whether an `empty` service is still meant to run in the cluster. Otherwise, when its last live
    * node becomes empty, it counts as removed from the absent nodes as well.
@@ -63,7 +60,6 @@ export interface LocalService {
   readonly name: string;
   readonly condition: PublishedCondition;
   readonly isBehind?: boolean | undefined;
-  readonly settings?: SettingDigests | undefined;
   /** Why the node can't tell whether the service works, if it can't. */
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */

@@ -17,7 +17,6 @@ import {
   type Warning,
 } from './protocol.js';
 import { healthPathPattern, type ServiceDeclaration, versionLimit } from './service-report.js';
-import { areValidDigests } from './setting-digests.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -358,7 +357,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
   return services.map((service) => {
-    const { name, condition, isDrained, isExpected, version, standing, settings, port } = service;
+    const { name, condition, isDrained, isExpected, version, standing, port } = service;
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
@@ -366,8 +365,6 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(
         `the condition of the service "${name}" must be ready, empty or changing, got ${condition}`,
       );
-    if (settings !== undefined && !areValidDigests(settings))
-      throw new TypeError(`the settings of the service "${name}" are invalid or too large`);
     if (port !== undefined && !isPort(port))
       throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
     const { downtime, healthPath = '' } = service;
@@ -387,7 +384,6 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
         standing:
           standing === 'unconfirmed' ? standing : { behindOn: standing.behindOn.map(String) },
       }),
-      ...(settings && { settings: { ...settings } }),
       ...(version !== undefined && { version: printable(String(version)).slice(0, versionLimit) }),
     };
   });

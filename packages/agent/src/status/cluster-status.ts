@@ -255,13 +255,9 @@ function summarizeService(
   facts: StatusFacts,
 ): ServiceSummary {
   const before = new Map(previous?.nodes.map((instance) => [instance.node, instance]));
-  const instances = placements
-    .map((placement) => ({
-      ...instanceOf(placement, before.get(placement.node.name), facts),
-      published: placement.service,
-    }))
+  const nodes = placements
+    .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
     .sort(worstFirst(instanceStates, ({ node }) => node));
-  const nodes = instances.map(({ published, ...instance }) => instance);
   const pools = placements[0]?.pools ?? [];
   const state = serviceState(nodes, pools);
   const sites = sitesOf(pools);
@@ -273,7 +269,7 @@ function summarizeService(
     serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
     versions: versionsOf(nodes),
-    warnings: serviceWarnings({ name, instances, pools }, facts),
+    warnings: serviceWarnings({ instances: nodes, pools }),
     ...(sites.length > 0 && { sites }),
     nodes,
   };

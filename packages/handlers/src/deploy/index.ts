@@ -1,4 +1,3 @@
-import { hostname, networkInterfaces } from 'node:os';
 import { reasonOf } from '@tserf/agent/experimental';
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
@@ -170,7 +169,6 @@ async function appsOf(
   entries = context.options.apps,
 ): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
-  const identity = [context.self.name, hostname(), ...ownAddresses()];
   const opened = await Promise.all(
     Object.entries(entries).map(async ([name, entry]) => {
       const files = await openAppFiles(context, name);
@@ -186,7 +184,6 @@ async function appsOf(
     const site = () => siteOf(context, name);
     const appContext = {
       name,
-      identity,
       appsOnPort,
       site,
       preparations,
@@ -218,14 +215,4 @@ async function warnOfLostSecrets(
 async function siteOf({ inventory }: RolloutContext, app: string): Promise<string | undefined> {
   const sites = (await inventory()).flatMap((node) => node.sites ?? []);
   return sites.find(({ service }) => service === app)?.url;
-}
-
-function ownAddresses(): string[] {
-  try {
-    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-    return all.filter(({ internal }) => !internal).map(({ address }) => address);
-  } catch {
-    // A sandbox may hide the interfaces.
-    return [];
-  }
 }

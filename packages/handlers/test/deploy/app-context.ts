@@ -13,7 +13,6 @@ export function appContext(given: ContextOptions = {}): AppContext {
   const { log = { debug() {}, info() {}, warn() {}, error() {} }, secrets = {} } = given;
   return {
     name: 'shop',
-    identity: ['web-1'],
     appsOnPort: () => [],
     site: async () => undefined,
     log,

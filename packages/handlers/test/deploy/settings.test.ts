@@ -1,6 +1,5 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { differingSettings } from '@tserf/agent/experimental';
 import { StepError } from '@tserf/rollout';
 import { beforeEach, expect, test } from 'vitest';
 import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';
@@ -191,22 +190,4 @@ test('a variable that a secret overrides is reported as ineffective, not as pend
 
   expect(await changed.pendingChange()).toBeUndefined();
   expect(await changed.overridden()).toContain('env PASSWORD has no effect');
-});
-
-const many = Object.fromEntries(Array.from({ length: 99 }, (_, index) => [`NAME_${index}`, 'a']));
-
-test.for<[string, object, object, string[]?]>([
-  ['another value', {}, { env: { GREETING: 'hi' } }, ['env GREETING']],
-  ['a missing variable', {}, { env: {} }, ['env GREETING']],
-  ['another command', {}, { run: './shop --fast' }, ["'run'"]],
-  ['one of many variables', { env: many }, { env: { ...many, NAME_7: 'b' } }, ["'env'"]],
-  ['ports', { port: 81, run: 'shop -p 81' }, { port: 82, run: 'shop -p 82' }],
-  ["the node's name", { env: { URL: 'http://web-1/' } }, { env: { URL: 'http://web-2/' } }],
-  ['per_node', {}, { run: './worker', env: {}, per_node: ['run', 'GREETING'] }],
-  ['short passwords', { env: { DB_PW: 'one' } }, { env: { DB_PW: 'two' } }],
-  ['passwords in URLs', { env: { DB: 'pg://u:one@db' } }, { env: { DB: 'pg://u:two@db' } }],
-])('comparing the settings of two nodes: %s', ([, one, other, expected]) => {
-  const byNode = new Map(Object.entries({ one: open(one).digests, other: open(other).digests }));
-
-  expect(differingSettings(byNode).get('one')).toEqual(expected);
 });

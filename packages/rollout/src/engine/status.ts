@@ -1,4 +1,4 @@
-import { byCodePoint, differingSettings } from '@tserf/agent/experimental';
+import { byCodePoint } from '@tserf/agent/experimental';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -105,8 +105,7 @@ export async function clusterStatus(
     const lines = expected.flatMap(
       (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
     );
-    const compared = withDifferingSettings(host, resource, lines, answers);
-    const warned = withUnusedVersion(parts, resource, compared);
+    const warned = withUnusedVersion(parts, resource, lines);
     const nodes = (await withRemovedSigners(parts, resource, warned)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
     );
@@ -140,7 +139,7 @@ function lineOf(
   const desired = spec?.content && spec.version;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
-    const { resource: _resource, service: _service, settings: _settings, ...reported } = state;
+    const { resource: _resource, service: _service, ...reported } = state;
     // In this case, it is this node's store that is behind, and not the member's.
     if (missed !== undefined && state.desired === missed.version) return { name, ...reported };
     const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
@@ -154,25 +153,6 @@ function lineOf(
   const isExplicit = Object.keys(spec.to).length > 0;
   const mayHaveIt = member.plugins === undefined ? isExplicit : holders.has(name);
   return mayHaveIt ? { ...line, problem: whyUnreachable(host, member) } : undefined;
-}
-
-/** Makes it a problem if a node that is otherwise in sync is configured unlike the others. */
-function withDifferingSettings(
-  host: RolloutHost,
-  resource: string,
-  lines: readonly NodeStatus[],
-  answers: ReadonlyMap<string, Answer<MessageReply<'status'>>>,
-): NodeStatus[] {
-  const byNode = [...answers].flatMap(([name, { reply }]) => {
-    const settings = reply?.states.find((state) => state.resource === resource)?.settings;
-    return settings && !isInMaintenance(host, name) ? [[name, settings] as const] : [];
-  });
-  const differing = differingSettings(new Map(byNode));
-  return lines.map((line) => {
-    const names = differing.get(line.name);
-    if (names === undefined || !line.isCurrent || line.problem !== undefined) return line;
-    return { ...line, problem: clipReason(`settings differ between nodes: ${names.join(', ')}`) };
-  });
 }
 
 /** Warns if the version for all nodes no longer applies to any, as after rollbacks with `-to`. */

@@ -107,7 +107,6 @@ export class Condition {
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
       port: this.isEmpty || this.#mayHaveLeft(resource.port) ? undefined : resource.port,
-      settings: this.isEmpty ? undefined : resource.settings,
       checks: health?.watch === undefined ? [] : [health],
     };
   }
@@ -286,7 +285,6 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       version: known.version ?? part.version,
       downtime: known.downtime ?? part.downtime,
       port: known.port ?? part.port,
-      settings: known.settings ?? part.settings,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });
   }

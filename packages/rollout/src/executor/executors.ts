@@ -272,7 +272,6 @@ export class Executors {
       service: resource.service,
       // During a change, the port may already belong to the next version.
       port: executor.condition.activity === 'idle' ? this.#services.get(name)?.port : undefined,
-      settings: this.#services.get(name)?.settings,
     };
   }
 

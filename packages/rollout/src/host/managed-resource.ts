@@ -1,4 +1,3 @@
-import type { SettingDigests } from '@tserf/agent/experimental';
 import type { Spec } from '../protocol/spec.js';
 import type {
   Overlap,
@@ -37,7 +36,6 @@ export interface ManagedResource {
   readonly drainMs: number | undefined;
   readonly port?: number | undefined;
   readonly overlap?: Overlap<Spec, EngineStep> | undefined;
-  readonly settings?: SettingDigests | undefined;
   prune(specs: readonly Spec[]): Promise<void>;
   find(version: string): Promise<Spec['content']>;
   isEmpty?(): Promise<boolean>;

@@ -113,9 +113,6 @@ export function manageResource(
     get overlap() {
       return resource.overlap && manageOverlap(resource.overlap);
     },
-    get settings() {
-      return resource.settings;
-    },
     async prune(specs) {
       try {
         await resource.prune?.(specs);

@@ -1,4 +1,4 @@
-import { areValidDigests, leaseHolderSchema } from '@tserf/agent/experimental';
+import { leaseHolderSchema } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { rolloutActionSchema } from './history.js';
 import {
@@ -46,7 +46,6 @@ const stateSchema = z.object({
 export const resourceStateSchema = stateSchema.extend({
   resource: resourceSchema,
   service: nameSchema.optional(),
-  settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
 });
 
 /** A resource on one node. */

@@ -1,4 +1,4 @@
-import type { Check, RunningCheck, Schema, SettingDigests } from '@tserf/agent/experimental';
+import type { Check, RunningCheck, Schema } from '@tserf/agent/experimental';
 import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
 import type { Spec } from '../protocol/spec.js';
@@ -115,8 +115,6 @@ export interface Resource<C extends Content = Content> {
   readonly port?: number | undefined;
   /** Lets a new version start beside the running one, if the load balancers follow `port`. */
   readonly overlap?: Overlap<AcceptedSpec<C>> | undefined;
-  /** Digests of the settings that should be the same on all nodes of the `service`. */
-  readonly settings?: SettingDigests | undefined;
   /**
    * Deletes old versions, except those in `specs` (the current, previous and desired ones). A spec
    * without content represents a `forget`.

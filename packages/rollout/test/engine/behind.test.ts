@@ -201,8 +201,8 @@ test.for([
   await world.until(() => isServing(web[0]), limitMs);
 });
 
-test('settings are a warning while they are pending, and while they differ', async () => {
-  const { world, clock, web, ops, client, restart } = await runningCluster(3);
+test('settings are a warning only while they are pending', async () => {
+  const { world, clock, web, client, restart } = await runningCluster(3);
   web[1].service().settings = 'tuned';
   web[1].reload();
   await clock.run(second);
@@ -214,12 +214,6 @@ test('settings are a warning while they are pending, and while they differ', asy
   await clock.run(5 * second);
 
   expect(warnings(web[1])).toEqual([]);
-  expect(ops.agent?.inventory.status().services[0]?.warnings).toEqual([
-    { name: 'settings', message: 'settings differ on web-2: env MODE' },
-  ]);
   const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
-  expect(statusResult(resources, 'shop', new Map())).toMatchObject({
-    exitCode: 1,
-    text: expect.stringMatching(/2 of 3 nodes.*web-2 +1 +settings differ between nodes: env/s),
-  });
+  expect(statusResult(resources, 'shop', new Map()).exitCode).toBe(0);
 });

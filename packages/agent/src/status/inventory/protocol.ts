@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { publishedPoolsSchema } from '../../health/pools/protocol.js';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
 import { healthPathPattern, versionLimit } from '../../health/service-report.js';
-import { areValidDigests } from '../../health/setting-digests.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
@@ -53,7 +52,6 @@ const entrySchema = z.object({
         name: z.string().regex(serviceNamePattern),
         condition: openEnum(publishedConditions, 'starting'),
         isBehind: z.boolean().optional(),
-        settings: z.record(z.string(), z.string().nullable()).refine(areValidDigests).optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
         healthPath: z.string().regex(healthPathPattern).optional(),

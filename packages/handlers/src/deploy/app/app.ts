@@ -78,8 +78,6 @@ export interface Preparation {
 /** The context that the plugin provides to each app. */
 export interface AppContext {
   readonly name: string;
-  /** This node's name and addresses. A setting that contains one may differ between nodes. */
-  readonly identity: readonly string[];
   /** The port for an app that tserf runs, unless its entry has one. */
   readonly assignedPort?: number | undefined;
   /** Returns the apps of this node that were last started with a port. */

@@ -405,10 +405,6 @@ export class App implements Resource {
     return this.#settings.overridden();
   }
 
-  get settings(): Resource['settings'] {
-    return this.#settings.digests;
-  }
-
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
     const settings = await this.#state.desired(spec, step);
     await assertPortIsFree(this.#context, settings, this.#runtimeAt(settings.location));

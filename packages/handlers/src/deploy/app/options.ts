@@ -171,12 +171,6 @@ const appFieldsSchema = z.strictObject({
     .describe(
       'Environment variables for the app and its commands, such as `{ CURRENCY: EUR }`. In a container, these variables never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them. For passwords, use `tserf secret`.',
     ),
-  per_node: z
-    .array(variableNameSchema)
-    .default([])
-    .describe(
-      'The variables of `env`, and the options, that are meant to differ between nodes, such as `[WORKERS, run]`. `tserf status` warns about other differences.',
-    ),
   shared: pathsSchema
     .default([])
     .describe(

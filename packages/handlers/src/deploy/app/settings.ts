@@ -5,7 +5,6 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   checkSchema,
   formatGoDuration,
-  type SettingDigests,
   validEntries,
 } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
@@ -24,7 +23,6 @@ import {
   releaseSchema,
   runtimeKey,
 } from './release.js';
-import { settingDigests } from './setting-digests.js';
 
 /** The options that take effect when the app starts, apart from `env` and its location. */
 const startOptions = [
@@ -175,15 +173,6 @@ export class AppSettings {
     // A check that has been removed from the options never comes back.
     const hasCheck = (this.#entry.health ?? active?.definition?.['health']) !== undefined;
     return { after, health: hasCheck ? health : undefined };
-  }
-
-  /** Describes the node's entry. `pendingChange` says whether it has been applied. */
-  get digests(): SettingDigests {
-    const secrets = Object.keys(this.active?.secrets ?? {});
-    return settingDigests(
-      { ...defaultOptions, ...this.#entry },
-      { identity: this.#context.identity, secrets },
-    );
   }
 
   /** Describes the variables of `env` that secrets override, and a secret that the port overrides. */

@@ -65,8 +65,7 @@ export class AgentServices {
   list(): LocalService[] {
     return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
       const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
-      const settings = declared.get('deploy')?.settings;
-      const facts = { isBehind: isBehind([...declared.values()]), ...(settings && { settings }) };
+      const facts = { isBehind: isBehind([...declared.values()]) };
       return declared.size === 0
         ? []
         : [{ name, condition: isEmpty ? 'empty' : 'ready', ...facts }];

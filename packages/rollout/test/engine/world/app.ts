@@ -30,8 +30,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
   const { machine } = service;
   const { monitor, database, verifyMs, migrateMs } = machine.world;
   const store = agent.contentOf('deploy');
-  const loaded = appLoader(service, agent, files);
-  const app = () => loaded().app;
+  const app = appLoader(service, agent, files);
   const overlap = () => app().overlap as Overlap;
 
   function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
@@ -70,9 +69,6 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
     },
     get port() {
       return service.pool && app().port;
-    },
-    get settings() {
-      return loaded().digests;
     },
     refuses: async (spec) =>
       machine.refusal ?? service.refusals.deploy ?? app().refuses(accepted(spec)),
@@ -140,7 +136,6 @@ function appLoader(service: Service, agent: Agent, files: StateFiles) {
   const tell = (text: string) => machine.world.tell(`${machine.name} app: ${text}`);
   const context: AppContext = {
     name,
-    identity: [machine.name],
     appsOnPort: () => [],
     site: async () => undefined,
     secrets: service.secrets.forApp(),
@@ -164,12 +159,12 @@ function appLoader(service: Service, agent: Agent, files: StateFiles) {
       settings: new AppSettings(context, entry, settingsFile),
       runtimeAt: () => runtime,
     });
-    return { mode, app, digests: app.settings };
+    return { mode, app };
   }
 
   let loaded = load(service.settings);
   return () => {
     if (loaded.mode !== service.settings) loaded = load(service.settings);
-    return loaded;
+    return loaded.app;
   };
 }

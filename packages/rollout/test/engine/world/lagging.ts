@@ -6,7 +6,7 @@ import type { World } from './world.js';
 /** How long a node may take to notice that an invariant doesn't hold, and to act. */
 const toleranceMs = 45 * second;
 
-/** Checks how nodes route and warn while they lack their desired state or their settings differ. */
+/** Checks how nodes route and warn while they lack their desired state or have pending settings. */
 export class Lagging {
   readonly #world: World;
   #sinceMs = new Map<string, number>();
@@ -26,7 +26,7 @@ export class Lagging {
     for (const service of world.isSplit ? [] : all) {
       const peers = all.filter(({ name }) => name === service.name);
       const where = `${service.name} on ${service.machine.name}`;
-      for (const invariant of [...misrouted(service, peers), ...misreported(service, peers)]) {
+      for (const invariant of [...misrouted(service, peers), ...misreported(service)]) {
         const key = `${invariant} ${where}`;
         const firstMs = Math.max(this.#sinceMs.get(key) ?? nowMs, service.disturbedMs);
         sinceMs.set(key, firstMs);
@@ -62,7 +62,7 @@ function* misrouted(service: Service, peers: readonly Service[]): Generator<stri
     yield 'a node that is behind gets requests';
 }
 
-function* misreported(service: Service, peers: readonly Service[]): Generator<string> {
+function* misreported(service: Service): Generator<string> {
   const { machine, name } = service;
   const { agent, plugins } = machine;
   if (agent === undefined || isLeased(service)) return;
@@ -86,15 +86,6 @@ function* misreported(service: Service, peers: readonly Service[]): Generator<st
   // A spare instance that a silent balancer keeps running is drift too.
   if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift', 'env MODE')))
     yield 'the warning about pending settings is wrong';
-  // The status takes time to compute, so only one node's is checked.
-  if (service !== peers[0]) return;
-  const compared = peers.filter(
-    (peer) => peer.machine.plugins.includes('deploy') && !agent.leases.recordOf(peer.machine.name),
-  );
-  const summary = agent.inventory.status().services.find((each) => each.name === name);
-  const isReported = summary?.warnings.some((warning) => warning.name === 'settings') ?? false;
-  if (isReported !== new Set(compared.map(({ settings }) => settings)).size > 1)
-    yield 'the warning about differing settings is wrong';
 }
 
 function lacks(service: Service, plugin: PluginName): boolean {
