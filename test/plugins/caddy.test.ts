@@ -8,6 +8,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -29,6 +30,11 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
   const members: Cluster[] = [];
   const sites = {
     'shop.localhost': { service: 'shop', directives: 'respond /robots.txt "no robots"' },
+    'idle.localhost': {
+      service: 'idle',
+      directives: 'error /private 403',
+    },
+    'custom.localhost': { service: 'idle', directives: 'handle_errors {\nrespond "Soon" 503\n}' },
     'chat.localhost': {
       service: 'chat',
       proxy_directives: 'lb_policy ip_hash\ntransport http {\nread_buffer 8KiB\n}',
@@ -127,6 +133,26 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
     expect(await caddy.post('shop.localhost', '/robots.txt')).toBe('no robots');
     expect(await caddy.post('own.localhost')).toBe('my own site');
     await untilStatus(/https:\/\/shop.localhost:\d+ +shop +up on web-1 +browsers may not trust/);
+  });
+
+  test('shows a page while a site has no server, unless its directives have their own', async () => {
+    const visit = async (site: string, path = '/') => {
+      const [response] = await once(caddy.request(site, { path }).end(), 'response');
+      return `${response.statusCode} ${response.headers['content-type']} ${await text(response)}`;
+    };
+    const page = /^503 text\/html.*Temporarily unavailable/;
+    await until(async () => expect(await visit('idle.localhost')).toMatch(page));
+    await until(async () => expect(await visit('custom.localhost')).toMatch(/^503 .* Soon$/));
+    expect(await visit('idle.localhost', '/private')).toBe('403 undefined ');
+
+    // The pool keeps its last server.
+    await publish(await serve('stopping'));
+    await untilServedBy('stopping');
+    servers.get('stopping')?.close();
+
+    expect(await visit('shop.localhost')).toMatch(page);
+    await publish(await serve('started'));
+    await untilServedBy('started');
   });
 
   test('follows an app to other ports', () =>

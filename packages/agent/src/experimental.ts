@@ -47,13 +47,14 @@ export {
   type NodeSummary,
   type ServiceInstance,
   type ServiceSummary,
+  serviceStopSchema,
   statusProtocol,
 } from './status/protocol.js';
 export { readInventory, readStatus } from './status/read-status.js';
 
 // Leases on services.
 
-export type { ServiceDeclaration, ServiceReport } from './health/service-report.js';
+export type { ServiceDeclaration, ServiceReport, ServiceStop } from './health/service-report.js';
 export type { ObservedAvailability, ServiceAvailability } from './health/vocabulary.js';
 export {
   type LeaseResult,

@@ -13,7 +13,7 @@ export type {
   UpdateSession,
 } from './commands/definition.js';
 export { planOf, planProblem, restartFlags } from './commands/flags.js';
-export { rolloutResult, watchRollout } from './commands/follow.js';
+export { followRollout, rolloutResult, watchRollout } from './commands/follow.js';
 export { resultText } from './commands/progress-text.js';
 export { askNodeStatuses, resourceHint } from './commands/status.js';
 export { Submitter } from './commands/submit.js';

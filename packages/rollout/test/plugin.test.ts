@@ -134,11 +134,11 @@ test('a signed spec with content cannot become the desired state without a rollo
     const [command = '', signature] = ada.sign({ ...fields, ...more }).split('\n');
     return { spec: { command, signature } };
   };
-  const { forget, start } = kind.protocol.requests;
+  const { declare, start } = kind.protocol.requests;
   const { privateKey } = key;
   const unsigned = { spec: { command: JSON.stringify({ ...fields, content: {} }) } };
 
-  await expect(handler.call(forget, { envelope: signed({ content: {} }) })).rejects.toThrow(
+  await expect(handler.call(declare, { envelope: signed({ content: {} }) })).rejects.toThrow(
     'requires a rollout',
   );
   await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow(

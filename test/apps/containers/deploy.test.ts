@@ -133,6 +133,27 @@ test('a retired node leaves no container that could start at boot, but keeps the
   expect(volumes()).toHaveLength(2);
 });
 
+test('a stopped app cannot start at boot, and keeps its output until its next start', async () => {
+  const resource = open({ docker_options: '--init --restart=always' }, { TOKEN: 'swordfish' });
+  const spec = await resolved('2.0');
+  const containers = () => docker('ps', '-a', `--filter=name=${app}`, '--format={{.State}}');
+  await change(resource, spec);
+  await eventually(() => expect(docker('logs', app)).toContain('started'), patience);
+
+  await resource.stop?.(signal);
+  await resource.stop?.(signal);
+
+  expect(await resource.isEmpty()).toBe(true);
+  expect(containers()).toBe('exited');
+  const policy = '--format={{.HostConfig.RestartPolicy.Name}}';
+  expect(docker('inspect', policy, `${app}.tserf-stopped`)).toBe('no');
+  const logs = resource.logs({ lines: 10, follows: false, signal });
+  expect((await logs.next()).value).toMatchObject({ text: 'started 2.0 with ***' });
+  await change(resource, spec);
+  expect(await resource.isEmpty()).toBe(false);
+  expect(containers()).toBe('running');
+});
+
 test('a container is replaced by the next version, and restored if that fails', async () => {
   const resource = open();
   const healthy = () => eventually(() => resource.health?.check(signal), { withinMs: 60_000 });

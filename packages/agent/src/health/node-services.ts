@@ -112,11 +112,13 @@ export class NodeServices {
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const declarations = this.#declarationsOf(name);
       const version = declarations.findLast((each) => each.version)?.version;
+      const stop = declarations.findLast((each) => each.stop)?.stop;
       const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
         condition: this.#isEmpty(name) ? 'empty' : running,
         ...(version && { version }),
+        ...(stop && { stop }),
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
         ...(healthPath && { healthPath }),

@@ -14,6 +14,15 @@ export interface Downtime {
   readonly reason: string;
 }
 
+/** Who has stopped a service on purpose, and when, in milliseconds since the epoch. */
+export interface ServiceStop {
+  readonly by: string;
+  readonly atMs: number;
+}
+
+/** Maximum length of `ServiceStop.by`. */
+export const stopperLimit = 100;
+
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
@@ -49,6 +58,12 @@ export interface ServiceDeclaration {
    */
   readonly isExpected?: boolean | undefined;
   /**
+   * Set if the service is `empty` because an operator has stopped it.
+   *
+   * @experimental
+   */
+  readonly stop?: ServiceStop | undefined;
+  /**
    * The version that this node runs, shown by `tserf status` and the dashboard. Truncated to 100
    * characters.
    */
@@ -60,6 +75,7 @@ export interface LocalService {
   readonly name: string;
   readonly condition: PublishedCondition;
   readonly isBehind?: boolean | undefined;
+  readonly stop?: ServiceStop | undefined;
   /** Why the node can't tell whether the service works, if it can't. */
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */

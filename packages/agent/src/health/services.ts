@@ -16,7 +16,12 @@ import {
   serviceLimit,
   type Warning,
 } from './protocol.js';
-import { healthPathPattern, type ServiceDeclaration, versionLimit } from './service-report.js';
+import {
+  healthPathPattern,
+  type ServiceDeclaration,
+  stopperLimit,
+  versionLimit,
+} from './service-report.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -367,9 +372,11 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       );
     if (port !== undefined && !isPort(port))
       throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
-    const { downtime, healthPath = '' } = service;
+    const { downtime, stop, healthPath = '' } = service;
     if (downtime !== undefined && !(downtime.forMs >= 0))
       throw new TypeError(`the downtime of the service "${name}" must be 0 ms or more`);
+    if (stop !== undefined && !Number.isSafeInteger(stop.atMs))
+      throw new TypeError(`the stop of the service "${name}" needs a time in milliseconds`);
     return {
       name,
       condition,
@@ -379,6 +386,10 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       ...(downtime && {
         downtime: { forMs: downtime.forMs, reason: shortText(downtime.reason) ?? '' },
       }),
+      ...(stop &&
+        condition === 'empty' && {
+          stop: { by: printable(String(stop.by)).slice(0, stopperLimit), atMs: stop.atMs },
+        }),
       ...(isExpected && { isExpected: true }),
       ...(standing && {
         standing:

@@ -10,7 +10,7 @@
  * What is there to serve on this node, according to the plugin that manages the service?
  *
  * - `changing`: the plugin is updating it, so its scheduled checks are skipped.
- * - `empty`: there is nothing to serve yet.
+ * - `empty`: there is nothing to serve yet, or it has been stopped on purpose.
  * - `ready`: it is installed, whether or not it works.
  */
 export const serviceConditions = ['changing', 'empty', 'ready'] as const;
@@ -73,6 +73,7 @@ export const instanceStates = [
   'starting',
   'drained',
   'maintenance',
+  'stopped',
   'empty',
   'unchecked',
   'serving',
@@ -86,6 +87,7 @@ export const serviceStates = [
   'starting',
   'maintenance',
   'unchecked',
+  'stopped',
   'undeployed',
   'ok',
 ] as const;

@@ -2,7 +2,7 @@ import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
 import type { Balancer } from '../health/pools/balancers.js';
 import type { PublishedPool } from '../health/pools/pool.js';
-import type { LocalService } from '../health/service-report.js';
+import type { LocalService, ServiceStop } from '../health/service-report.js';
 import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
@@ -248,6 +248,18 @@ function hasRelease({ service }: Placement): boolean {
   return service.condition !== 'empty';
 }
 
+/**
+ * Returns the stop of a service that no live node runs. Absent nodes may have missed the stop or the
+ * start, so they count only if there is no other.
+ */
+function stopOf(placements: readonly Placement[]): ServiceStop | undefined {
+  const live = placements.filter(({ node }) => node.absence === undefined);
+  const witnesses = live.length > 0 ? live : placements;
+  if (witnesses.some(hasRelease)) return undefined;
+  const stops = witnesses.flatMap(({ service }) => service.stop ?? []);
+  return stops.sort((one, other) => other.atMs - one.atMs)[0];
+}
+
 function summarizeService(
   name: string,
   placements: readonly Placement[],
@@ -259,7 +271,8 @@ function summarizeService(
     .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
     .sort(worstFirst(instanceStates, ({ node }) => node));
   const pools = placements[0]?.pools ?? [];
-  const state = serviceState(nodes, pools);
+  const stop = stopOf(placements);
+  const state = stop === undefined ? serviceState(nodes, pools) : 'stopped';
   const sites = sitesOf(pools);
   return {
     name,
@@ -268,6 +281,7 @@ function summarizeService(
     isInGrace: isServiceInGrace(state, nodes),
     serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
+    ...(stop && { stop }),
     versions: versionsOf(nodes),
     warnings: serviceWarnings({ instances: nodes, pools }),
     ...(sites.length > 0 && { sites }),
@@ -362,6 +376,7 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   if (isKept(node.name, pools) && !isDrainedByName(node, service) && isWorking(node, service))
     return isKept(node.name, pools.filter(isRunning)) ? checkVerdict(service) : unconfirmedVerdict;
   if (node.maintenance) return { state: 'maintenance' };
+  if (service.stop !== undefined) return { state: node.absence ? 'offline' : 'stopped' };
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };
   if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };

@@ -59,20 +59,23 @@ export function headlineOf(
       const predicate = subjects.length === 1 ? singular : plural;
       return { level, text: `${namesOf(subjects, kind)} ${predicate}.` };
     }
-  return { level: 'ok', text: okText(servicesThatAre('ok'), servicesThatAre('undeployed'), nodes) };
+  return { level: 'ok', text: okText(services, nodes) };
 }
 
 function hasWarnings({ warnings }: ServiceSummary | NodeSummary): boolean {
   return warnings.length > 0;
 }
 
-function okText(running: Named, undeployed: Named, nodes: Named): string {
-  if (undeployed.length === 0)
-    return running.length > 0 ? allUp(running, 'services') : allUp(nodes, 'nodes');
-  const are = (services: Named) =>
-    `${namesOf(services, 'services')} ${services.length === 1 ? 'is' : 'are'}`;
-  const rest = `${are(undeployed)} not deployed.`;
-  return running.length > 0 ? `${are(running)} up; ${rest}` : rest;
+function okText(services: readonly ServiceSummary[], nodes: Named): string {
+  const clause = (wanted: ServiceSummary['state'], word: string) => {
+    const subjects = services.filter(({ state }) => state === wanted);
+    const verb = subjects.length === 1 ? 'is' : 'are';
+    return subjects.length === 0 ? [] : [`${namesOf(subjects, 'services')} ${verb} ${word}`];
+  };
+  const idle = [...clause('stopped', 'stopped'), ...clause('undeployed', 'not deployed')];
+  if (idle.length > 0) return `${[...clause('ok', 'up'), ...idle].join('; ')}.`;
+  const running = services.filter(({ state }) => state === 'ok');
+  return running.length > 0 ? allUp(running, 'services') : allUp(nodes, 'nodes');
 }
 
 type Named = readonly { readonly name: string }[];

@@ -22,6 +22,9 @@ const warningSchema = z.object({
   message: z.string(),
 });
 
+/** See `ServiceStop`. */
+export const serviceStopSchema = z.object({ by: z.string().max(512), atMs: z.int() });
+
 /** One service on one node. */
 const serviceInstanceSchema = z.object({
   node: z.string(),
@@ -33,6 +36,7 @@ const serviceInstanceSchema = z.object({
    *   restart, but a pool keeps it as its last server.
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
+   * - `stopped`: an operator has stopped it.
    * - `down`: its check is failing.
    * - `rejected`: its load balancer finds fault with it, or is not running.
    * - `offline`: the node has failed or shut down.
@@ -66,6 +70,7 @@ const serviceSummarySchema = z.object({
    * - `starting`, `maintenance`: no node serves it for that reason, and it is not `down` or
    *   `offline` anywhere.
    * - `unchecked`: like `ok`, but no node that receives its requests has a check.
+   * - `stopped`: an operator has stopped it, and no live node runs it.
    * - `undeployed`: no node has a release.
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
@@ -80,6 +85,8 @@ const serviceSummarySchema = z.object({
   /** The number of instances that are `serving` or `unchecked`. */
   serving: count,
   total: count,
+  /** Set if the state is `stopped`. The time is by the operator's clock. */
+  stop: serviceStopSchema.optional(),
   /** The distinct versions, the most common first. */
   versions: z.array(z.string()),
   warnings: z.array(warningSchema),

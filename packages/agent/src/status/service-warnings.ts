@@ -21,9 +21,7 @@ const rules: Readonly<Record<string, Rule>> = {
 };
 
 /** Finds what is wrong with a service that none of its nodes can report by itself. */
-export function serviceWarnings(
-  service: ServiceView,
-): ServiceSummary['warnings'] {
+export function serviceWarnings(service: ServiceView): ServiceSummary['warnings'] {
   return Object.entries(rules).flatMap(([name, rule]) => {
     const message = rule(service);
     return message === undefined ? [] : { name, message };

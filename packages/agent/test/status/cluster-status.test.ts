@@ -47,6 +47,11 @@ const unknown: TestNode = { services: [{ name: 'notes', condition: 'ready', doub
 const unchecked: TestNode = {
   services: [{ name: 'notes', condition: 'ready', doubt: 'no-check' }],
 };
+const stop = { by: 'ada', atMs: minuteMs };
+const stopped: TestNode = {
+  tags: { drain: 'notes' },
+  services: [{ name: 'notes', condition: 'empty', stop }],
+};
 const failed: TestNode = { status: 'failed' };
 const rebooting: TestNode = { status: 'left', awayMinutes: 1 };
 const poweredOff: TestNode = { status: 'left', awayMinutes: 5 };
@@ -81,9 +86,25 @@ test.each([
   ['the agent of its only node hangs', [{ tags: { hung: '1' } }], 'unknown', true],
   ['it has no check', [unchecked], 'unchecked', false],
   ['it has no check, and one node has failed', [unchecked, failed], 'degraded', false],
+  ['it is stopped', [stopped, empty], 'stopped', false],
+  ['an offline node has missed its stop', [stopped, failed], 'stopped', false],
+  ['it is stopped, and its only node is off', [{ ...stopped, ...poweredOff }], 'stopped', false],
+  ['one node has yet to stop it', [stopped, serving], 'ok', false],
+  ['it is down on the node that has started it', [stopped, down], 'outage', false],
+  ['only an offline node has it stopped', [{ ...stopped, ...failed }, failed], 'outage', false],
   ['no node has a release', [empty, { ...empty, status: 'failed' }], 'undeployed', false],
 ] as const)('the state of a service when %s', (_, nodes, state, isInGrace) => {
   expect(statusOf(nodes).services).toMatchObject([{ name: 'notes', state, isInGrace }]);
+});
+
+test('a stopped service is no problem, and says who has stopped it', () => {
+  const { headline, services } = statusOf([
+    stopped,
+    { services: [{ name: 'db', condition: 'ready' }] },
+  ]);
+
+  expect(headline).toEqual({ level: 'ok', text: 'db is up; notes is stopped.' });
+  expect(services[0]).toMatchObject({ stop, nodes: [{ state: 'stopped' }] });
 });
 
 test('an outage is the headline and comes first, and one dead machine is less severe', () => {

@@ -60,6 +60,7 @@ const serviceColors: Record<ServiceSummary['state'], Color | undefined> = {
   starting: 'yellow',
   maintenance: 'cyan',
   unchecked: undefined,
+  stopped: 'cyan',
   undeployed: 'dim',
   ok: undefined,
 };
@@ -97,7 +98,7 @@ export function statusLines(
   const silenceNote = `${silence}, so a running rollout may be missing.`;
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
-    table(status.services.map((service) => serviceRow(service, hasVersions))),
+    table(status.services.map((service) => serviceRow(service, hasVersions, status.atMs))),
     table(status.services.flatMap(siteRows)),
     [
       ...table(attention.slice(0, nodeLimit)),
@@ -113,7 +114,7 @@ export function statusLines(
   return sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1);
 }
 
-function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
+function serviceRow(service: ServiceSummary, hasVersions: boolean, nowMs: number): Row {
   const { name, state, serving, total, versions } = service;
   const shown = [...versions.slice(0, nameLimit), ...(versions.length > nameLimit ? ['…'] : [])];
   const version = hasVersions ? [shown.join(', ') || '-'] : [];
@@ -122,7 +123,7 @@ function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
       name,
       ...version,
       `${state === 'unknown' ? '?' : serving}/${total} serving`,
-      exceptionsOf(service),
+      exceptionsOf(service, nowMs),
     ],
     color: serviceColors[state],
   };
@@ -136,9 +137,10 @@ function siteRows({ name, sites = [] }: ServiceSummary): Row[] {
 }
 
 /** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */
-function exceptionsOf({ state, nodes }: ServiceSummary): string {
+function exceptionsOf({ state, stop, nodes }: ServiceSummary, nowMs: number): string {
   if (state === 'undeployed') return 'not deployed';
-  const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== 'serving'));
+  const usual = stop === undefined ? 'serving' : 'stopped';
+  const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== usual));
   const parts = [...states].map((each) => {
     const instances = nodes.filter(({ state }) => state === each);
     const names = instances.map(({ node }) => node);
@@ -147,6 +149,8 @@ function exceptionsOf({ state, nodes }: ServiceSummary): string {
     const where = names.length > nameLimit ? countNodes(names.length) : names.join(', ');
     return `${instanceWords[each] ?? each} on ${where}${why}`;
   });
+  if (stop !== undefined)
+    parts.unshift(`stopped by ${stop.by} ${showDuration(Math.max(0, nowMs - stop.atMs))} ago`);
   return parts.join('; ');
 }
 

@@ -11,6 +11,22 @@ import { proxyDirectives } from './proxy-directives.js';
 export const statusHost = 'tserf.invalid';
 export const digestHeader = 'tserf-sites';
 
+/**
+ * A pool keeps its last servers even if they have stopped, so a site also lacks a server if Caddy
+ * cannot connect to any. Braces in the page would be taken for placeholders.
+ */
+const unavailablePage = block('handle_errors', [
+  "@tserf_unavailable expression `{http.error.status_code} == 503 || {http.error.message}.startsWith('dial ')`",
+  'header @tserf_unavailable Content-Type "text/html; charset=utf-8"',
+  'header @tserf_unavailable Cache-Control no-store',
+  `respond @tserf_unavailable \`${[
+    '<!doctype html><html lang="en"><meta name="viewport" content="width=device-width">',
+    '<meta name="color-scheme" content="light dark"><title>Temporarily unavailable</title>',
+    '<body style="font: 1.1rem/1.5 system-ui, sans-serif; text-align: center; margin: 25vh 1rem">',
+    '<h1>Temporarily unavailable</h1><p>This site is not available right now. Please try again later.',
+  ].join('')}\` 503`,
+]);
+
 export interface SitesFile {
   readonly text: string;
   readonly digest: string;
@@ -53,6 +69,8 @@ function siteBlock({ url, markers, directives, proxy_directives }: RoutedSite): 
     '@tserf_empty vars tserf_last none',
     'error @tserf_empty "No server is available." 503',
     ...slots.flatMap((last) => proxyTo(slots.slice(0, last), proxy_directives)),
+    // Older versions of Caddy use only one such block, and newer ones may put the user's last.
+    /^\s*handle_errors\s/m.test(directives ?? '') ? undefined : unavailablePage,
   ]);
 }
 

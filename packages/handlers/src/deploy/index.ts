@@ -97,6 +97,7 @@ export default defineRolloutPlugin({
           if (apps.has(app)) return 'configured';
           return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
         },
+        canStop: ({ app }) => apps.get(app)?.stop !== undefined,
         jobs: ({ app }) => jobs.reportsOf(app),
         overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),

@@ -209,7 +209,7 @@ test("says which of an archive's files and modes are not deployed", async () => 
 });
 
 test('forget warns that secrets, unlike a release, are deleted', async () => {
-  const answers = { managed: [{ version: '1', earliestMs: 0 }], forget: [null] };
+  const answers = { managed: [{ version: '1', earliestMs: 0 }], declare: [null] };
   const forget = (resource: string) => run(['deploy', 'forget', resource], agentWith(answers));
 
   expect((await forget('shop/secrets')).stderr).toContain('will delete the secrets of shop');

@@ -206,6 +206,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     journal,
     mandateFor: () => 'granted',
     isDesired: () => true,
+    isStopped: () => false,
   });
   const change = {
     ...context,

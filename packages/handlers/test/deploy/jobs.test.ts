@@ -211,6 +211,25 @@ describe('a job', () => {
     expect(only.handler?.warnings).toEqual([]);
   });
 
+  test('that a stop interrupts or misses is neither a warning nor made up', async () => {
+    const [only] = await start(1);
+    only.jobs = { report: job('false') };
+    await until(305);
+    only.standing = 'stopped';
+    await until(310);
+    expect(listOn(only).text).toContain('the app is stopped');
+    only.standing = 'current';
+    await until(400);
+    expect(only.handler?.warnings).toEqual([]);
+
+    only.standing = 'stopped';
+    await until(700);
+    only.standing = 'current';
+    await until(910);
+
+    expect(only.runs.map(([, second]) => second)).toEqual([300, 900]);
+  });
+
   test('is taken over only once its node has had time to restart its agent', async () => {
     const [first, second] = await start(2);
     await until(305);

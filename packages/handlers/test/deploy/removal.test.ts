@@ -61,6 +61,16 @@ async function deployed(names: readonly string[], app: object = {}, every = '1s'
 
 const failure = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
 
+test("an app with 'dir' can be neither stopped nor started, and the commands say why", async () => {
+  await using site = await deployed(['a']);
+
+  for (const verb of ['stop', 'start'])
+    expect(await site.command(ci, verb, 'shop')).toMatchObject(failure("the option 'dir' on a"));
+
+  expect(await site.command(ci, 'status', 'shop')).toMatchObject({ code: 0 });
+  expect(await site.history()).not.toContain('stop');
+});
+
 test('removing an app keeps its data, is not an outage, and allows a later deploy', async () => {
   await using site = await deployed(['a'], { drain: '1s' }, '100ms');
   const { cluster, command, pathIn } = site;

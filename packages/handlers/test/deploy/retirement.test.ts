@@ -6,7 +6,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 function app(drainMs: number, removal: Removal = {}) {
-  return { drainMs, isEmpty: async () => false, stop: vi.fn(async () => removal) };
+  return { drainMs, isEmpty: async () => false, retire: vi.fn(async () => removal) };
 }
 
 test('a retired node stops each app after its drain, which a release cannot drag out', async () => {
@@ -18,7 +18,7 @@ test('a retired node stops each app after its drain, which a release cannot drag
 
   const notes = stopApps(new Map(Object.entries(apps)));
   await vi.advanceTimersByTimeAsync(4_999);
-  expect(apps.shop.stop).not.toHaveBeenCalled();
+  expect(apps.shop.retire).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(120_000);
 
   expect(await notes).toEqual([
@@ -30,7 +30,7 @@ test('a retired node stops each app after its drain, which a release cannot drag
 
 test('an app that cannot be stopped is an error, and the others still stop', async () => {
   const apps = { boxed: app(0), shop: app(5_000) };
-  apps.boxed.stop.mockRejectedValue(new Error('Docker is down'));
+  apps.boxed.retire.mockRejectedValue(new Error('Docker is down'));
 
   const result = stopApps(new Map(Object.entries(apps))).catch(String);
   await vi.advanceTimersByTimeAsync(5_000);

@@ -76,7 +76,7 @@ export const guards: Readonly<Record<string, Readonly<Record<string, Guard>>>> =
     ...all(
       'read-only',
       `request.secrets query.inspectApp query.overridden query.jobs query.isForHooks
-       query.confirmSecrets query.fileKey`,
+       query.canStop query.confirmSecrets query.fileKey`,
     ),
     'query.lookUpTag': { unsignedEffect: 'pulls a tag of an image, without running it' },
   },

@@ -202,7 +202,7 @@ function rolloutFields({ plugin, name }: Call, resource: string, sign: Sign) {
     id: randomUUID(),
     rolloutKey: key.publicKey,
     ...(action === 'secret' && { content: resource.endsWith('grant') ? { keys: [] } : noSecrets }),
-    ...(name === 'forget' && { content: undefined }),
+    ...(name === 'declare' && { content: undefined }),
     isDryRun: name === 'dryRun' || name === 'preview' || undefined,
   });
   const rollout = specIdOf(spec);

@@ -18,6 +18,8 @@ import {
   type Signed,
   type SpecFields,
   specIdOf,
+  startSubject,
+  stopSubject,
 } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 
@@ -82,15 +84,17 @@ export interface SubmitOptions {
   onClockSkew?(explanation: string): void;
 }
 
-/** Thrown before signing a restart if no live target has a version installed. */
+/** Thrown before signing a restart if no live target runs a version. */
 export class NoReleaseError extends TserfError {
   override readonly name = 'NoReleaseError';
+  readonly isStopped: boolean;
 
-  constructor(resource: string) {
-    super(
-      'NOT_FOUND',
-      `no live target has a release of ${resource}, so there is nothing to restart`,
-    );
+  constructor(resource: string, isStopped: boolean) {
+    const why = isStopped
+      ? `${resource} is stopped`
+      : `no live target has a release of ${resource}`;
+    super('NOT_FOUND', `${why}, so there is nothing to restart`);
+    this.isStopped = isStopped;
   }
 }
 
@@ -126,7 +130,7 @@ export class Operator {
     const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
     for (let redrafts = 0; redrafts < redraftsLimit; ) {
       const turn = await requests.turn({ change, by, ticket });
-      if (turn.status === 'no-release') throw new NoReleaseError(change.resource);
+      if (turn.status === 'no-release') throw new NoReleaseError(change.resource, turn.isStopped);
       if (turn.status === 'refused') throw new RollbackRefusedError(turn);
       const reply =
         turn.status === 'ready'
@@ -204,23 +208,20 @@ export class Operator {
       ...options
     }: Pick<SubmitOptions, 'onClockSkew'> & { readonly mayBeUnknown?: boolean } = {},
   ): Promise<void> {
-    const { requests, by } = this.#options;
-    const plan = { canary: 0, batch: '100%', maxFailures: 0 };
-    const draft = await requests.managed({ resource, mayBeUnknown });
-    if (draft === null) return;
-    const key = this.#newKey();
-    const spec = await this.#sign({
-      resource,
-      version: draft.version,
-      to: {},
-      by,
-      plan,
-      atMs: await this.#timeFrom(draft.earliestMs, options),
-      overrides: draft.overrides,
-      rolloutKey: key.publicKey,
-    });
-    const commit = key.prove(specIdOf(spec), { type: 'commit' });
-    await requests.forget({ envelope: { spec, commit } });
+    const draft = await this.#options.requests.managed({ resource, mayBeUnknown });
+    if (draft !== null)
+      await this.#declare({ resource, version: draft.version, to: {} }, draft, options);
+  }
+
+  /**
+   * Makes it the desired state that a resource is stopped on all nodes. Their status says when it
+   * is. Rejects if the resource is not managed.
+   */
+  async stop(resource: string, options: Pick<SubmitOptions, 'onClockSkew'> = {}): Promise<void> {
+    const draft = await this.#options.requests.managed({ resource });
+    if (draft === null)
+      throw new TserfError('NOT_FOUND', `${resource} was removed or forgotten: roll it out first`);
+    await this.#declare({ resource, ...stopSubject }, draft, options);
   }
 
   /** Signs a committed spec again, so that nodes accept it for as long as this key is valid. */
@@ -228,6 +229,25 @@ export class Operator {
     const atMs = Math.floor(this.#environment.clockMs());
     const renewal = await this.#sign({ resource, renews: specId, to: {}, atMs });
     return this.#options.requests.renew({ renewal });
+  }
+
+  /** Signs and commits a spec that needs no rollout. */
+  async #declare(
+    subject: Pick<SpecFields, 'resource' | 'version' | 'to' | 'isStop'>,
+    order: Pick<Draft, 'earliestMs' | 'overrides'>,
+    options: Pick<SubmitOptions, 'onClockSkew'>,
+  ): Promise<void> {
+    const key = this.#newKey();
+    const spec = await this.#sign({
+      ...subject,
+      by: this.#options.by,
+      plan: { canary: 0, batch: '100%', maxFailures: 0 },
+      atMs: await this.#timeFrom(order.earliestMs, options),
+      overrides: order.overrides,
+      rolloutKey: key.publicKey,
+    });
+    const commit = key.prove(specIdOf(spec), { type: 'commit' });
+    await this.#options.requests.declare({ envelope: { spec, commit } });
   }
 
   async #seal(queued: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
@@ -325,6 +345,8 @@ function subjectOf(change: Change, draft: Draft) {
     }
     case 'restart':
       return { ...currentVersion, to: change.to, isRestart: true };
+    case 'start':
+      return startSubject;
   }
 }
 

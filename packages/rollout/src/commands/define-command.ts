@@ -197,10 +197,12 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
         return await followRollout(submitter, rollout, { review: printingWarnings(submitter) });
       } catch (error) {
         if (!(error instanceof NoReleaseError)) throw error;
-        const reason = error.message;
+        const remedy = ` (to start it, run "tserf ${kind.command} start ${resource}")`;
+        const reason = error.message + (error.isStopped ? remedy : '');
+        const code = error.isStopped ? 'stopped' : 'no_release';
         return {
           note: showValue(`Error restarting: ${reason}`),
-          json: { ok: false, resource, action: 'restart', code: 'no_release', reason },
+          json: { ok: false, resource, action: 'restart', code, reason },
           exitCode: 1,
         };
       }

@@ -105,6 +105,8 @@ function lineOf(entry: Entry): readonly string[] {
       update: `${command} ${target.join(' ')}`,
       rollback: `rollback ${target.join(' → ')}`,
       restart: `restart ${resource}`,
+      start: `start ${resource}`,
+      stop: `stop ${resource}`,
       reconcile: target.join(' '),
       forget: `forget ${resource}`,
       remove: `remove ${resource}, keeping its data`,

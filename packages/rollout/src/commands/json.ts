@@ -40,6 +40,7 @@ export function statusJson(status: Status): JsonValue {
       name: node.name,
       version: node.version ?? null,
       desired: node.desired ?? null,
+      stop: node.stop ? { by: node.stop.by, at: isoTime(node.stop.atMs) ?? null } : null,
       port: node.port ?? null,
       current: node.isCurrent,
       maintenance: node.isInMaintenance ?? false,

@@ -1,7 +1,8 @@
+import type { ServiceStop } from '@tserf/agent/experimental';
 import type { Io } from '@tserf/command';
 import { printLine, showText, showValue } from '@tserf/command';
 import type { TextSink } from '@tserf/command/experimental';
-import { alignColumns, countNodes } from '@tserf/command/experimental';
+import { alignColumns, countNodes, showDuration } from '@tserf/command/experimental';
 import { isInEffect } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import { sampleOf, sampleText } from '../protocol/limits.js';
@@ -42,6 +43,22 @@ const rollbackLabels: typeof stateLabels = {
   'undo-failed': 'cannot revert the rollback',
 };
 
+const startLabels: typeof stateLabels = {
+  ...stateLabels,
+  reverting: 'stopping',
+  undoing: 'stopping',
+  unchanged: 'already running',
+  undone: 'stopped again',
+  'undo-failed': 'cannot stop again',
+};
+
+const labelsByAction = {
+  update: stateLabels,
+  rollback: rollbackLabels,
+  restart: stateLabels,
+  start: startLabels,
+};
+
 const activeStates: ReadonlySet<NodeState> = new Set([
   'queued',
   'preparing',
@@ -75,6 +92,11 @@ export function outputLines(output: string | undefined, prefix = '    | '): stri
 
 export function downtimeText(downtime: string): string {
   return showValue(`Downtime: ${downtime}.`);
+}
+
+/** Returns a phrase such as `stopped by ada 5m ago`. */
+export function stopText({ by, atMs }: ServiceStop): string {
+  return `stopped by ${by} ${showDuration(Math.max(0, Date.now() - atMs))} ago`;
 }
 
 /** Abbreviates a rollout ID. */
@@ -203,6 +225,7 @@ export function unknownNote({ action, end, unknown }: Progress): string | undefi
 /** Says what the nodes will run if a rollout ends without a commit. */
 export function fallbackText({ action, spec, replaces = [] }: Progress): string {
   if (action === 'restart') return 'no more nodes are restarted';
+  if (action === 'start') return 'the nodes that were stopped stay stopped';
   if (replaces.length > 0) return `the nodes keep or return to ${showValue(replaces.join(' or '))}`;
   return action === 'update' && spec.before === undefined
     ? 'the nodes keep their current state, because there is no earlier version'
@@ -259,7 +282,7 @@ function effectOf({ nodes, action }: Progress): string {
   if (undone + kept === 0)
     return `no ${countInState(nodes, ...failedStates) === 0 ? '' : 'other '}node has changed`;
   if (action === 'restart') return `${countNodes(kept)} restarted`;
-  const verb = action === 'rollback' ? 'reverted' : 'rolled back';
+  const verb = { update: 'rolled back', rollback: 'reverted', start: 'stopped again' }[action];
   const parts = [
     ...(undone > 0 ? [`${countNodes(undone)} ${verb}`] : []),
     ...(kept > 0 ? [`${countNodes(kept)} not ${verb}`] : []),
@@ -275,6 +298,8 @@ function outlookOf(progress: Progress): readonly string[] {
     return [
       `The rollback has not taken effect: ${fallbackText(progress)}. To retry, repeat the rollback.`,
     ];
+  if (action === 'start' && !isInEffect(end?.result))
+    return [`The start has not taken effect: ${fallbackText(progress)}.`];
   if (end?.code === 'migration-interrupted') return [];
   if (end?.code === 'traffic-not-moved')
     return [
@@ -306,10 +331,14 @@ function outlookOf(progress: Progress): readonly string[] {
 }
 
 /** Describes what will happen to the nodes on which a committed version does not work. */
-function committedOutlookOf({ nodes, version }: Progress): readonly string[] {
+function committedOutlookOf({ nodes, version, action }: Progress): readonly string[] {
   const lines: string[] = [];
+  const catchingUp =
+    action === 'start'
+      ? 'The other nodes will start it automatically.'
+      : `Nodes that lack ${showValue(version)} will catch up automatically.`;
   if (countInState(nodes, 'skipped', 'unreachable', 'failed', 'unhealthy') > 0)
-    lines.push(`Nodes that lack ${showValue(version)} will catch up automatically.`);
+    lines.push(catchingUp);
   // These may have the version already, in which case there is nothing to catch up with.
   if (countInState(nodes, 'still-down') > 0)
     lines.push('Nodes that are still down may not recover by themselves: see "tserf status".');
@@ -372,12 +401,13 @@ function titleOf({ resource, version, action }: Progress): string {
     update: `${resource} ${version}`,
     rollback: `Rollback of ${resource} to ${version}`,
     restart: `Restart of ${resource}`,
+    start: `Start of ${resource}`,
   };
   return showValue(titles[action]);
 }
 
 function labelOf(state: NodeState, { action }: Progress): string {
-  return (action === 'rollback' ? rollbackLabels : stateLabels)[state];
+  return labelsByAction[action][state];
 }
 
 function nodeLines(nodes: readonly NodeProgress[], progress: Progress): readonly string[] {

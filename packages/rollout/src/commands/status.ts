@@ -17,7 +17,7 @@ import type { EngineRequests } from '../protocol/requests.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
-import { outputLines, pauseText, shortId } from './progress-text.js';
+import { outputLines, pauseText, shortId, stopText } from './progress-text.js';
 import { requestsVia, type Submitter } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
@@ -173,10 +173,11 @@ export function statusResult(
 
 function resourceText({ resource, nodes }: Status[number], pause: string | undefined): string {
   const rollout = rolloutOf(nodes);
-  const noun = nodes.some(({ action }) => action === 'restart') ? 'restart' : 'rollout';
+  const noun =
+    nodes.find(({ action }) => action === 'restart' || action === 'start')?.action ?? 'rollout';
   const state =
     rollout === undefined
-      ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
+      ? syncText(nodes)
       : `${rollout.coordinator} is coordinating ${noun} ${shortId(rollout.rollout)}`;
   const rows = nodes.map(rowOf);
   const lines = alignColumns(rows)
@@ -187,13 +188,27 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
     .replace(/ +$/gm, '');
 }
 
+function syncText(nodes: readonly NodeStatus[]): string {
+  const sync = `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`;
+  const [stop, ...others] = nodes.flatMap((node) => node.stop ?? []);
+  if (stop === undefined) return sync;
+  const where = others.length + 1 === nodes.length ? '' : ` on ${countNodes(others.length + 1)}`;
+  return `${stopText(stop)}${where}, ${sync}`;
+}
+
+/** Says how a node differs from its desired state, unless it simply runs the desired version. */
+function desireText({ version, desired, stop, isCurrent, leasedTo }: NodeStatus) {
+  if (stop !== undefined && isCurrent) return 'stopped';
+  if (isCurrent || leasedTo !== undefined) return undefined;
+  if (stop !== undefined) return 'desired: stopped';
+  return desired === version ? undefined : `desired: ${desired}`;
+}
+
 function rowOf(node: NodeStatus): string[] {
-  const { name, version = '-', desired, phase, problem, warning } = node;
-  const isBehind = !node.isCurrent && node.leasedTo === undefined && desired !== version;
-  const drift = isBehind ? `desired: ${desired}` : undefined;
+  const { name, version = '-', phase, problem, warning } = node;
   const maintenance = node.isInMaintenance ? 'in maintenance' : undefined;
   const port = node.port === undefined ? undefined : `port ${node.port}`;
-  const notes = [port, maintenance, drift, phase ?? problem, warning].filter(Boolean);
+  const notes = [port, maintenance, desireText(node), phase ?? problem, warning].filter(Boolean);
   return [`  ${name}`, version, notes.join('; ')].map(showValue);
 }
 

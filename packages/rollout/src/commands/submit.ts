@@ -27,6 +27,7 @@ import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Plan, Spec } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { Update } from './definition.js';
+import { stopText } from './progress-text.js';
 import { upload, uploadSummary } from './upload.js';
 
 /** Identifies a resource, and the agent through which to change it. */
@@ -71,6 +72,7 @@ export class Submitter {
   readonly options: SubmitterOptions;
   /** Signs with the user's key. */
   readonly operator: Operator;
+  readonly #onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
 
   /**
    * Creates a submitter. It looks up the signing key first, so that a missing key fails before the
@@ -133,8 +135,13 @@ export class Submitter {
 
   /** Stops managing the resource. Rejects if it was never managed, unless `mayBeUnknown` is set. */
   forget({ mayBeUnknown = false } = {}): Promise<void> {
-    const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
+    const onClockSkew = this.#onClockSkew;
     return this.operator.forget(this.options.resource, { onClockSkew, mayBeUnknown });
+  }
+
+  /** See {@link Operator.stop}. */
+  stop(): Promise<void> {
+    return this.operator.stop(this.options.resource, { onClockSkew: this.#onClockSkew });
   }
 
   /**
@@ -162,12 +169,16 @@ export class Submitter {
       if (text !== waitedFor) this.#report(text);
       waitedFor = text;
     };
-    const onDraft = ({ version, to, keepers }: Draft) => {
+    const onDraft = ({ version, to, keepers, endsStop }: Draft) => {
       // The spec is about to be signed and sent, so a later Ctrl-C may not prevent the rollout.
       leaving.signal.throwIfAborted();
       ignoreSignal?.();
       ignoreSignal = undefined;
       mayHaveStarted = true;
+      if (endsStop !== undefined)
+        this.#report(
+          `${change.resource} was ${stopText(endsStop)}. This starts it on ${targetsText(to)}.`,
+        );
       if (change.type !== 'rollback') return;
       this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
       if (keepers === undefined) return;
@@ -177,7 +188,7 @@ export class Submitter {
         `Note: the version being undone ${stays}may still be installed on new nodes, ${remedy}`,
       );
     };
-    const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
+    const onClockSkew = this.#onClockSkew;
     const submit = () =>
       this.operator.submit(change, plan, { ...options, onWait, onDraft, onClockSkew });
     const { isAttached, ...rollout } = await abortable(leaving.signal, submit)
@@ -201,7 +212,9 @@ export class Submitter {
 }
 
 /** Whether a command becomes part of the desired state, which nodes may need much later. */
-function isLasting({ content, renews, isDryRun, isRestart }: CommandFields): boolean {
+function isLasting(fields: CommandFields): boolean {
+  const { content, renews, isDryRun, isRestart, isStop, isStart } = fields;
+  if (isStop || isStart) return true;
   return (content ?? renews) !== undefined && !isDryRun && !isRestart;
 }
 
@@ -225,7 +238,7 @@ function lostAgentText(
 
 function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): string {
   const command = `tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}`;
-  return `Note: your key expires at ${new Date(expiresMs).toISOString()}. After that, new and returning nodes will not get this version until someone runs "${command}"`;
+  return `Note: your key expires at ${new Date(expiresMs).toISOString()}. After that, new and returning nodes will not get this change until someone runs "${command}"`;
 }
 
 function report({ io }: SignerContext, text: string): void {

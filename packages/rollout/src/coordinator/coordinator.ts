@@ -99,14 +99,16 @@ export class Coordinator {
       await this.#requireState(change.resource);
       const behind = await this.#queue.ahead(ticket);
       if (behind !== undefined) return await this.#waiting(behind, change, ticket);
-      if (change.type === 'rollback') await this.#requireVersion(change.resource);
+      if (change.type === 'rollback' || change.type === 'start')
+        await this.#requireVersion(change.resource);
       const intent = intentOf(change);
       const census = await this.census.take(intent);
       const blocker = await this.#blocker(census, intent, by, ticket);
       if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
       if (change.type === 'restart' && !census.hasRelease) {
         this.#queue.leave(ticket);
-        return { status: 'no-release' };
+        const isStopped = this.#parts.store.allOf(change.resource).some(({ isStop }) => isStop);
+        return { status: 'no-release', isStopped };
       }
       const needsAll = change.type === 'rollback' && !isForAll(change);
       const relevant = needsAll ? await this.census.take({ ...intent, to: {} }) : census;
@@ -280,7 +282,7 @@ export class Coordinator {
     const { host, store, verifier } = this.#parts;
     const spec = readSpec(progress.spec.envelope);
     if (progress.end !== undefined || spec?.id !== id) return false;
-    const newest = store.newest(spec.resource);
+    const newest = store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return false;
     if (fingerprintOf(host, spec) !== fingerprint) return false;
     return (await verifier.rejection(spec)) === undefined;

@@ -9,7 +9,7 @@ import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
-import { actionOf, currentVersion, type Spec } from '../protocol/spec.js';
+import { actionOf, currentVersion, type Spec, startSubject } from '../protocol/spec.js';
 import { obstacleNote } from './downtime.js';
 import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
@@ -25,6 +25,7 @@ export type Intent = Pick<
   | 'isRollback'
   | 'inheritsTargets'
   | 'isRestart'
+  | 'isStart'
   | 'restartsOwner'
   | 'migrateOn'
   | 'ignoresCache'
@@ -33,6 +34,7 @@ export type Intent = Pick<
 /** A rollback's intent has no content, because that depends on the state when its turn comes. */
 export function intentOf(change: Change): Intent {
   if (change.type === 'restart') return { ...change, ...currentVersion, isRestart: true };
+  if (change.type === 'start') return { ...change, ...startSubject };
   return { ...change, isRollback: change.type === 'rollback' };
 }
 
@@ -143,7 +145,7 @@ export function failureOf(
     return new RolloutError('failed', code, reason);
   }
   if (code === 'no-healthy-node') {
-    const when = isRestart ? 'after the restart' : `on ${version}`;
+    const when = isRestart ? `after the ${actionOf(spec)}` : `on ${version}`;
     const why = name === undefined ? (reportedTrouble(roster) ?? cause) : cause;
     const reason = `no node is healthy ${when}${why === undefined ? '' : ` (${why})`}`;
     return new RolloutError('failed', code, reason);
@@ -176,7 +178,7 @@ export function failureOf(
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0
-      ? `, and ${isRestart ? 'the restart' : version} is untested: it did not fix ${tried.name}`
+      ? `, and ${isRestart ? `the ${actionOf(spec)}` : version} is untested: it did not fix ${tried.name}`
       : '';
   return new RolloutError(
     'failed',

@@ -15,6 +15,7 @@ import {
   readSpec,
   type Signed,
   type Spec,
+  startSubject,
   type Version,
 } from '../protocol/spec.js';
 import type { Census } from './census.js';
@@ -44,6 +45,7 @@ export class Drafts {
     const order = signingOrder(this.#host, this.#store, resource, census.postdated);
     if (change.type === 'restart')
       return { ...currentVersion, to: change.to, ...order, evidence: {} };
+    if (change.type === 'start') return { ...startSubject, ...order, evidence: {} };
     const subject =
       change.type === 'rollback'
         ? await this.#rollbackSubject(change, census)
@@ -53,7 +55,8 @@ export class Drafts {
     const before = await this.#before({ ...subject, resource, isRollback }, census);
     const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
     const evidence = { ...subject.evidence, previous };
-    return { ...subject, before, migrated, ...order, evidence };
+    const endsStop = await this.#endedStop({ resource, to: subject.to }, census);
+    return { ...subject, before, migrated, endsStop, ...order, evidence };
   }
 
   /**
@@ -73,7 +76,7 @@ export class Drafts {
 
   /** Whether another rollout has succeeded since this spec was drafted. */
   async isOutdated(spec: Spec, census: Census): Promise<boolean> {
-    const newest = this.#store.newest(spec.resource);
+    const newest = this.#store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return true;
     if (spec.isRestart) return false;
     if (!isDeepStrictEqual(spec.before, await this.#before(spec, census))) return true;
@@ -89,6 +92,15 @@ export class Drafts {
       return desired?.content === undefined || isSame(desired, spec) ? [] : desired.version;
     });
     return [...new Set(versions)];
+  }
+
+  async #endedStop({ resource, to }: Pick<Spec, 'resource' | 'to'>, census: Census) {
+    const members = this.#targets(census);
+    const selected = await selectedNames(to, members);
+    const [stop] = members
+      .filter(({ name }) => selected.has(name))
+      .flatMap((member) => this.#store.stopFor(member, resource) ?? []);
+    return stop && this.#verifier.describeStop(stop);
   }
 
   async #updateSubject(change: Extract<Change, { type: 'update' }>) {

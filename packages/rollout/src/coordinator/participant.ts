@@ -19,7 +19,7 @@ import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, Rejection, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
-import type { Spec } from '../protocol/spec.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
 import { notResponding } from './classify.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
@@ -357,7 +357,10 @@ export class Participant implements PlanNode {
         this.state = 'unchanged';
       this.impact = reply.impact;
       this.#caveat = reply.damage && clipReason(`repaired, because ${reply.damage}`);
-    } else if (reply.holds === (spec.isRestart ? 'nothing' : 'other') && this.#isSettled)
+    } else if (
+      reply.holds === (actionOf(spec) === 'restart' ? 'nothing' : 'other') &&
+      this.#isSettled
+    )
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';
   }

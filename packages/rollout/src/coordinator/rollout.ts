@@ -11,7 +11,7 @@ import { clipReason } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import type { Envelope, Spec } from '../protocol/spec.js';
+import { actionOf, type Envelope, type Spec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
 import { foreseeDowntime } from './downtime.js';
 import { Migration } from './migration.js';
@@ -184,7 +184,7 @@ export class Rollout {
       await this.#enter('undoing');
     }
     if (state.outcome === undefined)
-      return this.spec.isRestart ? this.#endUncommitted(this.#verdict) : this.#commit();
+      return this.#isPlainRestart ? this.#endUncommitted(this.#verdict) : this.#commit();
     if (state.outcome.result !== 'interrupted') await this.#undo();
     this.#migration.close();
     return this.#endUncommitted(state.outcome);
@@ -199,7 +199,7 @@ export class Rollout {
     for (const node of this.#roster.all) node.stop();
     const failure = this.#outcomeOf(error);
     this.#migration.close();
-    const isCommitted = this.#store.of(this.spec.resource).some(({ id }) => id === this.spec.id);
+    const isCommitted = this.#store.allOf(this.spec.resource).some(({ id }) => id === this.spec.id);
     const outcome: Outcome = isCommitted
       ? { ...failure, result: 'incomplete', code: 'unconfirmed' }
       : failure;
@@ -314,7 +314,7 @@ export class Rollout {
     for (;;) {
       await this.#roster.addNewServers();
       if (this.#stop?.outcome.result === 'interrupted') return;
-      const decision = this.spec.isRestart
+      const decision = this.#isPlainRestart
         ? decideStop(this.#limits, this.#roster.all)
         : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
       if (decision.type !== 'finish') await this.#perform(decision);
@@ -451,6 +451,11 @@ export class Rollout {
     else if (nowMs - this.#quorumMs > leaseTtlMs)
       throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped responding');
     return hasQuorum;
+  }
+
+  /** Such a rollout changes no desired state, so it has nothing to commit or to undo. */
+  get #isPlainRestart(): boolean {
+    return actionOf(this.spec) === 'restart';
   }
 
   get #verdict(): Outcome {

@@ -19,7 +19,7 @@ export function signingOrder(
 ): Pick<Draft, 'earliestMs' | 'overrides'> {
   const overrides = postdatedSpecs(host, store, resource, reported);
   const timesMs = store
-    .of(resource)
+    .allOf(resource)
     .filter((spec) => !overrides?.some(({ id }) => id === spec.id))
     .map(({ atMs }) => atMs);
   return { earliestMs: Math.max(0, ...timesMs) + 1, overrides };
@@ -36,7 +36,7 @@ export function postdatedSpecs(
   if (host.operators === undefined) return undefined;
   const nowMs = host.clockMs();
   const isAhead = ({ atMs }: Pick<Spec, 'atMs'>) => atMs > nowMs + commandLifetimeMs;
-  const stored = store.of(resource);
+  const stored = store.allOf(resource);
   const carried = stored.flatMap(({ overrides }) => overrides ?? []);
   const all = [
     ...stored.filter(isAhead),

@@ -9,6 +9,7 @@ import { similarResourceHint } from '../protocol/similar-resource.js';
 import {
   compare,
   type Envelope,
+  isStopOrStart,
   readSpec,
   remember,
   revisionOf,
@@ -77,6 +78,8 @@ export class SpecStore {
   readonly #expired = new Map<string, RejectedSpec>();
   /** Like `#expired`, for the specs that target only other nodes. */
   readonly #expiredElsewhere = new Map<string, RejectedSpec>();
+  /** Like `#expired`, for stops and starts. */
+  readonly #expiredStopsAndStarts = new Map<string, RejectedSpec>();
   /** Like `#expired`, for signers that were removed or revoked. Any member can forge such a spec. */
   readonly #untrusted = new Map<string, RejectedSpec>();
   #digest: string | undefined;
@@ -148,7 +151,13 @@ export class SpecStore {
     return this.#digest;
   }
 
+  /** The specs that say which versions the nodes should have, oldest first. */
   of(resource: string): readonly Spec[] {
+    return this.allOf(resource).filter((spec) => !isStopOrStart(spec));
+  }
+
+  /** Like `of`, including the last stop or start. */
+  allOf(resource: string): readonly Spec[] {
     return this.#specs.get(resource) ?? [];
   }
 
@@ -173,9 +182,20 @@ export class SpecStore {
     return this.of(resource).at(-1);
   }
 
-  /** The newest spec that selects this member. */
+  /** The newest of the specs in `of` that selects this member. */
   desiredFor(member: Member, resource: string): Spec | undefined {
     return this.of(resource).findLast((spec) => this.selects(spec, member));
+  }
+
+  /** Like `desiredFor`, but the result may be a stop or a start. */
+  latestFor(member: Member, resource: string): Spec | undefined {
+    return this.allOf(resource).findLast((spec) => this.selects(spec, member));
+  }
+
+  /** The spec that keeps a resource stopped on this member, if any. */
+  stopFor(member: Member, resource: string): Spec | undefined {
+    const latest = this.latestFor(member, resource);
+    return latest?.isStop ? latest : undefined;
   }
 
   /** Whether a spec selects a member. The spec must come from this store. */
@@ -202,18 +222,32 @@ export class SpecStore {
     return undefined;
   }
 
+  /** The stop or start that would change this node if its signer had not expired. */
+  async expiredStopOrStart(resource: string): Promise<RejectedSpec | undefined> {
+    const expired = this.#expiredStopsAndStarts.get(resource);
+    if (expired === undefined || !this.#wouldBeLatest(expired.spec)) return undefined;
+    const isStopped = this.stopFor(this.#host.self, resource) !== undefined;
+    if (isStopped === (expired.spec.isStop ?? false)) return undefined;
+    return (await this.#verifier.signatureRejection(expired.spec)) ? undefined : expired;
+  }
+
   /** The specs that would be this node's desired state if it trusted their signers. */
   get untrusted(): readonly RejectedSpec[] {
-    return [...this.#untrusted.values()].filter(({ spec }) => {
-      const desired = this.desiredFor(this.#host.self, spec.resource);
-      return desired === undefined || compare(desired, spec) < 0;
-    });
+    return [...this.#untrusted.values()].filter(({ spec }) => this.#wouldBeLatest(spec));
+  }
+
+  #wouldBeLatest(spec: Spec): boolean {
+    const { self } = this.#host;
+    const known = isStopOrStart(spec)
+      ? this.latestFor(self, spec.resource)
+      : this.desiredFor(self, spec.resource);
+    return known === undefined || compare(known, spec) < 0;
   }
 
   /** The specs, for any node, that this store lacks only because their signers have expired. */
   async missed(): Promise<RejectedSpec[]> {
     for (const [resource, { spec }] of this.#expiredElsewhere) {
-      const known = this.of(resource);
+      const known = this.allOf(resource);
       const isReplaced = remember(known, spec) === known;
       if (isReplaced || (await this.#verifier.signatureRejection(spec)) !== undefined)
         this.#expiredElsewhere.delete(resource);
@@ -227,7 +261,7 @@ export class SpecStore {
    * nothing to sign again. If a member did store the spec, anti-entropy delivers it again.
    */
   abortExpired(resource: string, proof: string): void {
-    for (const specs of [this.#expired, this.#expiredElsewhere]) {
+    for (const specs of [this.#expired, this.#expiredElsewhere, this.#expiredStopsAndStarts]) {
       const spec = specs.get(resource)?.spec;
       if (spec !== undefined && authorize({ type: 'abort', proof }, { spec }) === undefined)
         specs.delete(resource);
@@ -259,8 +293,9 @@ export class SpecStore {
 
   async #learn(spec: Spec | undefined): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec is malformed');
-    if (spec.isRestart) return rejected('malformed', 'a restart cannot be stored as desired state');
-    const known = this.of(spec.resource);
+    if (spec.isRestart && !spec.isStart)
+      return rejected('malformed', 'a restart cannot be stored as desired state');
+    const known = this.allOf(spec.resource);
     if (remember(known, spec) === known) return this.#renew(spec);
     const verdict = await this.#verifier.rejection(spec);
     const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
@@ -273,7 +308,7 @@ export class SpecStore {
       return rejected('refused', `this node already stores ${resourcesLimit} resources`);
     const renewal = await this.#verifier.renewalOf(spec);
     const reply = await this.#add(renewal.status === 'valid' ? spec : withRenewal(spec, undefined));
-    if (reply.status !== 'ok') return reply;
+    if (reply.status !== 'ok' || isStopOrStart(spec)) return reply;
     await this.originals.add(spec);
     if (this.newest(spec.resource)?.content === undefined)
       await this.migrations.forget(spec.resource);
@@ -283,7 +318,7 @@ export class SpecStore {
   /** Replaces the renewal of a stored spec if the offered one lasts longer. */
   async #renew(offered: Spec): Promise<Acknowledgment> {
     const { id, resource, envelope } = offered;
-    const stored = this.of(resource).find((each) => each.id === id);
+    const stored = this.allOf(resource).find((each) => each.id === id);
     if (stored === undefined || envelope.renewal === undefined) return { status: 'ok' };
     const next = await this.#verifier.renewalOf(offered);
     if (next.status === 'rejected') return next;
@@ -295,7 +330,7 @@ export class SpecStore {
     if (!isBetter) return { status: 'ok' };
     const renewed = withRenewal(stored, envelope.renewal);
     this.#selectors.set(renewed, await memberSelector(renewed.to));
-    const specs = this.of(resource).map((each) => (each.id === id ? renewed : each));
+    const specs = this.allOf(resource).map((each) => (each.id === id ? renewed : each));
     this.#specs.set(resource, specs);
     this.#digest = undefined;
     await this.#verifier.recordRenewal(resource, envelope.renewal);
@@ -323,6 +358,8 @@ export class SpecStore {
   async #rejectedLike(spec: Spec): Promise<Map<string, RejectedSpec> | undefined> {
     const isTarget = await this.#isTarget(spec);
     const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
+    if (isAuthentic && isStopOrStart(spec))
+      return isTarget ? this.#expiredStopsAndStarts : undefined;
     if (isAuthentic) return isTarget ? this.#expired : this.#expiredElsewhere;
     // An operator could not replace a forged spec that is dated in the future.
     return isTarget && spec.atMs <= this.#host.clockMs() ? this.#untrusted : undefined;
@@ -337,7 +374,7 @@ export class SpecStore {
     const selector = await memberSelector(spec.to).catch(() => undefined);
     if (selector === undefined) return rejected('malformed', 'the spec has an invalid pattern');
     this.#selectors.set(spec, selector);
-    this.#specs.set(spec.resource, remember(this.of(spec.resource), spec));
+    this.#specs.set(spec.resource, remember(this.allOf(spec.resource), spec));
     this.#digest = undefined;
     return { status: 'ok' };
   }

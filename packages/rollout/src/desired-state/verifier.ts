@@ -1,4 +1,4 @@
-import { readJson, reasonOf } from '@tserf/agent/experimental';
+import { readJson, reasonOf, type ServiceStop } from '@tserf/agent/experimental';
 import {
   type AuditEntry,
   type Expected,
@@ -104,6 +104,11 @@ export class Verifier {
   /** Returns the operator's verified name, falling back to the name that the spec claims. */
   async signerOf(spec: Spec): Promise<string> {
     return (await this.#verify(spec)).signer ?? spec.by;
+  }
+
+  /** Says who has signed a stop, and when. */
+  async describeStop(spec: Spec): Promise<ServiceStop> {
+    return { by: await this.signerOf(spec), atMs: spec.atMs };
   }
 
   /**
@@ -233,7 +238,7 @@ export class Verifier {
     for (const signed of candidates) {
       const spec = signed && readSpec({ spec: signed });
       if (signed === undefined || spec?.resource !== resource) continue;
-      if (spec.isRestart || !isWanted(spec)) continue;
+      if (spec.isRestart || spec.isStop || !isWanted(spec)) continue;
       const { refusal, isTooEarly } = await this.#verdictOn(signed, spec);
       if (refusal === undefined || isTooEarly) return signed;
     }

@@ -141,11 +141,12 @@ export class Engine {
   }
 
   /** See `Rollouts.standing`. */
-  standing(resource: string): 'current' | 'behind' | 'unsettled' {
+  standing(resource: string): 'current' | 'behind' | 'unsettled' | 'stopped' {
     const { host, store, executors } = this.parts;
+    const executor = executors.find(resource);
+    if (executor?.stop !== undefined) return 'stopped';
     // A node stays unconfirmed throughout its maintenance, although it keeps reconciling.
     if (!executors.isConfirmed && !isInMaintenance(host, host.self.name)) return 'unsettled';
-    const executor = executors.find(resource);
     if (executor?.condition.activity !== 'idle') return 'unsettled';
     return lagOf(executor, store.of(resource)) === undefined ? 'current' : 'behind';
   }
@@ -160,6 +161,6 @@ export class Engine {
    * shutdown has been recorded.
    */
   async stop(): Promise<void> {
-    await Promise.all(this.parts.executors.all.map((executor) => executor.stop()));
+    await Promise.all(this.parts.executors.all.map((executor) => executor.close()));
   }
 }

@@ -26,7 +26,7 @@ export async function expiringSpecs(parts: EngineParts, owner: string) {
     );
   }
   const names = [...store.resources.filter(isAuxiliary), owner];
-  const specs = names.flatMap((name) => store.of(name).toReversed());
+  const specs = names.flatMap((name) => store.allOf(name).toReversed());
   if (specs.length === 0) throw store.noVersionError(owner);
 
   const expiring = [];
@@ -43,7 +43,7 @@ export async function expiringSpecs(parts: EngineParts, owner: string) {
 /** Handles the `renew` request. Members that miss the renewal get it through anti-entropy. */
 export async function renew({ host, store }: EngineParts, renewal: Signed) {
   const fields = readJson(renewalSchema, renewal.command);
-  const spec = fields && store.of(fields.resource).find(({ id }) => id === fields.renews);
+  const spec = fields && store.allOf(fields.resource).find(({ id }) => id === fields.renews);
   if (spec === undefined)
     throw new TserfError('CONFLICT', 'the spec has been replaced: repeat the command');
   const { envelope } = withRenewal(spec, renewal);
@@ -57,6 +57,7 @@ export async function renew({ host, store }: EngineParts, renewal: Signed) {
 }
 
 function isDesired({ host, store }: EngineParts, spec: Spec): boolean {
+  if (spec.isStop) return true;
   if (spec.content === undefined) return false;
   return host.members().some((member) => store.desiredFor(member, spec.resource) === spec);
 }

@@ -57,7 +57,7 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       const { version } = newest ?? currentVersion;
       return { version, ...signingOrder(host, store, resource, reported) };
     },
-    forget: ({ envelope }) => forget(parts, envelope),
+    declare: ({ envelope }) => declare(parts, envelope),
     expiring: ({ resource }) => expiringSpecs(parts, resource),
     renew: ({ renewal }) => renew(parts, renewal),
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
@@ -106,8 +106,8 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
   return { nodes: sampleOf(applied.sort()), refusal };
 }
 
-/** Stops managing a resource on all nodes. Installed versions are left in place. */
-async function forget(parts: EngineParts, envelope: Envelope): Promise<null> {
+/** Makes a stop or a `forget` the desired state. Each node then acts on it by itself. */
+async function declare(parts: EngineParts, envelope: Envelope): Promise<null> {
   const { host, store, verifier, coordinator, history } = parts;
   const beganMs = host.clockMs();
   const spec = await coordinator.verified(envelope);
@@ -115,16 +115,17 @@ async function forget(parts: EngineParts, envelope: Envelope): Promise<null> {
     throw new TserfError('INVALID', 'a spec with content requires a rollout');
   const [reply] = await store.learn([spec.envelope]);
   if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
-  if (!store.of(spec.resource).some(({ id }) => id === spec.id))
+  if (!store.allOf(spec.resource).some(({ id }) => id === spec.id))
     throw new TserfError(
       'CONFLICT',
       `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
     );
-  await verifier.record(spec, 'succeeded', 'forget');
+  const action = spec.isStop ? 'stop' : 'forget';
+  await verifier.record(spec, 'succeeded', action);
   const entry: HistoryEntry = {
     id: spec.id,
     resource: spec.resource,
-    action: 'forget',
+    action,
     version: currentVersion.version,
     by: await verifier.signerOf(spec),
     coordinator: host.self.name,

@@ -1,4 +1,4 @@
-import { byCodePoint } from '@tserf/agent/experimental';
+import { byCodePoint, type ServiceStop } from '@tserf/agent/experimental';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -31,6 +31,8 @@ interface ResourceFacts {
   readonly holders: ReadonlySet<string>;
   /** A newer spec that this node has rejected because its signer has expired. */
   readonly missed: Spec | undefined;
+  /** The last stop. It doesn't apply to the nodes that a newer spec selects. */
+  readonly lastStop: ServiceStop | undefined;
 }
 
 /** Returns this node's contribution to the output of `status`. */
@@ -102,8 +104,11 @@ export async function clusterStatus(
       states.map(({ service }) => service),
     );
     const missed = allMissed.find(({ spec }) => spec.resource === resource)?.spec;
+    const stop = store.allOf(resource).findLast(({ isStop }) => isStop);
+    const lastStop = stop && (await parts.verifier.describeStop(stop));
+    const facts = { resource, holders, missed, lastStop };
     const lines = expected.flatMap(
-      (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
+      (node) => lineOf(parts, facts, node, answers.get(node.name)) ?? [],
     );
     const warned = withUnusedVersion(parts, resource, lines);
     const nodes = (await withRemovedSigners(parts, resource, warned)).map((line) =>
@@ -129,7 +134,7 @@ export async function clusterStatus(
  */
 function lineOf(
   { host, store }: EngineParts,
-  { resource, holders, missed }: ResourceFacts,
+  { resource, holders, missed, lastStop }: ResourceFacts,
   member: ExpectedNode,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -137,16 +142,18 @@ function lineOf(
   // Without its tags, there is no telling which spec selects a node.
   const spec = host.member(name) ? store.desiredFor(member, resource) : store.newest(resource);
   const desired = spec?.content && spec.version;
+  const stop = store.stopFor(member, resource) && lastStop;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
     const { resource: _resource, service: _service, ...reported } = state;
     // In this case, it is this node's store that is behind, and not the member's.
     if (missed !== undefined && state.desired === missed.version) return { name, ...reported };
-    const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
-    return { name, ...reported, desired: desired ?? state.desired, isCurrent };
+    const hasVersion = stop !== undefined || (desired ?? state.version) === state.version;
+    const isCurrent = state.isCurrent && hasVersion && state.stop?.atMs === stop?.atMs;
+    return { name, ...reported, desired: desired ?? state.desired, stop, isCurrent };
   }
   if (spec === undefined || desired === undefined) return undefined;
-  const line = { name, desired, isCurrent: false };
+  const line = { name, desired, stop, isCurrent: false };
   if (answer?.mismatch !== undefined) return { ...line, problem: answer.mismatch };
   if (answer !== undefined) return undefined;
   // Without patterns, a spec selects all members, including Serf agents, which have no entry.

@@ -11,11 +11,11 @@ import type { NodeParts } from './executors.js';
  */
 export async function recordIfAbandoned(
   { host, history, verifier }: NodeParts,
-  { admission, desired }: Executor,
+  { admission, latest }: Executor,
 ): Promise<void> {
   if (admission === undefined || admission.isFinished) return;
   const { spec } = admission;
-  if (desired !== undefined && compare(desired, spec) >= 0) return;
+  if (latest !== undefined && compare(latest, spec) >= 0) return;
   await history.add({
     id: provisionalId(spec.id),
     resource: spec.resource,

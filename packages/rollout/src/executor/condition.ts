@@ -1,7 +1,9 @@
-import { reasonOf, type ServiceAvailability } from '@tserf/agent/experimental';
+import { reasonOf, type ServiceAvailability, type ServiceStop } from '@tserf/agent/experimental';
 import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
+import type { Spec } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import { failingCompanion } from '../switching/companions.js';
 import type { ChangeJournal } from '../switching/journal.js';
@@ -23,8 +25,9 @@ export type Activity = 'idle' | 'changing' | 'switching';
 export interface ConditionParts {
   readonly host: RolloutHost;
   readonly store: SpecStore;
-  /** Describes an auxiliary resource that this node lacks because of its signer. */
-  rejectedAuxiliary(owner: string): Promise<string | undefined>;
+  readonly verifier: Verifier;
+  /** Describes an auxiliary resource or a stop that this node has rejected because of its signer. */
+  rejectedPrerequisite(owner: string): Promise<string | undefined>;
   /** Updates the condition of a resource's owner, if it is an auxiliary resource. */
   updateOwner(resource: string): Promise<void>;
 }
@@ -39,8 +42,8 @@ export class Condition {
   isEmpty = false;
   /** Whether a release was due for a restart, such as for new secrets, as of the last `update`. */
   isStale = false;
-  /** A service that is being removed already counts as empty, so that its drain is no outage. */
-  isRemoving = false;
+  /** A service that is being stopped or removed already counts as empty, so its drain is no outage. */
+  isEmptying = false;
   readonly #name: string;
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
@@ -50,6 +53,8 @@ export class Condition {
   #checking: Promise<void> | undefined;
   /** The result of the last local check. */
   #problem: string | undefined;
+  /** The last stop that `update` has seen. */
+  #described: { readonly id: string; readonly stop: ServiceStop } | undefined;
 
   constructor(
     name: string,
@@ -77,6 +82,12 @@ export class Condition {
       : this.#host.leases.availability(service)?.availability;
   }
 
+  /** The spec that keeps the resource stopped on this node, if any. */
+  get stop(): Spec | undefined {
+    const stop = this.#parts.store.stopFor(this.#host.self, this.#name);
+    return stop && this.#resource?.stop && stop;
+  }
+
   /**
    * Whether the service has nothing to serve because another resource is empty, for example because
    * the app that uses these files has no release yet. No health check can pass in that case.
@@ -96,16 +107,20 @@ export class Condition {
     const isSwitching = this.activity === 'switching' && resource.drainMs !== undefined;
     const isBroken = this.#changer.isUnhealthy && health !== undefined;
     const idle = this.isEmpty ? 'empty' : 'ready';
-    const busy = this.isRemoving ? 'empty' : 'changing';
+    const busy = this.isEmptying ? 'empty' : 'changing';
+    const stop = this.#declaredStop;
+    const hasVersion = resource.isEmpty && (!this.isEmpty || stop !== undefined);
+    const isManaged = this.#parts.store.newest(this.#name)?.content !== undefined;
     return {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : busy,
       downtime: this.#changer.downtime.of(resource.service),
       isDrained: this.isEmpty || isSwitching || isBroken,
-      isExpected: this.isEmpty && this.#parts.store.newest(this.#name)?.content !== undefined,
+      isExpected: (this.isEmpty || stop !== undefined) && isManaged,
+      stop,
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
-      version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
+      version: hasVersion ? this.#journal.actual?.version : undefined,
       port: this.isEmpty || this.#mayHaveLeft(resource.port) ? undefined : resource.port,
       checks: health?.watch === undefined ? [] : [health],
     };
@@ -113,15 +128,17 @@ export class Condition {
 
   /** The services of the resource's companions. They get no requests, so they are never drained. */
   get companions(): ManagedService[] {
+    const stop = this.#declaredStop;
     const condition = this.activity === 'idle' ? 'ready' : 'changing';
-    const companions = (this.#health && this.#resource?.companions) ?? [];
+    const companions = ((stop ?? this.#health) && this.#resource?.companions) ?? [];
     return [...companions].map(([name, health]) => ({
       name,
-      condition,
       isDrained: false,
       downtime: this.#changer.downtime.of(name),
       version: this.#journal.actual?.version,
-      checks: [health],
+      ...(stop === undefined
+        ? { condition, checks: [health] }
+        : { condition: 'empty', isExpected: true, stop, checks: [] }),
     }));
   }
 
@@ -132,12 +149,15 @@ export class Condition {
   async missingPrerequisite(): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
-    const rejected = await this.#parts.rejectedAuxiliary(this.#name);
+    const rejected = await this.#parts.rejectedPrerequisite(this.#name);
     return rejected ?? this.#host.leases.prerequisites.missingFor(service);
   }
 
   /** Refreshes the state. Never rejects. */
   async update(): Promise<void> {
+    const { stop } = this;
+    if (stop !== undefined && stop.id !== this.#described?.id)
+      this.#described = { id: stop.id, stop: await this.#parts.verifier.describeStop(stop) };
     const resource = this.#resource;
     this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
     const release = resource?.isEmpty && this.#journal.actual;
@@ -173,6 +193,8 @@ export class Condition {
 
   /** Describes how the installed version or its settings differ from what they should be. */
   async drift(): Promise<string | undefined> {
+    // The next start applies the current settings, and repairs the version.
+    if (this.stop !== undefined) return undefined;
     const { actual } = this.#journal;
     const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
     const damage = this.#integrity.findingFor(actual)?.damage;
@@ -203,6 +225,12 @@ export class Condition {
     return (this.#problem ?? companion ?? (await this.#rejection())) === undefined;
   }
 
+  /** A stop is announced only while it is in effect, or about to be. */
+  get #declaredStop(): ServiceStop | undefined {
+    const isDown = this.activity === 'idle' ? this.isEmpty : this.isEmptying;
+    return isDown && this.stop !== undefined ? this.#described?.stop : undefined;
+  }
+
   /** After a switch back that could not be recorded, nothing may listen on the recorded port. */
   #mayHaveLeft(port: number | undefined): boolean {
     const { isOutdated, pending } = this.#journal;
@@ -227,7 +255,7 @@ export class Condition {
    * no matter who installed it, because it would otherwise count as serving when it is dead.
    */
   get #health(): ResourceHealth | undefined {
-    if (this.isEmpty || this.isRemoving || this.awaitsRelease) return undefined;
+    if (this.isEmpty || this.isEmptying || this.awaitsRelease) return undefined;
     const resource = this.#resource;
     const { actual, problem } = this.#journal;
     const isInstalled = actual?.content !== undefined || problem !== undefined;
@@ -282,6 +310,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
         (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
+      stop: known.stop ?? part.stop,
       version: known.version ?? part.version,
       downtime: known.downtime ?? part.downtime,
       port: known.port ?? part.port,

@@ -1,10 +1,9 @@
 import { reasonOf } from '@tserf/agent/experimental';
-import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import type { Impact } from '../protocol/impact.js';
 import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
-import { isSame, type Spec } from '../protocol/spec.js';
+import { actionOf, isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
@@ -28,7 +27,6 @@ import { stepOf, type Task, TaskRunner } from './task-runner.js';
 const pollWaitMs = 500;
 
 export interface ExecutorParts extends ConditionParts {
-  readonly verifier: Verifier;
   readonly files: ExecutorFiles;
   open(resource: string): Executor;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
@@ -52,6 +50,8 @@ export class Executor {
   readonly #changer: ResourceChanger;
   readonly #tasks: TaskRunner;
   #admission: Admission | undefined;
+  /** The ID of the last stop that this agent has carried out. */
+  #stopId: string | undefined;
 
   constructor(name: string, parts: ExecutorParts) {
     this.name = name;
@@ -65,6 +65,7 @@ export class Executor {
       journal: this.#journal,
       mandateFor: (change) => this.#mandateFor(change),
       isDesired: (spec) => isSame(spec, this.desired),
+      isStopped: () => this.stop !== undefined,
     });
     this.#admission = Admission.restore(parts.host, admissions.file(name));
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
@@ -173,6 +174,27 @@ export class Executor {
     return this.#parts.store.desiredFor(this.#host.self, this.name);
   }
 
+  /** The newest committed spec for this node. Unlike `desired`, it may be a stop or a start. */
+  get latest(): Spec | undefined {
+    return this.#parts.store.latestFor(this.#host.self, this.name);
+  }
+
+  /** See `Condition.stop`. */
+  get stop(): Spec | undefined {
+    return this.condition.stop;
+  }
+
+  /** Whether the resource should be stopped, and is. */
+  get hasStopped(): boolean {
+    return this.#stopId !== undefined && this.#stopId === this.stop?.id && this.condition.isEmpty;
+  }
+
+  /** The version that a rollout's spec leads to on this node, if any. */
+  versionFor(spec: Spec): Spec | undefined {
+    if (spec.isStart) return this.desired?.content && this.desired;
+    return spec.isRestart ? this.installed : spec;
+  }
+
   get admission(): Admission | undefined {
     return this.#admission;
   }
@@ -221,9 +243,10 @@ export class Executor {
     return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
   }
 
-  /** Why the desired version failed on this node. Undefined once the node has it. */
+  /** Why the desired version or the stop failed on this node. Undefined once it is in effect. */
   get failure(): Failure | undefined {
-    const { desired } = this;
+    const { desired, stop } = this;
+    if (stop !== undefined) return this.hasStopped ? undefined : this.backoff.failureOf(stop.id);
     return this.has(desired) ? undefined : this.backoff.failureOf(desired?.id);
   }
 
@@ -239,7 +262,7 @@ export class Executor {
 
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
   async admit(spec: Spec): Promise<void> {
-    this.#abortPreparation();
+    this.abortPreparation();
     // The earlier rollout has lost its lease, so no one can cancel it anymore.
     if (!spec.isRestart && !isSame(spec, this.#tasks.current?.spec))
       this.#haltTask('halt-unless-serving');
@@ -248,9 +271,13 @@ export class Executor {
     await this.#admission.save();
   }
 
+  abortPreparation(): void {
+    if (this.#tasks.current?.isPreparing) this.#tasks.current.aborter.abort();
+  }
+
   /** Marks the admitted rollout as finished on this node. */
   async finishRollout(): Promise<void> {
-    if (this.#tasks.current?.attempt?.step !== undefined) this.#abortPreparation();
+    if (this.#tasks.current?.attempt?.step !== undefined) this.abortPreparation();
     await this.#admission?.finish();
   }
 
@@ -271,9 +298,10 @@ export class Executor {
   ): Promise<Impact> {
     const owner = this.#restartedOwner(spec);
     if (owner !== undefined) return foreseeImpact(this.#host, owner.name, owner.installed, waiting);
-    const back = this.actual?.id === spec.id ? this.#journal.before : this.actual;
-    const forward = spec.isRestart ? this.installed : spec;
-    return foreseeImpact(this.#host, this.name, isGoingBack ? back : forward, waiting);
+    const previous = this.actual?.id === spec.id ? this.#journal.before : this.actual;
+    const back = this.stop === undefined ? previous : undefined;
+    const version = isGoingBack ? back : this.versionFor(spec);
+    return foreseeImpact(this.#host, this.name, version, waiting);
   }
 
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
@@ -366,6 +394,20 @@ export class Executor {
     });
   }
 
+  /** Drains the service, and ends all that the resource runs. The executor must be idle. */
+  async carryOutStop(stop: Spec): Promise<void> {
+    const wasRunning = !this.condition.isEmpty;
+    const stopping = this.#tasks.run({ attempt: this.#attempt(stop) }, async (change) => {
+      await this.#changer.stop(change);
+      this.#stopId = stop.id;
+      if (!wasRunning) return;
+      this.#host.log.info(`${this.name}: stopped`);
+      await this.#parts.verifier.record(stop, 'succeeded', 'stop');
+    });
+    this.condition.isEmptying = true;
+    await stopping;
+  }
+
   /**
    * Drains the service, then calls `work` to delete the installed version. The executor must be
    * idle.
@@ -374,14 +416,14 @@ export class Executor {
     if (this.stateProblem !== undefined) throw new StepError(this.stateProblem);
     await this.#tasks.runOrThrow(async (change) => {
       this.#admission = undefined;
-      this.condition.isRemoving = true;
+      this.condition.isEmptying = true;
       await this.#parts.publish();
       return this.#changer.uninstall(change, work);
     });
   }
 
   /** Call this after aborting the host's signal. Resolves once the executor is idle. */
-  async stop(): Promise<void> {
+  async close(): Promise<void> {
     await this.#tasks.last;
     await this.integrity.close();
   }
@@ -418,7 +460,7 @@ export class Executor {
     const problem =
       step === 'revert' || step === 'undo' ? this.#journal.problem : this.stateProblem;
     if (problem !== undefined) throw new StepError(problem);
-    const version = spec.isRestart ? this.installed : spec;
+    const version = this.versionFor(spec);
     if (version === undefined) throw new StepError('it has no release');
     // A restart, or a rollout that only repaired the installed version, has no other version to
     // roll back to.
@@ -433,10 +475,14 @@ export class Executor {
         return migrate(spec, change, this.#parts.store.migrations, this.#host.self.name);
       case 'apply':
         await throwIfRefused(change.resource, version);
-        if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
+        if (
+          actionOf(spec) === 'restart' ||
+          !this.has(version) ||
+          !(await this.condition.isIntact())
+        ) {
           await this.#changer.apply(version, change);
           await this.integrity.markIntact();
-        } else if (change.rollout && this.desired && isSame(this.#journal.before, this.desired)) {
+        } else if (change.rollout && !spec.isStart && this.#wasDesiredBefore) {
           // An interrupted rollout has made this change, which is now this one's to undo.
           await this.#journal.adopt(spec, change.rollout);
         }
@@ -447,8 +493,8 @@ export class Executor {
         return this.#changer.revert(error, isFromSpec ? 'update' : 'restart', change);
       }
       case 'undo':
-        if (!isFromSpec) return;
-        await this.#changer.undo(this.#journal.before, change);
+        if (!isFromSpec && this.stop === undefined) return;
+        await this.#changer.undo(isFromSpec ? this.#journal.before : this.actual, change);
         return verifier.record(spec, 'failed', 'undone, because the rollout did not succeed');
     }
   }
@@ -471,7 +517,7 @@ export class Executor {
       const output = error.output === '' ? [] : error.output.split('\n');
       log.error(`${this.name}: ${error.message}`);
       for (const line of output) log.error(`${this.name}: | ${line}`);
-      const now = { desiredId: this.desired?.id, nowMs: this.#host.nowMs() };
+      const now = { desiredId: (this.stop ?? this.desired)?.id, nowMs: this.#host.nowMs() };
       // A halt says nothing about the version, which may have been committed without this node.
       if (attempt !== undefined && !(error instanceof HaltedError))
         this.backoff.record(attempt, error, now);
@@ -512,6 +558,10 @@ export class Executor {
     return isRelease && this.actual?.content !== undefined;
   }
 
+  get #wasDesiredBefore(): boolean {
+    return this.desired !== undefined && isSame(this.#journal.before, this.desired);
+  }
+
   #attempt({ id }: Spec, step?: StepName): Attempt {
     return { specId: id, step, failures: this.backoff.failureOf(id)?.failures ?? 0 };
   }
@@ -536,10 +586,6 @@ export class Executor {
     if (task?.attempt?.step !== 'apply') return;
     const { isCostlyToHalt } = this.#affectedBy(task.spec).#changer;
     if (type === 'halt' || !isCostlyToHalt) task.aborter.abort();
-  }
-
-  #abortPreparation(): void {
-    if (this.#tasks.current?.isPreparing) this.#tasks.current.aborter.abort();
   }
 
   async #prune(): Promise<void> {

@@ -10,7 +10,7 @@ import { rejected } from '../protocol/authorize.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import { actionOf, isStopOrStart, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
@@ -53,7 +53,8 @@ export class Executors {
       verifier,
       store,
       files,
-      rejectedAuxiliary: (owner) =>
+      rejectedPrerequisite: async (owner) =>
+        (await this.#waitForRejectedStop(owner)) ??
         this.waitForRejected((name) => ownerOf(host.kind, name) === owner),
       updateOwner: async (resource) => {
         const owner = ownerOf(host.kind, resource);
@@ -198,6 +199,9 @@ export class Executors {
    */
   async whyBehind(executor: Executor): Promise<string | undefined> {
     const { name, actual, desired, condition } = executor;
+    const stopProblem = await this.#stopProblem(executor);
+    if ((stopProblem ?? executor.stop) !== undefined)
+      return stopProblem && `${name}: ${stopProblem}`;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const lag = lagOf(executor, this.#store.of(name));
@@ -235,13 +239,15 @@ export class Executors {
     if (executor === undefined || resource === undefined) return undefined;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
-    const { stateProblem } = executor;
+    const { stateProblem, stop } = executor;
     if (isForgotten && (holder ?? missed ?? stateProblem) === undefined) return undefined;
-    const isCurrent =
-      (missed ?? stateProblem) === undefined && (desired === undefined || executor.has(desired));
+    const stopProblem = await this.#stopProblem(executor);
+    const obstacle = stateProblem ?? stopProblem ?? (missed && this.#expiredText(missed));
+    const isReached = stop ? executor.hasStopped : desired === undefined || executor.has(desired);
+    const isCurrent = obstacle === undefined && isReached;
     const auxiliary = await this.#auxiliaryState(executor);
-    const own = missed ? this.#expiredText(missed) : await this.#problemOf(executor, isCurrent);
-    const problem = stateProblem ?? own ?? auxiliary.problem;
+    const own = obstacle ?? (stop ? undefined : await this.#problemOf(executor, isCurrent));
+    const problem = own ?? auxiliary.problem;
     const isUnrecorded =
       executor.actual?.content !== undefined && (this.#store.newest(name) ?? holder) === undefined;
     const warnings = await Promise.all([
@@ -261,6 +267,7 @@ export class Executors {
       resource: name,
       version: executor.actual?.version,
       desired: (missed?.spec ?? desired)?.version,
+      stop: stop && (await this.#parts.verifier.describeStop(stop)),
       isCurrent,
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
@@ -293,8 +300,26 @@ export class Executors {
     return clipReason(`waiting for ${spec.resource}: it must be rolled out again: ${message}`);
   }
 
+  /** A new node must not start what the others keep stopped, even if it can't accept the stop. */
+  async #waitForRejectedStop(resource: string): Promise<string | undefined> {
+    const expired = await this.#store.expiredStopOrStart(resource);
+    if (expired?.spec.isStop) return clipReason(this.#expiredText(expired));
+    const untrusted = this.#store.untrusted.find(
+      ({ spec }) => spec.resource === resource && spec.isStop,
+    );
+    return untrusted && clipReason(`it must be stopped or started again: ${untrusted.message}`);
+  }
+
+  /** Says why a stop or a start has not taken effect on this node, if something is in its way. */
+  async #stopProblem({ name, stop, failure }: Executor): Promise<string | undefined> {
+    if (stop && failure) return `it has not stopped: ${failure.error.message}`;
+    const expired = await this.#store.expiredStopOrStart(name);
+    return expired && this.#expiredText(expired);
+  }
+
   #expiredText({ spec, message }: RejectedSpec): string {
-    const what = spec.content === undefined ? '"forget"' : spec.version;
+    const version = spec.content === undefined ? '"forget"' : spec.version;
+    const what = isStopOrStart(spec) ? `its ${spec.version}` : version;
     return `${what} must be signed again: ${message}${this.#signHint(spec)}`;
   }
 

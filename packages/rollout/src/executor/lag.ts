@@ -30,6 +30,7 @@ export function worstLag(one: Lag, other = one): Lag {
 export function lagOf(executor: Executor, committed: readonly Spec[]): Lag | undefined {
   const { actual, desired, admission, condition } = executor;
   if (desired?.content === undefined || executor.stateProblem !== undefined) return undefined;
+  if (executor.stop !== undefined) return undefined;
   const doubt = executor.isUnleased ? 'unleased' : undefined;
   if (executor.has(desired)) return condition.isStale ? 'diverged' : doubt;
   if (actual === undefined || condition.startProblem !== undefined) return 'missed';

@@ -8,18 +8,19 @@ import type { Admission } from './admission.js';
 interface Records {
   readonly admission: Admission | undefined;
   readonly desired: Spec | undefined;
+  readonly latest: Spec | undefined;
   readonly actual: Spec | undefined;
 }
 
 export function mandateOf({ id }: RolloutRef, { spec }: Change, records: Records): Mandate {
-  const { admission, desired, actual } = records;
+  const { admission, desired, latest, actual } = records;
   // A repeated command, or its commit, takes over a change to the same new version.
   const adopts = (other: Spec | undefined) =>
     other?.id === id || (spec?.id === id && !isSame(spec, actual) && isSame(spec, other));
-  if (adopts(desired)) return 'granted';
+  if (adopts(desired) || latest?.id === id) return 'granted';
   return admission !== undefined && adopts(admission.spec) ? admission.mandate : 'revoked';
 }
 
-export function hasEnded({ id }: RolloutRef, { admission, desired }: Records): boolean {
-  return admission?.spec.id !== id || admission.isFinished || desired?.id === id;
+export function hasEnded({ id }: RolloutRef, { admission, latest }: Records): boolean {
+  return admission?.spec.id !== id || admission.isFinished || latest?.id === id;
 }

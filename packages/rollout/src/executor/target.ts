@@ -17,7 +17,7 @@ import type {
   Rejection,
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
-import { readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import { actionOf, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
 import { recordIfAbandoned } from './abandoned-rollout.js';
 import type { Executor } from './executor.js';
 import type { NodeParts } from './executors.js';
@@ -75,11 +75,11 @@ export class Target {
     if (rejection !== undefined) return rejection;
     const executor = this.#parts.executors.open(spec.resource);
     if (executor.stateProblem !== undefined) return rejected('refused', executor.stateProblem);
-    const version = spec.isRestart ? executor.installed : spec;
+    const version = executor.versionFor(spec);
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
     const refusal = await this.#parts.executors.rejection(resource, version);
     if (refusal !== undefined) return refusal;
-    if (spec.isRestart)
+    if (actionOf(spec) === 'restart')
       return { status: 'admitted', holds: 'other', impact: await executor.impactOf(spec) };
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
@@ -89,18 +89,18 @@ export class Target {
     if (prerequisite === undefined) return { status: 'verifying' };
     if (prerequisite.missing !== undefined) return rejected('not-ready', prerequisite.missing);
 
-    if (message.verifies && executor.has(spec) && executor.integrity.isVerifiable) {
+    if (message.verifies && executor.has(version) && executor.integrity.isVerifiable) {
       const verified = executor.integrity.verify(spec.id).then(() => true);
       if (!(await orTimeout(this.#parts.host, verifyWaitMs, verified)))
         return { status: 'verifying' };
     }
     const [damage, impact] = await Promise.all([
-      executor.has(spec) ? executor.condition.damage() : undefined,
+      executor.has(version) ? executor.condition.damage() : undefined,
       executor.impactOf(spec),
     ]);
     // Don't report the version as installed while a change is running, since that change may be
     // switching to another version.
-    if (!executor.has(spec) || executor.condition.activity !== 'idle')
+    if (!executor.has(version) || executor.condition.activity !== 'idle')
       return { status: 'admitted', holds: 'other', impact };
     if (damage === undefined) return { status: 'admitted', holds: 'intact', impact };
     return { status: 'admitted', holds: 'damaged', damage: clipReason(damage), impact };
@@ -272,7 +272,7 @@ export class Target {
         verdict,
         isLeased: holder?.id === spec.id,
         isFinished: admission?.isFinished ?? false,
-        desired: store.desiredFor(host.self, spec.resource),
+        desired: store.latestFor(host.self, spec.resource),
       },
     );
   }

@@ -146,7 +146,7 @@ export class TaskRunner {
     const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
     await condition.update().catch(log);
     condition.activity = 'idle';
-    condition.isRemoving = false;
+    condition.isEmptying = false;
     await this.#parts.publish().catch(log);
     changer.downtime.clear();
     const isDropped = task.isPreparing && task.aborter.signal.aborted;

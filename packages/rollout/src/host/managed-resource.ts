@@ -29,6 +29,7 @@ export interface ManagedResource {
   restore(spec: Spec | undefined, step: EngineStep): Promise<Restoration>;
   start(spec: Spec | undefined, step: EngineStep): Promise<void>;
   readonly startCompanions?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
+  readonly stop?: ((signal: AbortSignal) => Promise<void>) | undefined;
   confirm?(spec: Spec): Promise<void>;
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;

@@ -10,6 +10,8 @@ export function announcementText(entry: HistoryEntry): string {
       update: `${resource} ${version}`,
       rollback: `rollback of ${resource} to ${version}`,
       restart: `restart of ${resource}`,
+      start: `start of ${resource}`,
+      stop: `stop of ${resource}`,
       reconcile: `reconciliation of ${resource} ${version}`,
       forget: `forgetting ${resource}`,
       remove: `removal of ${resource}`,

@@ -72,9 +72,10 @@ export interface Rollouts {
   /**
    * Compares what this node runs with a resource's desired state. It is `unsettled` during a change,
    * and while a node that has been away finds out what it has missed. A version that is still being
-   * rolled out is `current`.
+   * rolled out is `current`. It is `stopped` as soon as the node knows of a stop, and until the
+   * rollout that ends it has succeeded.
    */
-  standing(resource: string): 'current' | 'behind' | 'unsettled';
+  standing(resource: string): 'current' | 'behind' | 'unsettled' | 'stopped';
   /** Reapplies the current spec of each resource whose `isStale` returns true. */
   refresh(): void;
   /**

@@ -46,6 +46,10 @@ export function manageResource(
     await resource.startCompanions?.(accepted(spec), stepFor(spec, step));
   }
 
+  async function stop(signal: AbortSignal): Promise<void> {
+    await resource.stop?.(signal);
+  }
+
   function manageOverlap(overlap: Overlap): ManagedResource['overlap'] {
     return {
       plan: (spec) => overlap.plan(accepted(spec)),
@@ -93,6 +97,9 @@ export function manageResource(
     start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
     get startCompanions() {
       return resource.startCompanions && startCompanions;
+    },
+    get stop() {
+      return resource.stop && stop;
     },
     confirm: async (spec) => resource.confirm?.(accepted(spec)),
     get service() {

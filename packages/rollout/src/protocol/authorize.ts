@@ -3,7 +3,7 @@
 import { clipReason } from './limits.js';
 import type { Rejection } from './messages.js';
 import { isProven, type Statement } from './rollout-key.js';
-import { compare, type Spec } from './spec.js';
+import { compare, isStopOrStart, type Spec } from './spec.js';
 
 /** A coordinator's statement as received by a node, which fills in its own name. */
 export type Claim = Statement & { readonly proof: string | undefined };
@@ -20,7 +20,7 @@ export interface Facts {
   readonly isLeased?: boolean;
   /** Whether the node has seen this rollout finish. */
   readonly isFinished?: boolean;
-  /** The newest committed spec for this node. */
+  /** The newest committed spec for this node, which may be a stop or a start. */
   readonly desired?: Spec | undefined;
 }
 
@@ -35,11 +35,16 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;
 
   if (desired !== undefined && compare(desired, spec) > 0)
-    return rejected('superseded', `a newer spec requires ${desired.version} on this node`);
+    return rejected('superseded', supersessionText(desired));
   if (isFinished || desired?.id === spec.id)
     return rejected('finished', 'the rollout has already finished');
   if (!isLeased) return rejected('lease-expired', "the rollout does not hold this node's lease");
   return undefined;
+}
+
+function supersessionText(newer: Spec): string {
+  if (!isStopOrStart(newer)) return `a newer spec requires ${newer.version} on this node`;
+  return `${newer.resource} has been ${newer.isStop ? 'stopped' : 'started'} in the meantime`;
 }
 
 export function rejected(code: Rejection['code'], message: string): Rejection {

@@ -8,7 +8,7 @@ import {
   versionNameSchema,
 } from './limits.js';
 
-export const rolloutActionSchema = z.enum(['update', 'rollback', 'restart']);
+export const rolloutActionSchema = z.enum(['update', 'rollback', 'restart', 'start']);
 
 export type RolloutAction = z.output<typeof rolloutActionSchema>;
 
@@ -24,10 +24,10 @@ export const historyEntrySchema = z.object({
   resource: resourceSchema,
   /** `remove` keeps the resource's data, and `purge` deletes it too. */
   action: openEnum(
-    [...rolloutActionSchema.options, 'reconcile', 'forget', 'remove', 'purge', 'unknown'],
+    [...rolloutActionSchema.options, 'reconcile', 'stop', 'forget', 'remove', 'purge', 'unknown'],
     'unknown',
   ),
-  /** `current` for a restart, a `forget` or a removal. */
+  /** A placeholder, unless the action is `update`, `rollback` or `reconcile`. */
   version: versionNameSchema,
   /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
   title: z.string().max(titleLimit).optional(),

@@ -1,4 +1,4 @@
-import { leaseHolderSchema } from '@tserf/agent/experimental';
+import { leaseHolderSchema, serviceStopSchema } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import {
   batchRequestSchema,
@@ -66,9 +66,10 @@ const changeSchema = z.discriminatedUnion('type', [
     to,
   }),
   z.object({ type: z.literal('restart'), resource, to }),
+  z.object({ type: z.literal('start'), resource }),
 ]);
 
-/** A change that an operator requests: an update, a rollback or a restart. */
+/** A change that an operator requests: an update, a rollback, a restart or a start. */
 export type Change = Readonly<z.output<typeof changeSchema>>;
 
 /** The parts of a spec that its signer cannot know. */
@@ -78,6 +79,8 @@ const draftSchema = versionSchema.extend({
   migrated,
   /** Set if a rollback leaves the undone version to other nodes: these, and new ones. */
   keepers: nodeSampleSchema.optional(),
+  /** The stop that an update or a rollback would end. */
+  endsStop: serviceStopSchema.optional(),
   /** The earliest `atMs` that makes the spec newer than all known specs, apart from `overrides`. */
   earliestMs: z.number(),
   overrides: specSchema.shape.overrides,
@@ -97,8 +100,8 @@ const turnSchema = z.discriminatedUnion('status', [
   waitingSchema,
   /** The same change is already being rolled out. */
   rolloutRefSchema.extend({ status: z.literal('running') }),
-  /** No live target of a restart has a version. */
-  z.object({ status: z.literal('no-release') }),
+  /** No live target of a restart runs a version. */
+  z.object({ status: z.literal('no-release'), isStopped: z.boolean() }),
   rollbackRefusalSchema,
 ]);
 
@@ -211,7 +214,7 @@ export const engineRequests = {
     output: z.object({ nodes: nodeSampleSchema, refusal: reasonSchema.optional() }),
   },
   /**
-   * Drafts the spec that forgets a resource, or returns null if it is not managed. Fails if it was
+   * Drafts the spec that stops or forgets a resource, or returns null if it is not managed. Fails if it was
    * never managed, unless `mayBeUnknown` is set.
    */
   managed: {
@@ -219,8 +222,8 @@ export const engineRequests = {
     input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
     output: draftSchema.pick({ version: true, earliestMs: true, overrides: true }).nullable(),
   },
-  /** Stores a committed spec without content, which marks a resource as unmanaged. */
-  forget: {
+  /** Stores a committed spec that needs no rollout, because it stops or forgets a resource. */
+  declare: {
     permission: 'plugin',
     input: z.object({ envelope: envelopeSchema }),
     output: z.null(),

@@ -43,6 +43,16 @@ export function manifestOf(version: Pick<Version, 'content'> | undefined): strin
 /** The placeholder version in a restart's spec. */
 export const currentVersion = { version: 'current', content: {} } as const satisfies Version;
 
+/** The subjects of the specs that stop and start a resource. Their versions only appear in messages. */
+export const stopSubject = { version: 'stop', to: {}, isStop: true } as const;
+export const startSubject = {
+  version: 'start',
+  content: {},
+  to: {},
+  isRestart: true,
+  isStart: true,
+} as const;
+
 export const planSchema = z.object({
   /** How many nodes must be healthy on the new version before the others start. */
   canary: z.int().nonnegative('must be 0 or more'),
@@ -119,10 +129,14 @@ export const specSchema = assignmentSchema.extend({
   /** Set if the signer of a rollback named no targets, and obtained `to` from the cluster. */
   inheritsTargets: z.boolean().optional(),
   /**
-   * Makes each target reactivate its installed version. Such a spec is never stored as desired
-   * state, and cannot serve as evidence.
+   * Makes each target reactivate its installed version. Such a spec cannot serve as evidence. It is
+   * never stored as desired state, unless it is a start.
    */
   isRestart: z.boolean().optional(),
+  /** Marks a spec without content that keeps the resource stopped until a newer spec selects a node. */
+  isStop: z.boolean().optional(),
+  /** Marks a restart that ends a stop. Each target activates its desired version, unless that runs. */
+  isStart: z.boolean().optional(),
   /**
    * For an auxiliary resource, makes each target restart the owner as part of its step. A node that
    * reconciles ignores this.
@@ -258,9 +272,15 @@ export function signedText({ command, signature = '' }: Signed): string {
   return `${command}\n${signature}`;
 }
 
-export function actionOf(spec: Pick<Spec, 'isRestart' | 'isRollback'>): RolloutAction {
+export function actionOf(spec: Pick<Spec, 'isStart' | 'isRestart' | 'isRollback'>): RolloutAction {
+  if (spec.isStart) return 'start';
   if (spec.isRestart) return 'restart';
   return spec.isRollback ? 'rollback' : 'update';
+}
+
+/** Whether a spec says if the resource should run, rather than which version it should have. */
+export function isStopOrStart({ isStop, isStart }: Spec): boolean {
+  return isStop === true || isStart === true;
 }
 
 type Dated = Pick<Spec, 'id' | 'atMs' | 'overrides'>;
@@ -292,6 +312,7 @@ export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
 
 /** A spec stays as long as it is needed to keep a postdated one from coming back. */
 function supersedes(one: Spec, other: Spec): boolean {
+  if (isStopOrStart(one) && !isStopOrStart(other)) return false;
   if (!isForAll(one) && !hasSameTargets(one, other)) return false;
   return [other, ...(other.overrides ?? [])].every((each) => compare(one, each) > 0);
 }

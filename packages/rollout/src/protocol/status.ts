@@ -1,4 +1,4 @@
-import { leaseHolderSchema } from '@tserf/agent/experimental';
+import { leaseHolderSchema, serviceStopSchema } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { rolloutActionSchema } from './history.js';
 import {
@@ -20,6 +20,8 @@ const stateSchema = z.object({
   /** The node's installed version. */
   version: versionNameSchema.optional(),
   desired: versionNameSchema.optional(),
+  /** Set if the resource should be stopped. `isCurrent` then says whether it is. */
+  stop: serviceStopSchema.optional(),
   /** The port on which the resource's service takes requests. It is omitted during a change. */
   port: z.int().min(1).max(65_535).optional(),
   /** Whether the actual state matches the desired state. */

@@ -136,15 +136,21 @@ export class Reconciler {
   }
 
   #compare(executor: Executor): void {
-    const { admission, desired, actual, failure } = executor;
+    const { admission, desired, latest, stop, actual, failure } = executor;
     if (admission !== undefined && !admission.isFinished) {
-      const isDecided = desired !== undefined && compare(desired, admission.spec) >= 0;
+      const isDecided = latest !== undefined && compare(latest, admission.spec) >= 0;
       if (!isDecided && !admission.isAbandoned()) return;
       inBackground(this.#host, recordIfAbandoned(this.#parts, executor));
       inBackground(this.#host, executor.finishRollout());
     }
+    if (stop !== undefined) executor.abortPreparation();
     if (executor.isRunning || this.#active.has(executor)) return;
     if (executor.stateProblem !== undefined) return;
+    if (stop !== undefined) {
+      const isDue = !executor.hasStopped && this.#host.nowMs() >= (failure?.retryAtMs ?? 0);
+      if (isDue) this.#start(executor, this.#stop(executor));
+      return;
+    }
     const uncommitted = this.#uncommittedAuxiliary(executor);
     if (uncommitted !== undefined && isOrphaned(uncommitted, desired)) {
       this.#start(executor, this.#discard(executor, uncommitted));
@@ -206,6 +212,15 @@ export class Reconciler {
       this.#host,
       work.finally(() => this.#active.delete(executor)),
     );
+  }
+
+  /** Needs no lease and no escort, because the operator has asked for the downtime. */
+  async #stop(executor: Executor): Promise<void> {
+    // A node that was away may also have missed the start that followed.
+    if (!executor.condition.isEmpty) await this.#parts.antiEntropy.sync();
+    await executor.condition.update();
+    const { stop } = executor;
+    if (stop !== undefined && isIdle(executor)) await executor.carryOutStop(stop);
   }
 
   async #converge(executor: Executor, spec: Spec, progress: SpecProgress): Promise<void> {
@@ -385,6 +400,11 @@ function onlyReloads(resource: ManagedResource | undefined): boolean {
 }
 
 /** Whether neither a task nor a rollout is using the resource. */
-function isFree({ isRunning, admission }: Executor): boolean {
+function isIdle({ isRunning, admission }: Executor): boolean {
   return !isRunning && (admission?.isFinished ?? true);
+}
+
+/** Whether the node may apply a version on its own. */
+function isFree(executor: Executor): boolean {
+  return isIdle(executor) && executor.stop === undefined;
 }

@@ -77,6 +77,12 @@ export interface Resource<C extends Content = Content> {
    */
   startCompanions?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /**
+   * Ends everything that the resource runs, also across reboots, but keeps its versions and data.
+   * `isEmpty` must then be true until the next `start`. It is idempotent. A resource without this
+   * function ignores a stop.
+   */
+  readonly stop?: ((signal: AbortSignal) => MaybePromise<void>) | undefined;
+  /**
    * Records that what runs now is what `restore` returns to. It is called when a change's rollout
    * has ended without undoing it, after the node's own changes, and again before the next one.
    */

@@ -56,6 +56,7 @@ interface DriverParts {
   readonly spare: Spare;
   readonly downtime: ChangeDowntime;
   mandateFor(change: Change): Mandate;
+  isStopped(): boolean;
   /** Called when the version has passed its first check. */
   onHealthy(): void;
 }
@@ -108,7 +109,14 @@ export class ChangeDriver {
     return nextChange(this.change, event, facts);
   }
 
+  /** A resource that was stopped before the change is stopped again in place of its start. */
+  get #endsStopped(): boolean {
+    const { mode, course } = this.change;
+    return mode === 'in-place' && course.direction === 'back' && this.#parts.isStopped();
+  }
+
   get #hasCompanions(): boolean {
+    if (this.#endsStopped) return false;
     return (
       this.#context.resource.startCompanions !== undefined && versionOf(this.change) !== undefined
     );
@@ -177,7 +185,7 @@ export class ChangeDriver {
       case 'activate':
         return this.#activate(change, step);
       case 'start':
-        return this.#start(change, step);
+        return this.#endsStopped ? stopResource(step) : this.#start(change, step);
       case 'spare':
         return this.#startSpare(change, step);
       case 'verify':
@@ -361,10 +369,11 @@ export class ChangeDriver {
     });
   }
 
-  /** Undoing the first version may leave nothing to check. */
+  /** Undoing the first version, or the end of a stop, may leave nothing to check. */
   async #isCheckable({ resource, awaitsRelease }: ChangeContext): Promise<boolean> {
     if (awaitsRelease) return false;
-    return versionOf(this.change) !== undefined || !(await resource.isEmpty?.());
+    const shouldRun = versionOf(this.change) !== undefined && !this.#endsStopped;
+    return shouldRun || !(await resource.isEmpty?.());
   }
 
   #overallWatch(step: ChangeContext): HealthWatch | undefined {
@@ -390,6 +399,12 @@ export class ChangeDriver {
     const { direction } = this.change.course;
     return { ...step, restartMarkerOf: (command) => markers.pathOf(`${direction} ${command}`) };
   }
+}
+
+export async function stopResource({ resource, enter, signal }: ChangeContext): Promise<void> {
+  enter('stopping');
+  await resource.stop?.(signal);
+  if (!(await resource.isEmpty?.())) throw new StepError('something that it runs is still there');
 }
 
 /** A spec without content stands for no version. */

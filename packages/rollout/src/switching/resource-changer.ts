@@ -4,7 +4,7 @@ import type { ManagedResource } from '../host/managed-resource.js';
 import type { Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { awaitDrain } from './balancer-waits.js';
-import { type ChangeContext, ChangeDriver } from './change-driver.js';
+import { type ChangeContext, ChangeDriver, stopResource } from './change-driver.js';
 import { DeclinedError, HaltedError, RestoredError } from './change-errors.js';
 import {
   abandonmentCause,
@@ -23,8 +23,11 @@ import { foreseeImpact, impactOf, planOverlap } from './overlap.js';
 import { type Destination, ResourceCalls } from './resource-calls.js';
 import { Spare } from './spare.js';
 
-/** The head start of a removal's inventory entry. A drain that arrives first looks like an outage. */
-const removalNoticeMs = 2_000;
+/**
+ * The head start of the inventory entry that announces a stop or a removal. A drain that arrives
+ * first looks like an outage.
+ */
+const emptyingNoticeMs = 2_000;
 
 interface ChangerParts {
   readonly name: string;
@@ -32,6 +35,8 @@ interface ChangerParts {
   readonly journal: ChangeJournal;
   mandateFor(change: Change): Mandate;
   isDesired(spec: Spec | undefined): boolean;
+  /** Whether the resource should be stopped, so that going back must not start anything. */
+  isStopped(): boolean;
 }
 
 /**
@@ -69,16 +74,18 @@ export class ResourceChanger {
   }
 
   async uninstall(context: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
-    const { resource } = context;
-    const isEmpty = await resource.isEmpty?.();
-    if (!isEmpty && resource.drainMs !== undefined)
-      await pauseStep(this.#host, removalNoticeMs, context.signal);
-    await context.setSwitching(true);
-    if (!isEmpty) await awaitDrain(this.#host, resource, context);
+    await this.#drainForGood(context);
     context.enter('removing');
     await this.#journal.forget();
     this.isUnhealthy = false;
     await work(context.signal);
+  }
+
+  async stop(context: ChangeContext): Promise<void> {
+    context.enter('stopping');
+    await this.#drainForGood(context);
+    await stopResource(context);
+    this.isUnhealthy = false;
   }
 
   prepare(spec: Spec, context: ChangeContext): Promise<void> {
@@ -141,6 +148,15 @@ export class ResourceChanger {
     return true;
   }
 
+  async #drainForGood(context: ChangeContext): Promise<void> {
+    const { resource } = context;
+    const isEmpty = await resource.isEmpty?.();
+    if (!isEmpty && resource.drainMs !== undefined)
+      await pauseStep(this.#host, emptyingNoticeMs, context.signal);
+    await context.setSwitching(true);
+    if (!isEmpty) await awaitDrain(this.#host, resource, context);
+  }
+
   async #begin(destination: Destination, context: ChangeContext): Promise<void> {
     const position = await this.#plan(destination, context);
     await this.#drive({ ...destination, ...position, attempts: 0 }, context, { type: 'tick' });
@@ -148,6 +164,8 @@ export class ResourceChanger {
 
   async #plan({ spec, course }: Destination, context: ChangeContext): Promise<Position> {
     const { resource, mustOverlap, signal } = context;
+    if (course.direction === 'back' && this.#parts.isStopped())
+      return { mode: 'in-place', phase: 'drain' };
     const ports = course.direction === 'back' && (await this.spare.wayBack(resource, signal));
     if (ports) return { mode: 'overlap', phase: 'switch', ports };
     // Any other step belongs to a rollout that already expects a restart.
@@ -211,10 +229,7 @@ export class ResourceChanger {
       case 'rolled-back':
       case 'still-serving': {
         const { cause } = end.recovery;
-        const state =
-          startFailure === undefined
-            ? await describeRollback(spec, end, resource)
-            : `an earlier rollback to ${spec?.version} has still not finished`;
+        const state = await this.#describeReturn(spec, end, resource);
         const confirmation = end.outcome === 'rolled-back' ? now : journal.confirmation;
         await journal.end(spec, { startFailure, confirmation });
         const reason = `${cause.message} (${state})`;
@@ -239,6 +254,16 @@ export class ResourceChanger {
         throw new StepError(reason, cause.output);
       }
     }
+  }
+
+  async #describeReturn(
+    spec: Spec | undefined,
+    end: Extract<EndedChange, { recovery: Recovery }>,
+    resource: ManagedResource,
+  ): Promise<string> {
+    if (this.#parts.isStopped() && (await resource.isEmpty?.())) return 'it is stopped again';
+    if (this.#journal.startFailure === undefined) return describeRollback(spec, end, resource);
+    return `an earlier rollback to ${spec?.version} has still not finished`;
   }
 }
 

@@ -47,7 +47,7 @@ class Simulation {
   readonly #lagging: Lagging;
   readonly #services: readonly string[];
   /** These follow from the seed itself, so that any range of seeds has its share of each. */
-  readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets', boolean>>;
+  readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets' | 'stops', boolean>>;
   readonly #updates: Started[] = [];
   #versions = 0;
   #isTroubled = true;
@@ -56,7 +56,12 @@ class Simulation {
     const dice = new Clock(-seed);
     this.#services = dice.chance(0.5) ? ['shop'] : ['shop', 'blog'];
     const machines = randomMachines(dice, this.#services);
-    this.#features = { autoscaling: seed % 5 < 2, moves: seed % 7 < 3, secrets: seed % 11 < 7 };
+    this.#features = {
+      autoscaling: seed % 5 < 2,
+      moves: seed % 7 < 3,
+      secrets: seed % 11 < 7,
+      stops: seed % 17 > 11,
+    };
     if (this.#features.moves)
       machines.push({
         name: 'web-spare',
@@ -114,12 +119,27 @@ class Simulation {
     await this.#watch(30 * second);
     await this.#settle();
     world.network.loss = 0;
+    if (this.#features.stops) await this.#startAll();
     await this.#replaceLostFile('shop');
     await this.#deployWithoutFaults(['shop']);
     await this.#settle();
     await this.#checkRolloutStatus();
     await this.#deployToLastServer();
     return { violations: Object.fromEntries(world.violations), counts: world.counts };
+  }
+
+  /** Starts the apps that are still stopped on any node. */
+  async #startAll(): Promise<void> {
+    const world = this.#world;
+    const client = new Client(world.machine('ops'));
+    for (const service of this.#services) {
+      const { store } = world.machine('ops').engine().parts;
+      if (!store.allOf(service).some(({ isStop }) => isStop)) continue;
+      const { end } = await world.finish(client.follow(client.start(service)));
+      if (end?.result !== 'succeeded')
+        world.violate('a start without faults fails', `${end?.reason}`);
+    }
+    await this.#settle();
   }
 
   /** The permanent servers except `web-1`, which always has all apps and plugins. */
@@ -317,6 +337,10 @@ class Simulation {
     const client = new Client(machine, plugin);
     if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
     try {
+      if (this.#features.stops && resource === service && clock.chance(0.3)) {
+        await client.operator.stop(service);
+        return world.count('stop', service);
+      }
       const rollout = await this.#submit(client, service, resource);
       world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
       this.#intervene(client, resource, rollout);
@@ -333,6 +357,8 @@ class Simulation {
     const world = this.#world;
     const { clock } = world;
     const isSecrets = resource === secretsOf(service);
+    if (this.#features.stops && resource === service && clock.chance(0.3))
+      return client.start(service);
     if (!isSecrets && clock.chance(0.25)) return this.#rollBack(client, service, resource);
     const isRestart = resource === service && clock.chance(0.2);
     const version = isRestart ? 'restart' : this.#someVersion(resource);

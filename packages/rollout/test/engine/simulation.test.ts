@@ -35,6 +35,8 @@ const minimums = {
   'rollback checked': 3,
   'rollback chosen from a refusal': 1,
   'restart succeeded': 2,
+  stop: 3,
+  'start succeeded': 2,
   'secrets succeeded': 5,
   'secrets failed': 3,
   'restart for secrets': 20,

@@ -3,7 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { publishedPoolsSchema } from '../../health/pools/protocol.js';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
-import { healthPathPattern, versionLimit } from '../../health/service-report.js';
+import { healthPathPattern, stopperLimit, versionLimit } from '../../health/service-report.js';
 import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
@@ -29,6 +29,14 @@ const versionSchema = z
   .max(versionLimit)
   .refine((version) => printable(version) === version);
 
+const stopSchema = z.object({
+  by: z
+    .string()
+    .max(stopperLimit)
+    .refine((by) => printable(by) === by),
+  atMs: z.int(),
+});
+
 const entrySchema = z.object({
   node: z.string().min(1).max(512),
   /** Of two entries for a node, the one with the higher revision wins. */
@@ -52,6 +60,7 @@ const entrySchema = z.object({
         name: z.string().regex(serviceNamePattern),
         condition: openEnum(publishedConditions, 'starting'),
         isBehind: z.boolean().optional(),
+        stop: stopSchema.optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
         healthPath: z.string().regex(healthPathPattern).optional(),

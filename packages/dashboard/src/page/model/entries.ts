@@ -61,6 +61,8 @@ function releaseStory(entry: Entry): Story {
     update: 'Rollout of',
     rollback: 'Rollback to',
     restart: 'Restart of',
+    start: 'Start of',
+    stop: 'Stop of',
     reconcile: 'Reconciliation to',
     forget: 'Forgetting',
     remove: 'Removal of',

@@ -9,11 +9,18 @@ export type NodeState = RolloutNode['state'];
 export const releaseName = (name: string, version = '') =>
   `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
 
+/** Whether a rollout installs a version, unlike a restart or a start. */
+export const hasVersion = ({ action }: Rollout) => action !== 'restart' && action !== 'start';
+
 /** Names a rollout's subject, such as `shop 2.8.0`, or just `shop` for a restart. */
 export const subjectOf = (name: string, rollout: Rollout | undefined) =>
-  releaseName(name, rollout?.action === 'restart' ? '' : rollout?.version);
+  releaseName(name, rollout && hasVersion(rollout) ? rollout.version : '');
 
-export const nounOf = ({ action }: Rollout) => (action === 'restart' ? 'restart' : 'rollout');
+export const nounOf = (rollout: Rollout) => (hasVersion(rollout) ? 'rollout' : rollout.action);
+
+/** Returns a phrase such as `rollout of 2.8.0` or `restart`. */
+export const phraseOf = (rollout: Rollout) =>
+  hasVersion(rollout) ? `rollout of ${rollout.version}` : rollout.action;
 
 /** Includes the kind, because resources of different kinds can have the same name. */
 export const keyOf = ({ kind, name }: Resource) => `${kind.plugin}/${name}`;
@@ -61,7 +68,7 @@ export function participantCount(rollout: Rollout): number {
 
 /** Describes what a running rollout is currently doing. */
 export function activityText(rollout: Rollout): string {
-  if (rollout.action === 'restart') return 'is being restarted';
+  if (!hasVersion(rollout)) return `is being ${rollout.action}ed`;
   if (rollout.migration?.state === 'running') return 'is migrating';
   if (countOf(rollout, 'undoing', 'undone', 'undo-failed') > 0) return 'is being rolled back';
   return rollout.pausedUntil === undefined ? 'is being installed' : 'is waiting to be promoted';
@@ -72,7 +79,7 @@ export function progressText(rollout: Rollout): string {
   const all = participantCount(rollout);
   const have = countOf(rollout, 'done', 'unchanged');
   if (all === 0) return 'no node has started';
-  return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} ${rollout.action === 'restart' ? 'restarted' : 'it'}`;
+  return `${figure(have)} of ${count(all)} ${have === 1 ? 'has' : 'have'} ${hasVersion(rollout) ? 'it' : `${rollout.action}ed`}`;
 }
 
 export const resultWords = {

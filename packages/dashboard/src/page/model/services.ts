@@ -28,6 +28,7 @@ export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
   unchecked: { mark: 'hollow', word: 'unchecked', color: 'quiet' },
+  stopped: { mark: 'paused', word: 'stopped', color: 'quiet' },
   undeployed: { mark: 'hollow', word: 'not deployed', color: 'quiet' },
   ok: { mark: 'up', word: 'up', color: 'quiet' },
 };
@@ -40,6 +41,7 @@ export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
   drained: { mark: 'paused', word: 'drained', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
+  stopped: { mark: 'paused', word: 'stopped', color: 'quiet' },
   empty: { mark: 'hollow', word: 'no release', color: 'quiet' },
   unchecked: { mark: 'hollow', word: 'unchecked', color: 'quiet' },
   serving: { mark: 'up', word: 'serving', color: 'quiet' },

@@ -9,6 +9,7 @@ import { type Member, members, namesOf, problemText } from '../model/members.js'
 import {
   activityText,
   failuresOf,
+  hasVersion,
   progressText,
   recentFailure,
   resultWords,
@@ -134,12 +135,12 @@ function* rolloutAlerts(resource: Resource): Generator<Alert> {
       );
     const text = (
       <>
-        {rollout.action === 'restart' && 'The restart of '}
+        {!hasVersion(rollout) && `The ${rollout.action} of `}
         {release} {result}. <a href={link}>See why</a>
       </>
     );
     const impact =
-      rollout.action !== 'restart' &&
+      hasVersion(rollout) &&
       wasRolledBack(rollout) &&
       `It was rolled back${resource.spec ? ` to ${resource.spec.version}` : ''}.`;
     yield { key: `${id} failed`, mark: 'problem', text, impact, at: end?.at };

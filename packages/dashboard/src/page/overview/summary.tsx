@@ -59,7 +59,8 @@ function Impact() {
 /** A service without a check receives requests, but nobody knows whether it answers them. */
 const isEveryServiceServed = () =>
   services.value.every(
-    ({ state, serving }) => (serving > 0 && state !== 'unchecked') || state === 'undeployed',
+    ({ state, serving }) =>
+      (serving > 0 && state !== 'unchecked') || ['stopped', 'undeployed'].includes(state),
   );
 
 function nodesText(): string {

@@ -11,6 +11,7 @@ import { count } from '../format/words.js';
 import {
   brokenRollout,
   countOf,
+  hasVersion,
   nounOf,
   participantCount,
   releaseName,
@@ -77,15 +78,19 @@ function askToPromote(resource: Resource, rollout: Rollout): void {
 
 function askToCancel(resource: Resource, rollout: Rollout): void {
   const { name, kind } = resource;
-  const isRestart = rollout.action === 'restart';
-  const effect = isRestart
-    ? 'No more nodes will be restarted.'
-    : 'Updated nodes then return to their previous version, which may restart services.';
+  const effects: Partial<Record<Rollout['action'], string>> = {
+    restart: 'No more nodes will be restarted.',
+    start: 'The nodes that have started are stopped again.',
+  };
+  const effect =
+    effects[rollout.action] ??
+    'Updated nodes then return to their previous version, which may restart services.';
+  const label = hasVersion(rollout) ? 'Cancel and roll back' : `Cancel the ${rollout.action}`;
   openDialog({
     title: `Cancel the ${nounOf(rollout)} of ${subjectOf(name, rollout)}?`,
     text: `Running steps are stopped, except a migration. ${effect}`,
     command: controlCommand('cancel', resource, rollout),
-    action: action(isRestart ? 'Cancel the restart' : 'Cancel and roll back', 'cancel', {
+    action: action(label, 'cancel', {
       kind: kind.plugin,
       resource: name,
       rollout: rollout.id,

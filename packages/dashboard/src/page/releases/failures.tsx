@@ -2,7 +2,13 @@ import type { ComponentChildren } from 'preact';
 import type { Resource, ResourceNode, Rollout } from '../../api/schemas.js';
 import { sentence } from '../format/words.js';
 import { namesOf } from '../model/members.js';
-import { type NodeState, type RolloutNode, resultWords } from '../model/rollouts.js';
+import {
+  hasVersion,
+  type NodeState,
+  phraseOf,
+  type RolloutNode,
+  resultWords,
+} from '../model/rollouts.js';
 import { Marked } from '../parts/marks.js';
 import { NodeLinks, Output } from '../parts/text.js';
 
@@ -35,7 +41,8 @@ const failureTitles: Partial<Record<NodeState, string>> = {
   rejected: 'was rejected by',
 };
 
-function RolloutFailures({ rollout: { action, version, nodes, end } }: { rollout: Rollout }) {
+function RolloutFailures({ rollout }: { rollout: Rollout }) {
+  const { action, version, nodes, end } = rollout;
   const failures = nodes.filter(({ state }) => state in failureTitles);
   const isExplained = failures.some(({ reason = '' }) => end?.reason?.includes(reason) ?? true);
   const groups = Map.groupBy(failures, ({ state, reason }) => `${state} ${reason}`);
@@ -43,14 +50,14 @@ function RolloutFailures({ rollout: { action, version, nodes, end } }: { rollout
     <>
       {end && end.result !== 'succeeded' && !isExplained && (
         <Report reason={end.reason}>
-          The {action === 'restart' ? 'restart' : `rollout of ${version}`} {resultWords[end.result]}
+          The {phraseOf(rollout)} {resultWords[end.result]}
         </Report>
       )}
       {[...groups].map(([key, same]) => {
         const { state, reason } = same[0] as RolloutNode;
         return (
           <Report key={key} reason={reason} output={outputOf(same)}>
-            {action === 'restart' ? 'The restart' : version} {failureTitles[state]}{' '}
+            {hasVersion(rollout) ? version : `The ${action}`} {failureTitles[state]}{' '}
             <NodeLinks names={namesOf(same)} />
           </Report>
         );

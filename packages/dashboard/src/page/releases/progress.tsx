@@ -1,7 +1,13 @@
 import type { Rollout } from '../../api/schemas.js';
 import { capitalize, count, exactTime, figure } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
-import { countOf, type NodeState, participantCount, type RolloutNode } from '../model/rollouts.js';
+import {
+  countOf,
+  type NodeState,
+  participantCount,
+  phraseOf,
+  type RolloutNode,
+} from '../model/rollouts.js';
 import { Cells } from '../parts/cells.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, NodeLink } from '../parts/text.js';
@@ -38,7 +44,7 @@ const namesLimit = 40;
 
 /** Shows each node's state in a rollout. */
 export function Progress({ rollout }: { rollout: Rollout }) {
-  const { version, at, by, plan, pausedUntil, end } = rollout;
+  const { at, by, plan, pausedUntil, end } = rollout;
   const isRestart = rollout.action === 'restart';
   const isCrowded = rollout.nodes.length > namesLimit;
   const away = countOf(rollout, 'skipped', 'unreachable');
@@ -71,7 +77,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
         ))}
       </div>
       <p class="quiet">
-        The {isRestart ? 'restart' : `rollout of ${version}`} was started
+        The {phraseOf(rollout)} was {rollout.action === 'start' ? 'requested' : 'started'}
         <Ago at={at} /> by {by}
         {plan && `, ${count(plan.batch)} at a time`}.
         {!end &&
@@ -144,7 +150,8 @@ function stagesOf(rollout: Rollout) {
 
 function textOf(look: Look, { action, end }: Rollout): string {
   const { mark } = look;
-  const text = action === 'restart' && look === looks.applying ? 'restarting' : look.text;
+  const isRestarting = ['restart', 'start'].includes(action) && look === looks.applying;
+  const text = isRestarting ? `${action}ing` : look.text;
   if (end === undefined) return text;
   if (text === 'waiting' || text === 'fetching') return 'not changed';
   return mark === 'updating' ? `was ${text}` : text;

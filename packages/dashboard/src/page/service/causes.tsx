@@ -52,6 +52,12 @@ export function OtherCauses({ service }: { service: Service }) {
   const ago = offline.length === 1 && <Ago at={offline[0]?.sinceMs} />;
   return (
     <>
+      {service.stop && (
+        <>
+          It was stopped by {service.stop.by}
+          <Ago at={service.stop.atMs} />.{' '}
+        </>
+      )}
       <Reasons service={service} />
       <Cause names={away('failed')}>failed{ago}</Cause>
       <Cause names={away('stopped')}>shut down{ago}</Cause>
@@ -63,6 +69,9 @@ export function OtherCauses({ service }: { service: Service }) {
       </Cause>
       <Cause names={unexplained('maintenance', service)} hasCopula>
         in maintenance
+      </Cause>
+      <Cause names={service.stop ? [] : nodesInState('stopped', service)} hasCopula>
+        keeping it stopped
       </Cause>
       <Cause names={service.state === 'undeployed' ? [] : nodesInState('empty', service)} hasCopula>
         without a release

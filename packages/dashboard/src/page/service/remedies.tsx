@@ -28,8 +28,9 @@ export function Remedies({ service }: { service: Service }) {
   const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
   const isUndeployed = service.state === 'undeployed';
   const isBroken = down || rejected || offline || unknown;
-  if (!(isBroken || behind || isDrainedByHand || inMaintenance || (resource && isUndeployed)))
-    return null;
+  const isStopped = nodesInState('stopped', service).length > 0;
+  const isIdle = resource && (isUndeployed || isStopped);
+  if (!(isBroken || behind || isDrainedByHand || inMaintenance || isIdle)) return null;
   return (
     <Section title="What to do">
       <ul class="remedies">
@@ -53,6 +54,11 @@ export function Remedies({ service }: { service: Service }) {
           </Remedy>
         )}
         {inMaintenance && <MaintenanceEnd node={inMaintenance} />}
+        {resource && isStopped && (
+          <Remedy command={kindCommand(resource.kind.command, ['start'], resource.name)}>
+            Start it:
+          </Remedy>
+        )}
         {resource && isUndeployed && (
           <Remedy command={kindCommand(resource.kind.command, ['-help'])}>
             Roll out its first release:

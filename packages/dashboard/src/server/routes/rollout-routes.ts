@@ -135,6 +135,7 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
       update: { type: 'update', resource, version, content, to, migrateOn },
       rollback: { type: 'rollback', resource, version, to },
       restart: { type: 'restart', resource, to },
+      start: { type: 'start', resource },
     } satisfies Record<Rollout['action'], Change>;
     return !(await operator.submit(changes[progress.action], plan, noWait)).isAttached;
   };

@@ -13,6 +13,8 @@ export const inspectionProtocol = defineProtocol({
       input: z.object({ app: appNameSchema }),
       output: z.enum(['configured', 'orphaned', 'absent']),
     },
+    /** Whether tserf runs the app's processes on this node, rather than the app's hooks. */
+    canStop: { permission: 'read', input: z.object({ app: appNameSchema }), output: z.boolean() },
     /** Describes the app's variables and secrets that have no effect on this node, if any. */
     overridden: {
       permission: 'plugin',

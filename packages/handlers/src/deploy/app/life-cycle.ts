@@ -202,6 +202,15 @@ export class App implements Resource {
     await this.#state.runtime.startCompanions?.(await this.#state.settingsOf(spec), step);
   }
 
+  get stop(): Resource['stop'] {
+    const { runtime } = this.#state;
+    if (runtime.stop === undefined) return undefined;
+    return async (signal) => {
+      await runtime.stop?.(signal);
+      await this.#overlap.stopSpare(signal);
+    };
+  }
+
   async describeUndo(spec: AcceptedSpec | undefined): Promise<string | undefined> {
     if (spec !== undefined) {
       const names = this.#settings.unconfirmedSecrets;
@@ -259,7 +268,7 @@ export class App implements Resource {
   }
 
   /** Stops the app and its jobs permanently, but keeps its releases and data. Idempotent. */
-  stop(signal: AbortSignal): Promise<Removal> {
+  retire(signal: AbortSignal): Promise<Removal> {
     return this.#state.runtime.remove([], { deletesData: false, signal });
   }
 

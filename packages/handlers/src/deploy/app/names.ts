@@ -19,7 +19,9 @@ export const subcommands = [
   'restart',
   'rollback',
   'schema',
+  'start',
   'status',
+  'stop',
   'unlock',
   'sign',
 ];

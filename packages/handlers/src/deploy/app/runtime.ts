@@ -64,6 +64,11 @@ export interface Runtime {
   deselect(signal: AbortSignal, replaced: string | undefined): Promise<void>;
   /** Starts or restarts the main process of what is selected. */
   start(settings: Settings, step: StepContext): Promise<void>;
+  /**
+   * Ends the app's processes and jobs, and leaves the runtime empty until the next `start`. Commands
+   * of `tserf run` go on. Absent if tserf doesn't run the app.
+   */
+  stop?(signal: AbortSignal): Promise<void>;
   /** Starts the part of a release that gets requests, beside what is selected. See `Overlap`. */
   startSpare?(settings: Settings, step: StepContext): Promise<void>;
   /** Like `select`, for a release that `startSpare` has started. Both instances keep running. */

@@ -2,17 +2,13 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  checkSchema,
-  formatGoDuration,
-  validEntries,
-} from '@tserf/agent/experimental';
+import { checkSchema, formatGoDuration, validEntries } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import { compareSpecs, specSchema } from '@tserf/rollout/protocol';
 import type { AppContext } from './app.js';
 import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
-import { type AppOptions, defaultOptions, type Layer } from './options.js';
+import type { AppOptions, Layer } from './options.js';
 import { onPort } from './ports.js';
 import {
   type Current,

@@ -67,6 +67,14 @@ export const command = defineRolloutCommand(kind, {
       'Stops an app everywhere, and deletes its releases',
       async () => (await import('../removal/command.js')).removeCommand,
     ],
+    stop: [
+      "Stops an app's processes and jobs on all nodes",
+      async () => (await import('../stopping/stop-command.js')).stopCommand,
+    ],
+    start: [
+      'Starts an app that was stopped',
+      async () => (await import('../stopping/start-command.js')).startCommand,
+    ],
     schema: ['Prints the JSON Schema of tserf.yaml, for editors', async () => schemaCommand],
   }),
   async update({ args, flags, io }, { limits, progress }) {

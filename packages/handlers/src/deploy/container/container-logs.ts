@@ -22,21 +22,25 @@ const lineLimit = 65_536;
 const linePattern = /^(\d{4}-[\d-]{5}T[\d:]{8}\.\d{9}Z) (.*)$/s;
 
 /**
- * Yields the named container's output. When following, it continues across container
- * replacements.
+ * Yields the output of the first of these containers that exists. When following, it continues
+ * across container replacements.
  */
 export async function* containerLogs(
   docker: Docker,
-  name: string,
+  names: readonly string[],
   { lines, follows, signal }: LogOptions,
 ): AsyncGenerator<LogLine> {
-  const exists = async () => Boolean(await docker.imageIn(name, signal));
+  async function existing(): Promise<string | undefined> {
+    for (const name of names) if (await docker.imageIn(name, signal)) return name;
+    return undefined;
+  }
   const beganAt = new Date().toISOString();
   let range = `--tail=${lines}`;
   let newest = '';
   for (let failures = 0; !signal.aborted; await pause(retryMs, signal)) {
     // Docker takes an unknown name such as `db` for the start of another container's ID.
-    if (!(await exists())) {
+    const name = await existing();
+    if (name === undefined) {
       if (!follows) return;
       range = `--since=${newest || beganAt}`;
       continue;
@@ -54,7 +58,7 @@ export async function* containerLogs(
       }
       failures = 0;
     } catch (error) {
-      failures = follows && !(await exists()) ? 0 : failures + 1;
+      failures = follows && (await existing()) !== name ? 0 : failures + 1;
       if (!follows || failures === failuresLimit) throw error;
     }
     if (!follows) return;

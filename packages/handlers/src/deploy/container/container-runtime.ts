@@ -37,6 +37,8 @@ export class ContainerRuntime implements Runtime {
   readonly #name: string;
   /** The temporary name of the new container, used until it replaces the current one. */
   readonly #next: string;
+  /** The name of the container while the app is stopped. It is kept for its output. */
+  readonly #stopped: string;
   #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
   /** Once known, this is final, because the secrets of any later container are on record. */
   #hadNoSecrets = false;
@@ -48,6 +50,7 @@ export class ContainerRuntime implements Runtime {
     this.#images = new Images(this.#docker, records);
     this.#name = context.name;
     this.#next = `${context.name}.tserf-next`;
+    this.#stopped = `${context.name}.tserf-stopped`;
   }
 
   async current(): Promise<Current | undefined> {
@@ -58,8 +61,8 @@ export class ContainerRuntime implements Runtime {
   }
 
   /**
-   * Whether there is no container named after the app. A stopped container counts as down, not
-   * empty.
+   * Whether there is no container named after the app. One that has exited counts as down,
+   * not empty.
    */
   isEmpty(): Promise<boolean> {
     const atMs = performance.now();
@@ -70,7 +73,8 @@ export class ContainerRuntime implements Runtime {
 
   hasLeftovers(): Promise<boolean> {
     return withSignal([], lookupLimitMs, async (signal) => {
-      if (await this.#runningImage(signal)) return true;
+      for (const name of [this.#name, this.#stopped])
+        if (await this.#docker.imageIn(name, signal)) return true;
       // A volume that was restored has its name, but may have no label.
       const volumes = await this.#docker.format(['volume', 'ls'], '{{.Name}}', signal);
       return volumes.some((volume) => isVolumeOf(this.#name, volume));
@@ -80,7 +84,7 @@ export class ContainerRuntime implements Runtime {
   async hadSecrets(): Promise<boolean> {
     if (this.#hadNoSecrets) return false;
     const hasSecrets = await withSignal([], lookupLimitMs, (signal) =>
-      this.#docker.hasSecrets(this.#name, signal),
+      this.#docker.hasSecrets([this.#name, this.#stopped], signal),
     );
     this.#hadNoSecrets = !hasSecrets;
     return hasSecrets;
@@ -116,7 +120,7 @@ export class ContainerRuntime implements Runtime {
     if (isKnown) return this.#images.ensure(release, step);
     // Check the tag only during the original rollout. The tag may be moved later, but by then the
     // targets have already verified the spec.
-    const isNew = !step.isReconciling && !step.spec.isKept;
+    const isNew = !step.isReconciling && !step.spec.isKept && !step.spec.envelope.commit;
     if (isNew && release.content['isFromTag']) await this.#images.checkTag(release, step);
   }
 
@@ -159,10 +163,29 @@ export class ContainerRuntime implements Runtime {
     }
     if (spare !== undefined) await this.stopSpare(spare, signal);
     await this.#docker.discard(this.#next, signal);
+    await this.#docker.discard(this.#stopped, signal);
   }
 
   start(_: Settings, step: StepContext): Promise<void> {
     return this.#replace(step);
+  }
+
+  async stop(signal: AbortSignal): Promise<void> {
+    const docker = this.#docker;
+    try {
+      await docker.discard(this.#next, signal);
+      if (await this.#runningImage(signal)) {
+        // With the policy `always`, Docker would start it again at boot.
+        await docker.run(['update', '--restart=no', this.#name], signal);
+        await docker.run(['stop', this.#name], signal);
+        await docker.discard(this.#stopped, signal);
+        await docker.run(['rename', this.#name, this.#stopped], signal);
+      }
+      if (await docker.isRunning(this.#stopped, signal))
+        await docker.run(['stop', this.#stopped], signal);
+    } finally {
+      this.#emptiness = undefined;
+    }
   }
 
   startCompanions(settings: Settings, step: StepContext): Promise<void> {
@@ -197,7 +220,7 @@ export class ContainerRuntime implements Runtime {
   }
 
   logs(options: LogOptions): AsyncIterable<LogLine> {
-    return containerLogs(this.#docker, this.#name, options);
+    return containerLogs(this.#docker, [this.#name, this.#stopped], options);
   }
 
   delete(release: Release, kept: readonly Release[]): Promise<void> {
@@ -253,6 +276,7 @@ export class ContainerRuntime implements Runtime {
         await this.#deleteContainer(this.#name, signal);
         await this.#docker.run(['rename', this.#next, this.#name], signal);
       }
+      await this.#docker.discard(this.#stopped, signal);
     } finally {
       this.#emptiness = undefined;
     }

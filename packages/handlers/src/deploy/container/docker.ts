@@ -52,8 +52,10 @@ export class Docker {
     return image;
   }
 
-  async hasSecrets(name: string, signal: AbortSignal): Promise<boolean> {
-    return (await this.#list(name, `{{.Label "${secretsLabel}"}}`, signal)).includes('true');
+  /** Whether any of these containers was created with secrets. */
+  async hasSecrets(names: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const labels = names.map((name) => this.#list(name, `{{.Label "${secretsLabel}"}}`, signal));
+    return (await Promise.all(labels)).flat().includes('true');
   }
 
   async isRunning(name: string, signal: AbortSignal): Promise<boolean> {

@@ -30,11 +30,11 @@ export class AppJobs {
   readonly #context: HandlerContext;
   readonly #parts: JobsParts;
   readonly #tasks: ScheduledTasks;
-  /** The scheduled jobs, by app. */
+  /** The scheduled jobs, by app. A stopped app has none, so that it makes up for no run later. */
   #jobs: ReadonlyMap<string, App['jobs']> = new Map();
   /** The nodes of each app that has jobs. Empty until this node knows the cluster. */
   #nodes: ReadonlyMap<string, readonly JobNode[]> = new Map();
-  readonly #runs = new Set<{ readonly app: string }>();
+  readonly #runs = new Set<{ readonly app: string; readonly abandoning: AbortController }>();
 
   static async open(context: HandlerContext, parts: JobsParts): Promise<AppJobs> {
     return new AppJobs(context, parts, await ScheduledTasks.open(context, 'deploy-jobs'));
@@ -56,6 +56,16 @@ export class AppJobs {
 
   reportsOf(app: string): JobReport[] {
     this.#schedule();
+    if (this.#isStopped(app))
+      return Object.entries(this.#parts.apps().get(app)?.jobs ?? {}).map(
+        ([name, { cron, timezone }]) => ({
+          name,
+          cron,
+          timezone,
+          isRunning: false,
+          isStopped: true,
+        }),
+      );
     return Object.entries(this.#jobs.get(app) ?? {}).flatMap(([name, { cron, timezone }]) => {
       const state = this.#tasks.stateOf(taskName(app, name));
       return state === undefined ? [] : { name, cron, timezone, ...state };
@@ -70,6 +80,7 @@ export class AppJobs {
       const known = [...jobs.keys()].join(', ') || 'none';
       throw new TserfError('NOT_FOUND', `${app} has no job '${job}' (it has ${known})`);
     }
+    if (this.#isStopped(app)) return run(definition.run);
     // The deploy that has added the job may have ended a moment ago.
     this.#schedule();
     await this.#tasks.runNow(taskName(app, job), () => run(definition.run));
@@ -77,6 +88,7 @@ export class AppJobs {
 
   #schedule(): void {
     const jobs = [...this.#parts.apps()].map(([name, app]) => {
+      if (this.#isStopped(name)) return [name, {}] as const;
       // A release that fails its check must not reset the jobs of the one that comes back.
       const kept = this.#parts.standing(name) === 'unsettled' ? this.#jobs.get(name) : undefined;
       return [name, kept ?? app.jobs] as const;
@@ -87,6 +99,12 @@ export class AppJobs {
         Object.entries(byName).map(([name, job]) => this.#taskFor(app, name, job)),
       ),
     );
+    // The stop is about to end these runs, which is no failure of theirs.
+    for (const { app, abandoning } of this.#runs) if (this.#isStopped(app)) abandoning.abort();
+  }
+
+  #isStopped(app: string): boolean {
+    return this.#parts.standing(app) === 'stopped';
   }
 
   async #findNodes(): Promise<void> {
@@ -118,15 +136,16 @@ export class AppJobs {
     const standing = this.#parts.standing(app);
     const nodes = this.#nodes.get(app) ?? [];
     const own = nodes.find(({ name }) => name === self.name);
-    if (own === undefined || standing === 'unsettled') return false;
+    if (own === undefined || standing === 'unsettled' || standing === 'stopped') return false;
     if (leases?.recordOf(self.name)?.type === 'retired') return false;
     if ([...this.#runs].filter((run) => run.app === app).length >= runningLimit) return false;
     return mayRunJobs({ ...own, isBehind: standing === 'behind' }, nodes);
   }
 
   async #run(app: string, job: string, dueMs: number): Promise<void> {
-    const { self, log, signal } = this.#context;
-    const run = { app };
+    const { self, log } = this.#context;
+    const run = { app, abandoning: new AbortController() };
+    const signal = AbortSignal.any([this.#context.signal, run.abandoning.signal]);
     this.#runs.add(run);
     log.info(`${app}: running the job ${job}`);
     try {

@@ -76,13 +76,16 @@ function combined(byNode: ReadonlyMap<string, readonly JobReport[]>): JobSummary
   return [...jobs.values()];
 }
 
-function knowsMore({ lastRun }: JobReport, other: JobReport): boolean {
+function knowsMore({ lastRun, isStopped }: JobReport, other: JobReport): boolean {
+  if (isStopped !== other.isStopped) return !isStopped;
   const laterMs = (lastRun?.scheduledAt ?? 0) - (other.lastRun?.scheduledAt ?? 0);
   return laterMs > 0 || (laterMs === 0 && lastRun?.result !== 'unknown');
 }
 
-function rowOf({ name, cron, timezone, lastRun, nextMs, node, runningOn }: JobSummary) {
-  const next = nextMs && `in ${showDuration(nextMs - Date.now())}`;
+function rowOf({ name, cron, timezone, lastRun, nextMs, node, runningOn, isStopped }: JobSummary) {
+  const next = isStopped
+    ? 'none: the app is stopped'
+    : nextMs && `in ${showDuration(nextMs - Date.now())}`;
   return [
     name,
     `${cron} ${timezone}`,

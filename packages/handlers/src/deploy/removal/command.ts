@@ -13,15 +13,16 @@ import {
   yesFlag,
 } from '@tserf/command';
 import { countNodes, groupNodes, memberAsker } from '@tserf/command/experimental';
-import { askNodeStatuses, resourceHint, Submitter } from '@tserf/rollout/commands';
+import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
-import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
+import type { AppNodes } from '../app/find-nodes.js';
 import { agentApp } from '../app/names.js';
 import { kind } from '../protocol.js';
 import { grantResourceOf, secretsResourceOf } from '../secrets/names.js';
 import { secretsProtocol } from '../secrets/protocol.js';
 import { findSessionSigner } from '../session-signer.js';
+import { orphanText, refuseDuringRollout, requireAppNodes } from '../stopping/checks.js';
 import {
   type RemovalRequest,
   type RemovalTerms,
@@ -65,9 +66,7 @@ export const removeCommand = defineAgentCommand({
     const { flags, io } = context;
     const [app = ''] = context.args;
     const request: RemovalRequest = { app, deletesData: flags['delete-data'] };
-    const nodes = await findAppNodes(client, app, {});
-    if (nodes.configured.length === 0)
-      throw new CommandError(absenceText(app, nodes) + (await resourceHint(client, kind, app)));
+    const nodes = await requireAppNodes(client, app);
     if (!flags.yes && io.onKey === undefined)
       throw new CommandError(
         'removing an app requires confirmation, but there is no terminal: add -yes',
@@ -157,17 +156,6 @@ async function removeFrom(
   return { isRemoved: true, ...readJson(removalSchema, json) };
 }
 
-async function refuseDuringRollout(client: RpcClient, app: string): Promise<void> {
-  for (const resource of [app, secretsResourceOf(app)]) {
-    const nodes = await askNodeStatuses(client, kind, resource);
-    const rollout = nodes.find(({ leasedTo }) => leasedTo)?.leasedTo;
-    if (rollout !== undefined)
-      throw new CommandError(
-        `a rollout of ${resource} is running, coordinated by ${rollout.coordinator}: wait for it to finish, or run "tserf deploy cancel ${resource}"`,
-      );
-  }
-}
-
 function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<string, NodeOutcome> {
   const outcomes = new Map<string, NodeOutcome>();
   for (const name of orphaned) outcomes.set(name, { isRemoved: false, reason: orphanText(app) });
@@ -176,20 +164,6 @@ function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<str
     outcomes.set(name, { isRemoved: false, reason: `${reason} (${remedy})` });
   }
   return outcomes;
-}
-
-function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
-  if (orphaned.length > 0) return `${orphaned.join(', ')}: ${orphanText(app)}`;
-  const silent = unreachable.map(({ name }) => name).join(', ');
-  return `no node has an app '${app}'${silent && ` (no response from ${silent})`}`;
-}
-
-/**
- * Explains that the app's entry is missing from a node's configuration. Without the entry, the node
- * doesn't know where the app is installed, and doesn't let operators act on the app.
- */
-function orphanText(app: string): string {
-  return `${app} is still installed, but is no longer in the 'apps' option: restore its entry, run "tserf reload" on that node, and rerun this command`;
 }
 
 function resultOf({ app }: RemovalRequest, outcomes: ReadonlyMap<string, NodeOutcome>): Result {

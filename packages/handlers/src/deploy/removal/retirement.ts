@@ -2,7 +2,7 @@ import { pause, reasonOf, withSignal } from '@tserf/agent/experimental';
 import type { App } from '../app/life-cycle.js';
 import { agentApp } from '../app/names.js';
 
-type RetiredApp = Pick<App, 'isEmpty' | 'drainMs' | 'stop'>;
+type RetiredApp = Pick<App, 'isEmpty' | 'drainMs' | 'retire'>;
 
 /** A release chooses its `drain`, and must not use it to outlast the retirement. */
 const drainLimitMs = 120_000;
@@ -32,7 +32,9 @@ async function stopApp(name: string, app: RetiredApp): Promise<string[]> {
   const isEmpty = await app.isEmpty().catch(() => false);
   if (!isEmpty) await pause(Math.min(app.drainMs ?? 0, drainLimitMs));
   // An app without a release may still have a build or a migration running.
-  const { keptData, mayStillRun } = await withSignal([], stopLimitMs, (signal) => app.stop(signal));
+  const { keptData, mayStillRun } = await withSignal([], stopLimitMs, (signal) =>
+    app.retire(signal),
+  );
   if (isEmpty || name === agentApp) return [];
   const state = mayStillRun ? 'is not run by tserf, so stop it yourself' : 'has stopped';
   return [`${name} ${state}${keptData === undefined ? '' : ` (its data is kept in ${keptData})`}`];

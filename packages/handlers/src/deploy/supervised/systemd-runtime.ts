@@ -201,6 +201,12 @@ export class SystemdRuntime implements Runtime {
     }
   }
 
+  async stop(): Promise<void> {
+    if (!(await this.#units.hasUser())) return;
+    const jobs = await this.#units.slots(['job']);
+    await Promise.all([this.#processes.stop(), ...jobs.map((job) => this.#units.cancel(job))]);
+  }
+
   async startSpare(settings: Settings, { enter, signal }: StepContext): Promise<void> {
     enter(`starting on port ${settings.port}`);
     const name = instanceOf(webProcess, settings);

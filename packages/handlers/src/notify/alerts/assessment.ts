@@ -19,7 +19,7 @@ export interface Problem {
 }
 
 /** Why an alert can be closed. */
-export type Outcome = 'recovered' | 'maintenance' | 'removed';
+export type Outcome = 'recovered' | 'maintenance' | 'stopped' | 'removed';
 
 /** A cluster status, interpreted for alerting. */
 export interface Assessment {
@@ -177,6 +177,7 @@ const outageOutcomes: Record<ServiceSummary['state'], Outcome | undefined> = {
   degraded: 'recovered',
   ok: 'recovered',
   maintenance: 'maintenance',
+  stopped: 'stopped',
   undeployed: 'removed',
 };
 
@@ -190,5 +191,6 @@ const instanceOutcomes: Record<ServiceSummary['nodes'][number]['state'], Outcome
   serving: 'recovered',
   drained: 'recovered',
   maintenance: 'maintenance',
+  stopped: 'stopped',
   empty: 'removed',
 };

@@ -169,12 +169,14 @@ export function downInstances(
 const serviceWords: Record<Outcome, string> = {
   recovered: 'up again',
   maintenance: 'in maintenance',
+  stopped: 'stopped',
   removed: 'no longer monitored',
 };
 
 const nodeWords: Record<Outcome, { readonly one: string; readonly many: string }> = {
   recovered: { one: 'is back', many: 'are back' },
   maintenance: { one: 'is in maintenance', many: 'are in maintenance' },
+  stopped: { one: 'is stopped', many: 'are stopped' },
   removed: { one: 'was removed', many: 'were removed' },
 };
 

@@ -18,6 +18,7 @@ export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
     | 'rejected'
     | 'drained'
     | 'empty'
+    | 'stopped'
     | 'maintenance'
     | 'warning';
   readonly node: string;
@@ -111,7 +112,8 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
       if (state === 'down') return { ...row, state, reason: 'the node lists it in its "down" tag' };
       if (state === 'rejected' || state === 'unknown')
         return { ...row, state, reason, forMs: undefined };
-      const isUnavailable = state === 'drained' || state === 'empty' || state === 'starting';
+      const isUnavailable =
+        state === 'drained' || state === 'empty' || state === 'stopped' || state === 'starting';
       return isUnavailable ? { ...row, state, forMs: undefined } : row;
     },
   );

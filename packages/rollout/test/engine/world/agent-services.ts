@@ -65,7 +65,8 @@ export class AgentServices {
   list(): LocalService[] {
     return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
       const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
-      const facts = { isBehind: isBehind([...declared.values()]) };
+      const stop = declared.get('deploy')?.stop;
+      const facts = { isBehind: isBehind([...declared.values()]), ...(stop && { stop }) };
       return declared.size === 0
         ? []
         : [{ name, condition: isEmpty ? 'empty' : 'ready', ...facts }];

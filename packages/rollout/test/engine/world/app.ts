@@ -85,6 +85,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
       report('back', 'in place', spec);
       return app().restore(spec && accepted(spec), stepFor(spec, step));
     },
+    stop: async (signal) => app().stop?.(signal),
     confirm: (spec) => app().confirm(accepted(spec)),
     describeUndo: (spec) => app().describeUndo(spec && accepted(spec)),
     start: (spec, step) => app().start(spec && accepted(spec), stepFor(spec, step)),

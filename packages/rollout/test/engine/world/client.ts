@@ -103,6 +103,14 @@ export class Client {
     );
   }
 
+  start(resource: string, { plan, waits = true, onWait }: UpdateOptions = {}) {
+    return this.operator.submit(
+      { type: 'start', resource },
+      { ...defaultPlan, ...plan },
+      { waits, ...(onWait && { onWait }) },
+    );
+  }
+
   /** Resolves to a rollout's final progress. Waits if the coordinator is down. */
   async follow(started: RolloutRef | Promise<RolloutRef>): Promise<Progress> {
     const { rollout, coordinator } = await started;

@@ -4,7 +4,7 @@ import { isInEffect } from '../../../src/protocol/history.js';
 import type { Progress } from '../../../src/protocol/progress.js';
 import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
-import { differs } from './lagging.js';
+import { differs, shouldBeStopped } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
@@ -81,7 +81,7 @@ export class Convergence {
     ];
     for (const machine of this.#world.remaining) {
       for (const name of machine.agent?.services.drained ?? [])
-        if (machine.service(name).installed.deploy !== undefined && !differs(machine.service(name)))
+        if (shouldServe(machine.service(name)))
           problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
       for (const { name, spare } of machine.services.values())
         if (spare !== undefined)
@@ -97,7 +97,7 @@ export class Convergence {
         if (this.#engines(plugin).some(({ parts }) => parts.store.digest !== store.digest))
           problems.push(['members disagree', where]);
         for (const spec of this.#promised.filter(({ resource }) => pluginOf(resource) === plugin))
-          if (remember(store.of(spec.resource), spec) !== store.of(spec.resource))
+          if (remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource))
             problems.push(['a reported success is forgotten', `${spec.version} in ${where}`]);
       }
     }
@@ -108,6 +108,15 @@ export class Convergence {
       const { worker, selected, unstarted } = service;
       if (worker && unstarted.size === 0 && !isDeepStrictEqual(worker, selected))
         problems.push(['a worker runs another release', `${service}`]);
+      if (shouldBeStopped(service)) continue;
+      if (
+        plugin === 'deploy' &&
+        service.isStopped &&
+        installed &&
+        desired &&
+        !this.#mustWait(place, desired)
+      )
+        problems.push(['an app stays stopped', detail]);
       if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
@@ -123,7 +132,8 @@ export class Convergence {
       const { stored, applied, committed } = service.secrets;
       const detail = `${service.name} on ${machine.name} has ${stored} and uses ${applied}, not ${committed}`;
       if (stored !== committed) return [['a node lacks the committed secrets', detail]];
-      const mustWait = service.installed.deploy === undefined || this.#isLastServing(service);
+      const mustWait =
+        service.installed.deploy === undefined || service.isStopped || this.#isLastServing(service);
       return applied === stored || mustWait ? [] : [['an app uses outdated secrets', detail]];
     });
   }
@@ -163,6 +173,7 @@ export class Convergence {
   #canFetch(place: Place, desired: Spec): boolean {
     const { machine, service, plugin, resource } = place;
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
+    if (plugin === 'deploy' && shouldBeStopped(service)) return false;
     if (this.#awaitsFile(place) || machine.refusal !== undefined) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
     // The node is not expected to start fetching while a rollout holds the resource's lease, or
@@ -222,4 +233,8 @@ export class Convergence {
       ),
     );
   }
+}
+
+function shouldServe(service: Service): boolean {
+  return service.installed.deploy !== undefined && !service.isStopped && !differs(service);
 }

@@ -26,7 +26,10 @@ export class Lagging {
     for (const service of world.isSplit ? [] : all) {
       const peers = all.filter(({ name }) => name === service.name);
       const where = `${service.name} on ${service.machine.name}`;
-      for (const invariant of [...misrouted(service, peers), ...misreported(service)]) {
+      const broken = shouldBeStopped(service)
+        ? unstopped(service)
+        : [...misrouted(service, peers), ...misreported(service)];
+      for (const invariant of broken) {
         const key = `${invariant} ${where}`;
         const firstMs = Math.max(this.#sinceMs.get(key) ?? nowMs, service.disturbedMs);
         sinceMs.set(key, firstMs);
@@ -42,6 +45,16 @@ export function differs(service: Service): boolean {
   const { machine, secrets } = service;
   const hasSecrets = [secrets.stored, secrets.applied].every((each) => each === secrets.committed);
   return !hasSecrets || machine.plugins.some((plugin) => lacks(service, plugin));
+}
+
+/** Whether the desired state that its node knows is a stop. */
+export function shouldBeStopped(service: Service): boolean {
+  return executorOf(service, 'deploy')?.stop !== undefined;
+}
+
+function* unstopped(service: Service): Generator<string> {
+  const isBusy = isLeased(service) || executorOf(service, 'deploy')?.isMigrating;
+  if (!service.isStopped && !isBusy) yield 'an app that should be stopped runs';
 }
 
 function* misrouted(service: Service, peers: readonly Service[]): Generator<string> {

@@ -2,6 +2,7 @@ import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js'
 import { batchSize, type Spec } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
+import { shouldBeStopped } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { ObservedRollout, Order } from './wiretap.js';
@@ -110,7 +111,7 @@ export class Monitor {
 
   storedSecrets(service: Service, version: string | undefined): void {
     this.#world.tell(`${service} stores the secrets ${version}`);
-    if (service.installed.deploy === undefined) this.#unchecked.add(version);
+    if (service.installed.deploy === undefined || service.isStopped) this.#unchecked.add(version);
   }
 
   hasFetched(service: Service, { id }: Spec): boolean {
@@ -228,7 +229,7 @@ export class Monitor {
     const verb = direction === 'back' ? 'returns to' : change?.isOwn ? 'reconciles to' : 'applies';
     const resource = resourceOf(plugin, service.name);
     world.tell(`${service.machine.name} ${verb} ${resource} ${spec?.version} (${way})`);
-    if (plugin === 'files' && service.installed.deploy === undefined)
+    if (plugin === 'files' && (service.installed.deploy === undefined || service.isStopped))
       this.#unchecked.add(spec?.version);
     if (way === 'in place') this.takingOut(service, plugin);
     if (change === undefined) world.violate('an undeclared change', `${service}`);
@@ -250,7 +251,8 @@ export class Monitor {
     this.noteNetwork();
     if (plugin === 'deploy') world.switches.began(service, order);
     const isInstalled = spec?.version === service.installed[plugin];
-    const isRestart = order?.rollout.spec.isRestart || order?.rollout.spec.restartsOwner;
+    const ordered = order?.rollout.spec;
+    const isRestart = (ordered?.isRestart && !ordered.isStart) || ordered?.restartsOwner;
     // If a rollback's spare instance never passed, the failed version is still the one that runs.
     if (isRestart && !isInstalled && spec?.version !== this.#returns.get(service))
       world.violate('a restart changes the version', `${spec?.version} on ${service}`);
@@ -276,8 +278,8 @@ export class Monitor {
     if (direction === 'back') world.count('undo');
     else if (plugin === 'deploy') this.onSwitching(service);
     if (rollout.restartsOwner) world.count('restart for secrets');
-    const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
-    if (!rollout.plan.allowDowntime && !undoesFirstRelease)
+    const endsEmpty = spec === undefined || (direction === 'back' && shouldBeStopped(service));
+    if (!rollout.plan.allowDowntime && !(plugin === 'deploy' && endsEmpty))
       this.#checkAvailability(
         change,
         order.sentMs - blindMs,
@@ -314,8 +316,8 @@ export class Monitor {
    * Whether a server counts toward availability. An unreachable server counts if `tserf status` on
    * `node` lists it, and `node` knows that it has a release.
    */
-  #isKnownServer({ name, machine, installed }: Service, node: Machine): boolean {
-    if (installed.deploy === undefined) return false;
+  #isKnownServer({ name, machine, installed, isStopped }: Service, node: Machine): boolean {
+    if (installed.deploy === undefined || isStopped) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
     return node.agent?.inventory.listsRelease(name, machine.name) ?? false;
   }

@@ -32,7 +32,7 @@ export class MemoryRuntime implements Runtime {
   }
 
   async isEmpty(): Promise<boolean> {
-    return this.#service.installed.deploy === undefined;
+    return this.#service.installed.deploy === undefined || this.#service.isStopped;
   }
 
   async hadSecrets(): Promise<boolean> {
@@ -82,7 +82,14 @@ export class MemoryRuntime implements Runtime {
   }
 
   async start(_: Settings, step: StepContext): Promise<void> {
+    this.#service.isStopped = false;
     await this.#service.runStartCommand(this.#agent, 'deploy', step);
+  }
+
+  async stop(): Promise<void> {
+    await this.#agent.pause(this.#agent.clock.between(50, 500));
+    if (this.#service.hasBrokenStop) throw new StepError('the unit is stuck');
+    this.#service.stopAll();
   }
 
   async startCompanions(_: Settings, { enter, signal }: StepContext): Promise<void> {
@@ -105,7 +112,7 @@ export class MemoryRuntime implements Runtime {
   }
 
   async stopSpare(settings: Settings): Promise<void> {
-    this.#service.stop(portOf(settings));
+    if (!this.#service.isStopped) this.#service.stop(portOf(settings));
     await this.#agent.pause(200);
     this.#service.spare = undefined;
   }

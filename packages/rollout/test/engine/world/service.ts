@@ -69,6 +69,9 @@ export class Service {
   hangsOn: string | undefined;
   /** Whether the start command fails before it has stopped the running process. */
   hasBrokenStart = false;
+  hasBrokenStop = false;
+  /** Whether the app's processes have been stopped, and don't start at boot. */
+  isStopped = false;
   /** Whether the start command restarts the agent, as `tserf unit restart tserf` does. */
   restartsAgent = false;
   /** If set, the agent doesn't leave before that restart, and is down for this long. */
@@ -132,7 +135,7 @@ export class Service {
   }
 
   get isHealthy(): boolean {
-    const isRunning = this.works(this.active);
+    const isRunning = this.works(this.active) && !this.isStopped;
     return isRunning && this.installed.deploy !== undefined && this.#sickness === undefined;
   }
 
@@ -167,7 +170,7 @@ export class Service {
 
   /** Lets the processes start again after a power cut, which takes this long. */
   reboot(ms: number): void {
-    if (this.installed.deploy === undefined) return;
+    if (this.installed.deploy === undefined || this.isStopped) return;
     if (this.active.healthyFromMs === Number.POSITIVE_INFINITY) this.#restart(ms);
     for (const instance of [this.active, this.spare])
       if (instance !== undefined) instance.healthyFromMs = this.machine.world.clock.nowMs + ms;
@@ -222,7 +225,8 @@ export class Service {
   install(plugin: PluginName, version: string | undefined): void {
     this.installed[plugin] = version;
     this.unstarted.add(plugin);
-    if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
+    if (this.installed.deploy === undefined || this.isStopped)
+      this.#uncheckedFile = this.installed.files;
     this.isChangedByHand = false;
   }
 
@@ -239,6 +243,14 @@ export class Service {
     this.unstarted.delete('deploy');
     this.active = { ...this.active, ...this.selected };
     this.worker = undefined;
+  }
+
+  stopAll(): void {
+    this.isStopped = true;
+    this.unstarted.delete('deploy');
+    this.worker = undefined;
+    this.spare = undefined;
+    this.disturb();
   }
 
   /** Restarts the service in place, without its worker. */

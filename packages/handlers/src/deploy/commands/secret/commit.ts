@@ -100,7 +100,7 @@ export async function commitChange(
   if (change.set.length > 0 && isInEffect(progress?.end?.result))
     for (const warning of await askOverridden(client, overview))
       printLine(io.stderr, showValue(`Warning: ${warning}`));
-  return progress === undefined ? 1 : resultOf(change, progress, overview.isReleased);
+  return progress === undefined ? 1 : resultOf(change, progress, overview);
 }
 
 /** Never rejects, because the secrets have been set by now. */
@@ -143,7 +143,7 @@ async function encrypt({ app, unset, readValues }: SecretsChange, keys: readonly
 function resultOf(
   { app, set, unset }: ChangedNames,
   progress: Progress,
-  isReleased: boolean,
+  { isReleased, isStopped }: Overview,
 ): Result {
   const result = rolloutResult(progress);
   const names = [...set, ...unset];
@@ -151,7 +151,8 @@ function resultOf(
   const lines = [result.text];
   if (committed) {
     lines.push(`${set.length > 0 ? 'Set' : 'Unset'} ${listNames(names)}`);
-    if (!isReleased)
+    if (isStopped) lines.push(`${app} is stopped, so the change applies when it starts`);
+    else if (!isReleased)
       lines.push(`${app} has no release yet, so the change applies from its next deploy`);
     else if (!progress.spec.restartsOwner)
       lines.push(`To apply the change, run "tserf deploy restart ${app}"`);

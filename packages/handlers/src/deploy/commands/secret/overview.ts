@@ -20,6 +20,7 @@ export interface Overview {
   readonly offline: readonly string[];
   /** Whether any live node has a release. */
   readonly isReleased: boolean;
+  readonly isStopped: boolean;
   readonly base: Base;
   /** Sorted by name. */
   readonly secrets: readonly SecretSummary[];
@@ -71,7 +72,8 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
         : `new nodes will not get ${name} until it is set again: ${refusal}`,
     ),
   ];
-  return { app, nodes, silent, offline, isReleased, base, secrets, problems, warnings };
+  const isStopped = releases.length > 0 && releases.every(({ stop }) => stop !== undefined);
+  return { app, nodes, silent, offline, isReleased, isStopped, base, secrets, problems, warnings };
 }
 
 /** Returns the newest version of an app's secrets, and its state on each node. */

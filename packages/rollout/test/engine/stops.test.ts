@@ -1,0 +1,237 @@
+// @module-tag ci
+import { TestOperator } from '@tserf/agent/testing';
+import { parseTrust } from '@tserf/signing';
+import { describe, expect, test } from 'vitest';
+import { statusResult } from '../../src/commands/status.js';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { runningCluster, statesOf } from './world/cluster.js';
+import { ada } from './world/trust.js';
+
+async function cluster(...options: Parameters<typeof runningCluster>) {
+  const running = await runningCluster(...options);
+  const { world, web, client, clock } = running;
+  return {
+    ...running,
+    async stop(via = client) {
+      await world.finish(via.operator.stop('shop'));
+      await clock.run(15 * second);
+    },
+    start: () => world.finish(client.follow(client.start('shop'))),
+    stopped: () => web.map((each) => each.service().isStopped),
+    starts: () => web.map((each) => each.service().started.join()),
+    warnings: () => web.flatMap(({ agent }) => [...(agent?.warnings.values() ?? [])].flat()),
+    async status() {
+      const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+      return statusResult(resources, 'shop', new Map());
+    },
+  };
+}
+
+describe('a stop', () => {
+  test('outlasts reboots, and reaches nodes that were offline or are new', async () => {
+    const { clock, web, stop, stopped, starts, versions, warnings, status } = await cluster(3);
+    web[1].crash(minute);
+
+    await stop();
+    expect(stopped()).toEqual([true, false, true]);
+    expect(await status()).toMatchObject({ exitCode: 1 });
+    web[0].cutPower(10 * second);
+    web[2].recreate(10 * second);
+    await clock.run(3 * minute);
+
+    expect(stopped().slice(0, 2)).toEqual([true, true]);
+    expect(versions()).toEqual(['1', '1', undefined]);
+    expect(starts()).toEqual(['1', '1', '']);
+    expect(warnings()).toEqual([]);
+    expect(await status()).toMatchObject({
+      exitCode: 0,
+      text: expect.stringMatching(/^shop: stopped by ada .* ago, in sync on 3 of 3 nodes\n/),
+    });
+  });
+
+  test('is not ended by a restart, new secrets, new settings or a pushed file', async () => {
+    const { world, clock, web, client, begin, restart, stop, start, stopped, warnings } =
+      await cluster(2);
+    await stop();
+
+    await expect(restart()).rejects.toThrow('shop is stopped');
+    const secrets = await world.finish(client.follow(client.setSecrets('shop', 'new')));
+    const file = await world.finish(begin('shop.conf', 'a'));
+    Object.assign(web[0].service(), { settings: 'tuned', refreshesSettings: true });
+    web[0].reload();
+    web[0].engine().refresh();
+    await clock.run(2 * minute);
+
+    expect([secrets.end?.result, file.end?.result]).toEqual(['succeeded', 'succeeded']);
+    expect(stopped()).toEqual([true, true]);
+    expect(warnings()).toEqual([]);
+    await start();
+    expect(web[0].service().active).toMatchObject({ settings: 'tuned', secrets: 'new' });
+  });
+
+  test('that fails on a node is a warning, and repeating it tries again', async () => {
+    const { web, stop, stopped, warnings, status } = await cluster(2);
+    web[0].service().hasBrokenStop = true;
+
+    await stop();
+
+    expect(warnings()).toEqual(['shop: it has not stopped: the unit is stuck']);
+    expect((await status()).text).toMatch(/web-1 +1 +desired: stopped; it has not stopped/);
+    web[0].service().hasBrokenStop = false;
+    await stop();
+    expect(stopped()).toEqual([true, true]);
+    expect(warnings()).toEqual([]);
+  });
+
+  test('applies again to an app that someone has started by hand', async () => {
+    const { clock, web, stop, stopped } = await cluster(2);
+    await stop();
+
+    web[0].service().isStopped = false;
+    await clock.run(30 * second);
+
+    expect(stopped()).toEqual([true, true]);
+  });
+
+  test('wins over a rollout that was signed before it', async () => {
+    const { world, web, begin, stop, stopped, clock } = await cluster(3);
+    const rollout = begin('shop', '2');
+    await world.until(() => web[0].service().installed.deploy === '2');
+
+    await stop();
+    const { end } = await world.finish(rollout);
+    await clock.run(minute);
+
+    expect(end?.reason).toContain('it is stopped again');
+    expect(stopped()).toEqual([true, true, true]);
+  });
+
+  test('is skipped by a node that has missed the start too', async () => {
+    const { clock, web, stop, start } = await cluster(2);
+    web[1].crash(3 * minute);
+    await clock.run(30 * second);
+
+    await stop();
+    await start();
+    await clock.run(4 * minute);
+
+    expect(web.map((each) => each.service().isServing)).toEqual([true, true]);
+    expect(web[1].service().started).toEqual(['1']);
+  });
+
+  test.for([
+    ['has expired', 'its stop must be signed again'],
+    ['was removed', 'it must be stopped or started again'],
+  ])('whose signer %s still keeps a new node from starting the app', async ([how, reason]) => {
+    const { world, clock, web, ops, stop, start, versions, status } = await cluster(2);
+    const bob = new TestOperator('bob');
+    const time = new Date(ops.clockMs() + minute).toISOString().replace(/[-:T]|\.\d+/g, '');
+    const expiring = bob.line.replace(' ', ` valid-before="${time}",`);
+    world.trust = parseTrust({ operators: `${ada.line}\n${expiring}` });
+    await stop(Object.assign(new Client(ops), { signer: bob }));
+    if (how === 'was removed') world.trust = parseTrust({ operators: ada.line });
+    await clock.run(minute);
+
+    web[1].recreate(second);
+    await clock.run(2 * minute);
+
+    expect(versions()).toEqual(['1', undefined]);
+    expect((await status()).text).toContain(reason);
+    await start();
+    await world.until(() => web.every((each) => each.service().isServing));
+  });
+});
+
+describe('a start', () => {
+  test('gives each node its desired version, and leaves the way back as it was', async () => {
+    const { web, deploy, rollback, stop, start, starts, versions, status } = await cluster(3);
+    await deploy('2', { to: { zone: 'a' } });
+    await stop();
+
+    const progress = await start();
+
+    expect(progress).toMatchObject({ action: 'start', end: { result: 'succeeded' } });
+    expect(starts()).toEqual(['1,2,2', '1,1', '1,1']);
+    expect(await status()).toMatchObject({
+      exitCode: 0,
+      text: expect.not.stringContaining('stop'),
+    });
+    expect(web[0].history().map(({ action }) => action)).toEqual(
+      expect.arrayContaining(['stop', 'start']),
+    );
+    await rollback('1', { zone: 'a' });
+    expect(versions()).toEqual(['1', '1', '1']);
+  });
+
+  test('leaves the nodes alone that a deploy has started', async () => {
+    const { deploy, stop, start, stopped } = await cluster(2);
+    await stop();
+    await deploy('2', { to: { zone: 'a' } });
+    expect(stopped()).toEqual([false, true]);
+
+    expect(statesOf(await start())).toEqual({ 'web-1': 'unchanged', 'web-2': 'done' });
+  });
+
+  test('reaches a node that was offline, and installs the app on a new one', async () => {
+    const { world, clock, web, stop, start } = await cluster(3);
+    await stop();
+    web[1].recreate(second);
+    web[2].crash(3 * minute);
+    await clock.run(minute);
+
+    expect(statesOf(await start())).toMatchObject({ 'web-1': 'done', 'web-2': 'done' });
+
+    await world.until(() => web[2].service().isServing);
+  });
+});
+
+describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%o)', (options) => {
+  test.for(['start', 'deploy', 'repeated deploy'])(
+    'is stopped again after a failed %s, without a start of the old release',
+    async (command) => {
+      const { clock, web, deploy, stop, start, stopped, starts, versions, warnings } =
+        await cluster(2, options);
+      await stop();
+      web[1].service().settings = 'bad';
+      const version = command === 'deploy' ? '2' : '1';
+
+      const progress = await (command === 'start' ? start() : deploy(version));
+
+      expect(statesOf(progress)).toEqual({ 'web-1': 'undone', 'web-2': 'failed' });
+      expect(progress.end?.reason).toMatch(/\(it is stopped again\)$/);
+      expect(stopped()).toEqual([true, true]);
+      await clock.run(2 * minute);
+      expect(starts()).toEqual([`1,${version}`, `1,${version}`]);
+      expect(versions()).toEqual(['1', '1']);
+      expect(warnings()).toEqual([]);
+    },
+  );
+
+  test('is started by a rollback, whose draft says so', async () => {
+    const { world, client, deploy, rollback, stop, stopped, versions } = await cluster(2, options);
+    await deploy('2');
+    await stop();
+    const change = { type: 'rollback', resource: 'shop', version: '1', to: {} } as const;
+
+    const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
+    await rollback('1');
+    await world.clock.run(minute);
+
+    expect(turn).toMatchObject({ draft: { endsStop: { by: 'ada' } } });
+    expect(stopped()).toEqual([false, false]);
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('is stopped again if the coordinator of its start dies', async () => {
+    const { world, clock, web, ops, client, stop, stopped } = await cluster(2, options);
+    await stop();
+    await world.finish(client.start('shop'));
+    await world.until(() => web[0].service().isServing);
+
+    ops.crash();
+    await clock.run(2 * minute);
+
+    expect(stopped()).toEqual([true, true]);
+  });
+});

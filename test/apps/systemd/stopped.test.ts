@@ -1,0 +1,79 @@
+// @module-tag nightly
+// @module-tag needs/debian-servers
+import { expect, test } from 'vitest';
+import { powerOn } from '../../harness/debian-servers.ts';
+import { docker } from '../../harness/docker.ts';
+import { eventually } from '../../harness/eventually.ts';
+import { shop, soon, useAppServer } from './app-server.ts';
+
+/* `tserf deploy stop` and `start`, for an app with a worker and a job. The tests build on each other. */
+
+const { sh, deploy, container } = useAppServer();
+
+const idle = 'echo "$DEPLOY_VERSION $TOKEN" >> data/starts; [ ! -e data/broken ]; sleep infinity';
+const definition = {
+  run: { web: idle, worker: 'sleep infinity' },
+  jobs: {
+    report: { cron: '* * * * *', run: 'touch data/ran; [ -e data/quick ] || sleep infinity' },
+  },
+  shared: ['data'],
+};
+const data = `${shop}/shared/data`;
+const processes = () => sh("stat -c %U /proc/[0-9]* 2>&1 | grep '^tserf-app-shop' || true");
+const output = (command: string) => sh(`${command} 2>&1`);
+
+test('a stop ends the processes and a running job, and the status says who asked for it', async () => {
+  await deploy(definition);
+  await eventually(() => sh(`test -e ${data}/ran`), { ...soon, withinMs: 120_000 });
+
+  expect(await output('tserf deploy stop shop')).toContain('shop has stopped on 1 node');
+
+  expect(await processes()).toBe('');
+  expect(await sh('tserf status')).toMatch(
+    /^shop and shop.worker are stopped;.*\nshop +1 +0\/1 serving +stopped by root\S* [\d.]+ s ago\n/s,
+  );
+  expect(await sh('tserf deploy status shop')).toMatch(
+    /^shop: stopped by .*\n +web-1 +1 +stopped$/,
+  );
+  expect(await sh('tserf deploy jobs shop')).toMatch(/report .* the app is stopped/);
+  expect(await sh('tserf history')).toMatch(/stop shop +succeeded/);
+});
+
+test('commands still run, but neither a secret, a restart nor a reboot starts the app', async () => {
+  await sh('tserf run shop touch data/quick; tserf run shop -job=report');
+  const set = 'echo swordfish | tserf secret set -new-recipients=accept shop TOKEN';
+  expect(await output(set)).toContain('shop is stopped, so the change applies when it starts');
+  await expect(output('tserf deploy restart shop')).rejects.toThrow('tserf deploy start shop');
+
+  docker('exec', '--detach', container(), 'systemctl', 'reboot');
+  await powerOn(container());
+  await eventually(() => sh('tserf deploy status shop'), soon);
+
+  expect(await processes()).toBe('');
+  expect(await sh('tserf status')).toContain('stopped by');
+  expect(await sh(`cat ${data}/starts`)).toBe('1');
+});
+
+test('a start that fails leaves the app stopped, and one that works applies the secret', async () => {
+  await sh('tserf run shop touch data/broken');
+  await expect(output('tserf deploy start shop')).rejects.toThrow('(it is stopped again)');
+  expect(await processes()).toBe('');
+  await sh('tserf status; tserf run shop rm data/broken');
+
+  expect(await output('tserf deploy start shop')).toContain('Start of shop succeeded on 1 node');
+
+  expect(await sh(`tail -n 1 ${data}/starts`)).toBe('1 swordfish');
+  expect(await sh('tserf deploy status shop')).not.toContain('stopped');
+  await eventually(
+    async () => expect(await sh('tserf status')).toMatch(/shop.worker are up/),
+    soon,
+  );
+});
+
+test('a deploy starts a stopped app, and says so', async () => {
+  await sh('tserf deploy stop shop');
+
+  expect(await output('tserf deploy shop 1')).toMatch(/shop was stopped by .* This starts it/);
+
+  expect(await processes()).not.toBe('');
+});
