@@ -3,6 +3,7 @@ import { joinHostPort } from '../../common/host-port.js';
 import { printable } from '../../common/printable.js';
 import type { Connection } from '../../net/connection.js';
 import { DecodeError } from '../../wire/decode-error.js';
+import { foreignProtocolOf } from '../../wire/foreign-protocol.js';
 import { encodeMessage } from '../../wire/message-codec.js';
 import type { Ping, PushPullState } from '../../wire/messages.js';
 import {
@@ -42,6 +43,9 @@ const acceptedBytesLimit = 64 * 1024 * 1024;
  */
 const keptWaitMs = keptIdleMs + maxUserStreamMs;
 
+/** Maximum number of warnings about other protocols. After that, such streams are only counted. */
+export const foreignWarningLimit = 32;
+
 type UserMessage = Extract<StreamMessage, { type: 'user' }>;
 
 /**
@@ -59,6 +63,8 @@ export class AcceptedStreams {
    * without a key, so these must not be able to crowd out real members.
    */
   readonly #incomplete = new Map<Connection, number>();
+  /** Each is logged once. */
+  readonly #foreignWarnings = new Set<string>();
   /** Resolves when the last kept stream in line may read its message. */
   #lastTurn: Promise<void> = Promise.resolve();
   #acceptedExchanges = 0;
@@ -124,7 +130,7 @@ export class AcceptedStreams {
     return this.#serve(connection, firstChunk);
   }
 
-  /** Resolves to `undefined` when the request is incomplete, or its stream was dropped. */
+  /** Resolves to `undefined` when the request is incomplete or no gossip, or its stream was dropped. */
   async #readRequest(
     connection: Connection,
     firstChunk: Uint8Array | undefined,
@@ -140,6 +146,11 @@ export class AcceptedStreams {
         if (chunk === undefined) {
           if (decoder.end() === 'truncated')
             this.#parts.metrics.add('refused_stream', 1, 'TRUNCATED');
+          return undefined;
+        }
+        const foreign = bytes === 0 ? foreignProtocolOf(chunk) : undefined;
+        if (foreign !== undefined) {
+          this.#noteForeign(foreign, connection);
           return undefined;
         }
         bytes += chunk.length;
@@ -160,6 +171,15 @@ export class AcceptedStreams {
     } finally {
       this.#endRequest(connection);
     }
+  }
+
+  #noteForeign(what: string, { remote }: Connection): void {
+    this.#parts.metrics.add('refused_stream', 1, 'NOT_GOSSIP');
+    const text = `memberlist: ${remote.host} has sent ${what} to the gossip port (if it is a health check, point it at the app's port or at the agent's 'health_addr'; further ones are not logged)`;
+    const warnings = this.#foreignWarnings;
+    if (warnings.has(text) || warnings.size >= foreignWarningLimit) return;
+    warnings.add(text);
+    this.#parts.log.write({ level: 'WARN', text });
   }
 
   #endRequest(connection: Connection): void {

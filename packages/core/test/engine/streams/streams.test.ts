@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { acceptedLimit, exchangeLimit } from '../../../src/engine/streams/accepted-streams.js';
+import {
+  acceptedLimit,
+  exchangeLimit,
+  foreignWarningLimit,
+} from '../../../src/engine/streams/accepted-streams.js';
 import { ExchangeError } from '../../../src/engine/streams/exchanges.js';
 import { ConnectionError } from '../../../src/net/connection.js';
 import { encodeMessage } from '../../../src/wire/message-codec.js';
@@ -406,4 +410,40 @@ test('queued user messages are limited by size, and one address cannot starve th
   send('10.0.0.10');
   await settled();
   expect(metrics.total('dropped_user_streams')).toBe(3);
+});
+
+const warningsIn = (lines: readonly string[]) => lines.filter((line) => !line.startsWith('DEBUG'));
+
+test.each([
+  ['GET /health HTTP/1.1\r\n\r\n', 'an HTTP request'],
+  ['OPTIONS / HTTP/1.0\r\n\r\n', 'an HTTP request'],
+  ['\x16\x03\x01\x02\x00\x01', 'a TLS handshake'],
+  ['PROXY UNKNOWN\r\n', 'a PROXY protocol header'],
+  ['\r\n\r\n\0\r\nQUIT\n\x20\0\0\0', 'a PROXY protocol header'],
+])('health checks that send %j are explained once', async (text, what) => {
+  const { world, accepted } = setUp();
+
+  for (let count = 0; count < 3; count++) {
+    const connection = new FakeConnection(Buffer.from(text, 'latin1'));
+    await accepted.accept(connection);
+    expect(connection).toMatchObject({ written: [], ending: 'destroyed' });
+    world.now += 3_600_000;
+  }
+
+  expect(warningsIn(world.lines)).toEqual([
+    expect.stringContaining(`WARN memberlist: 10.0.0.9 has sent ${what} to the gossip port`),
+  ]);
+});
+
+test('the warnings about other protocols are bounded', async () => {
+  const { world, accepted } = setUp();
+
+  for (let index = 0; index < 2 * foreignWarningLimit; index++) {
+    const connection = new FakeConnection(Buffer.from('GET / HTTP/1.0\r\n\r\n'));
+    await accepted.accept(
+      Object.assign(connection, { remote: { host: `10.0.1.${index}`, port: 1 } }),
+    );
+  }
+
+  expect(warningsIn(world.lines)).toHaveLength(foreignWarningLimit);
 });
