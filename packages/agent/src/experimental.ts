@@ -18,6 +18,10 @@ export { unsupportedData } from './plugins/unsupported-data.js';
 export { cronProblem } from './handlers/schedule/cron.js';
 export { type ScheduledTask, ScheduledTasks } from './handlers/schedule/scheduled-tasks.js';
 
+// This machine's sockets.
+
+export { type Listener, readListeners, readUserNames } from './system/sockets.js';
+
 // Service health.
 
 export { addressAsUrl } from './health/address-as-url.js';

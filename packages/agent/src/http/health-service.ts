@@ -1,6 +1,7 @@
 import { systemErrorText } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
+import { takenPortRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
 import { openListener } from './listener.js';
 import { type ProbeTarget, sendText, serveProbe } from './probes.js';
@@ -12,9 +13,11 @@ import type { HttpConfig } from './settings.js';
  */
 export async function startHealth(agent: Agent<HttpConfig>, probes: ProbeTarget): Promise<Service> {
   const { healthAddr } = agent.config;
-  const { server, address } = await openListener(healthAddr, agent.log).catch((cause) => {
+  const { server, address } = await openListener(healthAddr, agent.log).catch(async (cause) => {
     const message = `Error starting health listener at ${healthAddr}: ${systemErrorText(cause)}`;
-    const remedy = 'choose another HOST:PORT with TSERF_HEALTH_ADDR or -health-addr';
+    const setting = 'TSERF_HEALTH_ADDR or -health-addr';
+    const remedy =
+      (await takenPortRemedy(cause, setting)) ?? `choose another HOST:PORT with ${setting}`;
     throw new AgentStartError('HTTP_FAILED', message, { cause, remedy });
   });
   server.on('request', async (request, response) => {

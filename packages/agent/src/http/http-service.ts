@@ -10,6 +10,7 @@ import {
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataDirOf } from '../system/data-dir.js';
+import { takenPortRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { logAcceptErrors, openListener } from './listener.js';
@@ -33,19 +34,19 @@ export async function startHttp(
   startApp?: StartHttpApp,
 ): Promise<Service> {
   const { httpAddr } = agent.config;
-  const listener = await openListener(httpAddr, agent.log).catch((cause) => {
-    throw startError(httpAddr, cause);
+  const listener = await openListener(httpAddr, agent.log).catch(async (cause) => {
+    throw await startError(httpAddr, cause);
   });
   const { server, connections, host, port, address } = listener;
   const second = createListener({ allowHalfOpen: true, noDelay: true });
   second.on('connection', (socket) => server.emit('connection', socket));
   const other = otherLoopback[host];
   if (other !== undefined)
-    await once(second.listen(port, other), 'listening').catch((cause) => {
+    await once(second.listen(port, other), 'listening').catch(async (cause) => {
       // Ignore other errors, because this machine may not support IPv6.
       if (errorCode(cause) !== 'EADDRINUSE') return;
       server.close();
-      throw startError(joinHostPort(other, port), cause);
+      throw await startError(joinHostPort(other, port), cause);
     });
   logAcceptErrors(second, agent.log);
   const close = () => {
@@ -111,7 +112,8 @@ function hostOf(agent: Agent): HttpHost {
   };
 }
 
-function startError(address: string, cause: unknown): AgentStartError {
+async function startError(address: string, cause: unknown): Promise<AgentStartError> {
   const message = `Error starting HTTP listener at ${address}: ${systemErrorText(cause)}`;
-  return new AgentStartError('HTTP_FAILED', message, { cause });
+  const remedy = await takenPortRemedy(cause, "'http_addr'");
+  return new AgentStartError('HTTP_FAILED', message, { cause, remedy });
 }

@@ -2,6 +2,7 @@ import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
 import { joinHostPort } from '@tserf/core/internal';
 import { isProviderAddress } from '../node/provider-address.js';
 import { hungTag } from '../node/tags/hung-tag.js';
+import { portRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { AgentConfig } from './config/agent-config.js';
 
@@ -65,6 +66,10 @@ export async function startCluster(
       cause.code === 'BAD_KEYRING_FILE'
         ? (['SETUP_FAILED', 'Failed to setup the Serf agent'] as const)
         : (['GOSSIP_FAILED', 'Failed to start the Serf agent: Error creating Serf'] as const);
-    throw new AgentStartError(code, `${failed}: ${cause.message}`, { cause });
+    const remedy =
+      cause.code === 'ADDRESS_IN_USE'
+        ? await portRemedy(config.bind, '-bind', ['tcp', 'udp'])
+        : undefined;
+    throw new AgentStartError(code, `${failed}: ${cause.message}`, { cause, remedy });
   }
 }

@@ -100,7 +100,6 @@ export class RpcListener {
 }
 
 const remedies: ReadonlyMap<string, string> = new Map([
-  ['EADDRINUSE', 'another agent is using this address: choose another with -rpc-addr=HOST:PORT'],
   ['EADDRNOTAVAIL', 'this host has no such address: check -rpc-addr'],
   ['ENOTFOUND', 'specify an IP address with -rpc-addr=IP:PORT'],
 ]);

@@ -7,6 +7,7 @@ import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 import { limitedLog, RareLog } from '../system/log/rare-log.js';
+import { takenPortRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
 import { OwnerTokenFile } from './owner-token-file.js';
 import { RpcConnection } from './rpc-connection.js';
@@ -52,7 +53,8 @@ export async function startRpc(
     await server.ready;
   } catch (cause) {
     const message = `Error starting RPC listener: ${errorText(cause)}`;
-    throw new AgentStartError('RPC_FAILED', message, { cause });
+    const remedy = await takenPortRemedy(cause, '-rpc-addr');
+    throw new AgentStartError('RPC_FAILED', message, { cause, remedy });
   }
   const { host, port } = rpcListener.address;
   if (access.anonymous.allows('read') && !isLoopback(host)) {

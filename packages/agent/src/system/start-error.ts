@@ -20,7 +20,7 @@ export type AgentStartErrorCode =
 
 interface StartErrorOptions extends ErrorOptions {
   /** A suggested fix for the operator. Default: the remedy of `cause`. */
-  readonly remedy?: string;
+  readonly remedy?: string | undefined;
 }
 
 /**

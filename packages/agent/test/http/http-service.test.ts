@@ -53,7 +53,9 @@ test.runIf(hasIpv6)('binds both loopback addresses of localhost', async () => {
   response.resume();
 
   expect(response.statusCode).toBe(200);
-  await expect(serve({ httpAddr: `127.0.0.1:${taken.port}` })).rejects.toThrow('already in use');
+  await expect(serve({ httpAddr: `127.0.0.1:${taken.port}` })).rejects.toThrow(
+    /already in use .* has this port: .*'http_addr'/,
+  );
 });
 
 test('only clients with the token get a response', async () => {

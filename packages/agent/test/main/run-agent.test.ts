@@ -313,13 +313,19 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
     expect(agent.stdout.split('\n')).toHaveLength(3);
   });
 
-  test('a port is taken', async () => {
+  test.each(['bind', 'rpc-addr', 'health-addr'])('the port of -%s is taken', async (flag) => {
     await using taken = await silentListener();
-    const agent = new RunningAgent({ ...local('a'), bind: `127.0.0.1:${taken.port}` });
+    const agent = new RunningAgent({ ...local('a'), [flag]: `127.0.0.1:${taken.port}` });
 
     expect(await agent.exitCode).toBe(1);
-    expect(agent.stdout).toContain(
-      `listen tcp 127.0.0.1:${taken.port}: bind: address already in use (another process is using this port: stop it, or choose another port)\n`,
+    const holder =
+      process.platform === 'linux'
+        ? `the process ${process.pid}, .* of the user .*`
+        : 'another process';
+    expect(agent.stdout).toMatch(
+      new RegExp(
+        `:${taken.port}: (bind: )?address already in use \\(${holder} has this port: stop it, or choose another port with .*-${flag}\\)\n$`,
+      ),
     );
   });
 
