@@ -38,6 +38,7 @@ export {
   resolveConfig,
   resolveLayers,
 } from './main/config/resolve-config.js';
+export { defaultNodeName } from './main/config/saved-name.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
 export type { TextSink } from './main/console/console.js';
 export { type RunOptions, runAgent } from './main/run-agent.js';

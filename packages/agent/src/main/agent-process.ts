@@ -1,6 +1,7 @@
+import { hostname } from 'node:os';
 import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';
-import { remedyOf, within } from '@tserf/core/internal';
+import { remedyOf, systemErrorText, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
 import { mergeLayers } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
@@ -19,6 +20,7 @@ import type { AgentFlags } from './config/flags.js';
 import { handlersOf } from './config/make-config.js';
 import { readLayers } from './config/read-layers.js';
 import { type ConfigInUse, resolveLayers } from './config/resolve-config.js';
+import { saveNodeName } from './config/saved-name.js';
 import { bannerLines } from './console/banner.js';
 import { Console, type TextSink } from './console/console.js';
 import { limitHeapGrowth } from './heap-policy.js';
@@ -152,6 +154,7 @@ export class AgentProcess {
       const agent = await this.#starting;
       signal.throwIfAborted();
       this.#reloader = this.#makeReloader(agent, { config, settings });
+      if (!settings.node_name) await keepName(agent);
       // Write the PID file only now, so that an agent that fails to start doesn't overwrite the
       // file of a running agent.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
@@ -359,6 +362,20 @@ export class AgentProcess {
       else this.#reloadsAfterStart = true;
     }
   }
+}
+
+async function keepName({ config, log }: Agent): Promise<void> {
+  if (config.node !== hostname())
+    log(
+      'INFO',
+      `agent: Keeping the node name '${config.node}' although the host name has changed (to rename the node, set 'node_name')`,
+    );
+  await saveNodeName(config).catch((error) =>
+    log(
+      'WARN',
+      `agent: Cannot save the node name, so it will change with the host name: ${systemErrorText(error)} (set 'node_name')`,
+    ),
+  );
 }
 
 /**

@@ -8,6 +8,7 @@ export const identitySettings = {
     defaultText: 'the host name',
     isVerbatim: true,
     about: 'Name of this node, unique in the cluster.',
+    more: 'An agent with state [keeps its name](../guides/service.md#rename-or-clone-a-server) when the host name changes.',
   },
   tags: {
     field: 'tags',

@@ -127,7 +127,7 @@ async function init(context: Context): Promise<Result> {
       "Warning: the invitation leaves out a provider in 'retry_join', because it can't choose code or servers for another machine. Add the provider to that machine's configuration.",
     );
   const current = { ...invitation, key: invited?.key ?? invitation.key };
-  return print(context, dir, written, current, user && (await signNodeKey(config, user)));
+  return print(context, dir, written, current, user && (await signNodeKey(config, dir, user)));
 }
 
 /** Writes a new member's files, unless the directory is already set up. Returns their names. */

@@ -11,17 +11,20 @@ const secretPlugins: readonly string[] = [pushPlugin, '@tserf/handlers/deploy'];
  */
 export async function signNodeKey(
   config: AgentConfig,
+  configDir: string,
   user: ServiceUser,
 ): Promise<string | undefined> {
   const takesSecrets = config.handlers.some(
     ({ runs }) => typeof runs === 'object' && 'use' in runs && secretPlugins.includes(runs.use),
   );
   if (!takesSecrets) return undefined;
-  const { dataDirOf } = await import('@tserf/agent');
+  const { dataDirOf, defaultNodeName, readSettings } = await import('@tserf/agent');
   const { createDir } = await import('@tserf/agent/experimental');
   const secret = await import('@tserf/handlers/shared/secrets');
-  const { node, trustDomain: cluster = '', dataDir = serviceState } = config;
-  const dir = dataDirOf({ ...config, dataDir });
+  const { trustDomain: cluster = '', dataDir = serviceState } = config;
+  const { node_name } = await readSettings({ configPaths: [configDir] });
+  const node = node_name || (await asUser(user, () => defaultNodeName({ ...config, dataDir })));
+  const dir = dataDirOf({ node, dataDir });
   try {
     const { publicKey: key } = await asUser(user, () => {
       createDir(dir, 0o700);

@@ -6,6 +6,7 @@ import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js'
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
 import { readGivenLayers, readLayers } from './read-layers.js';
+import { defaultNodeName } from './saved-name.js';
 
 /**
  * Builds a validated configuration from defaults, files and flags (protocol/agent §4). `notice` is
@@ -36,7 +37,7 @@ export async function resolveLayers(
   for (const warning of await roleWarnings(layers)) notice(warning);
   return locating(layers, async () => {
     const addresses = await resolveAddresses(mergeLayers(layers), notice);
-    return { ...configOf(layers, addresses), ...(await joinLists(layers, refuse)) };
+    return { ...(await namedConfigOf(layers, addresses)), ...(await joinLists(layers, refuse)) };
   });
 }
 
@@ -51,7 +52,7 @@ export async function readSettings(flags: AgentFlags): Promise<Settings> {
 
 /**
  * Builds the configuration that the files and flags describe. Unlike `resolveConfig`, it loads no
- * plugins or providers and does little validation.
+ * plugins or providers, does little validation, and ignores a node name saved in `data_dir`.
  *
  * @throws {ConfigError} If a file cannot be read or an address cannot be resolved.
  */
@@ -94,9 +95,19 @@ export async function reloadConfig(
     const joins = await joinLists(layers, refuse);
     for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
     for (const warning of await roleWarnings(layers)) notice(warning);
-    const config = { ...configOf(layers, inUse), ...joins, ...kept };
+    const config = { ...(await namedConfigOf(layers, inUse)), ...joins, ...kept };
     return { settings: mergeLayers(layers), config };
   });
+}
+
+async function namedConfigOf(
+  layers: readonly SettingsLayer[],
+  addresses: Pick<AgentConfig, 'bind' | 'advertise'>,
+): Promise<AgentConfig> {
+  const config = configOf(layers, addresses);
+  return mergeLayers(layers).node_name
+    ? config
+    : { ...config, node: await defaultNodeName(config) };
 }
 
 function refuse(problem: ConfigError): never {

@@ -99,7 +99,7 @@ function describe(path: SettingPath, layers: readonly SettingsLayer[]): string {
     const others = origin.type === 'file' ? (origin.mergedWith ?? []) : [];
     return [origin, ...others].map(originText).join(', ');
   }
-  return key === 'node_name' ? 'name of this host' : 'default';
+  return key === 'node_name' ? 'name of this host, or the one saved in data_dir' : 'default';
 }
 
 /** Returns the settings that a value can come from, in order of precedence. */

@@ -36,7 +36,9 @@ describe('every value is shown with its origin', () => {
 
     const lines = (await show({ configPaths: [file], 'log-level': 'warn' })).split('\n');
 
-    expect(lines).toContain(`node_name: ${hostname()} # name of this host`);
+    expect(lines).toContain(
+      `node_name: ${hostname()} # name of this host, or the one saved in data_dir`,
+    );
     expect(lines).toContain(`profile: wan # ${file}:1:1`);
     expect(lines).toContain('log_level: WARN # -log-level');
     expect(lines).toContain(`retry_interval: 5m0s # ${file}:3:1`);
