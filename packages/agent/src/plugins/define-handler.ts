@@ -25,7 +25,8 @@ export interface HandlerFunctions<Options = unknown> {
   onSchedule?(event: ScheduleEvent, context: EventContext<Options>): MaybePromise<void>;
   /**
    * Called when a reload changes this handler's entry. `context` has the new options, and `before`
-   * the old ones. Without this function, the handler is stopped and `setup` runs again.
+   * the old ones. If it fails, the next reload calls it again. Without this function, the handler
+   * is stopped and `setup` runs again.
    */
   reconfigure?(context: HandlerContext<Options>, before: Options): MaybePromise<void>;
   /**

@@ -78,6 +78,8 @@ export class PluginRunner {
   #setup: Promise<void> | undefined;
   /** The latest wait before `setup` is repeated. */
   #retry: { readonly delayMs: number; cancel(): void } | undefined;
+  /** Repeats the latest `reconfigure`, if that has failed. */
+  #reconfigureAgain: (() => void) | undefined;
   #teardown: Promise<true> | undefined;
 
   constructor(plugin: LoadedPlugin, name: string, host: PluginHost) {
@@ -118,9 +120,11 @@ export class PluginRunner {
 
   /**
    * Runs `setup` once `previous` has settled, unless `setup` has already run. A failure is logged,
-   * and `setup` is retried after a backoff, or earlier if an event arrives.
+   * and `setup` is retried after a backoff, or earlier if an event arrives. A failed `reconfigure`
+   * is repeated too.
    */
   async start(previous: Promise<unknown>): Promise<void> {
+    this.#reconfigureAgain?.();
     if (this.#setup !== undefined) return;
     const text = `agent: Setup of ${this.#label} is still running; events are queued until it finishes`;
     const timer = after(slowSetupMs, () => this.#host.log('WARN', text));
@@ -243,6 +247,7 @@ export class PluginRunner {
     void this.resources.services.clear();
     this.#setupError = `its thread exited: ${reason} (a new thread will be started)`;
     this.#problems.options = undefined;
+    this.#reconfigureAgain = undefined;
     this.resources.context.count('thread_exits');
     this.#retryLater();
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
@@ -253,20 +258,27 @@ export class PluginRunner {
     const { definition, options } = this.#plugin;
     const { reconfigure } = this.#functions;
     if (!reconfigure || plugin.definition !== definition || !this.#isReady) return false;
-    const before = this.#setup;
     this.#plugin = plugin;
+    this.#applyOptions(async () => reconfigure(this.resources.context, options));
+    return true;
+  }
+
+  #applyOptions(reconfigure: () => Promise<void>): void {
+    const before = this.#setup;
+    this.#reconfigureAgain = undefined;
     // Events wait for `reconfigure`, as they do for `setup`.
     this.#setup = (async () => {
       await before;
       try {
-        await reconfigure(this.resources.context, options);
+        await reconfigure();
+        this.#reconfigureAgain = undefined;
         this.#report('options', undefined);
       } catch (error) {
-        const reason = reasonOf(withPlace(error, plugin.file));
+        const reason = reasonOf(withPlace(error, this.#plugin.file));
         this.#report('options', `cannot apply the new options: ${reason}`);
+        if (this.#isReady) this.#reconfigureAgain = () => this.#applyOptions(reconfigure);
       }
     })();
-    return true;
   }
 
   /** Ends the work of a plugin that has `onRetire`, and resolves to that function's notes. */

@@ -259,6 +259,24 @@ test('a plugin that does not start fails the reload that added it, and later rel
   expect(await reloadByClient(withPlugin)).toMatchObject({ errors: [], warnings: [] });
 });
 
+test('a repeated reload applies the options that a plugin has failed to take', async () => {
+  const reconfigure = `() => { readFileSync(new URL('disk', import.meta.url)); }`;
+  await writeFile(
+    join(dir, 'plugin.mjs'),
+    `import { readFileSync } from 'node:fs'; export default { name: 'a', onUser() {}, reconfigure: ${reconfigure} };`,
+  );
+  const changed = 'handlers: [{ use: ./plugin.mjs, timeout: 1m }]';
+  await start('handlers: [{ use: ./plugin.mjs }]');
+  expect((await reloadByClient(changed)).errors).toEqual([expect.stringContaining('new options')]);
+  expect((await reloadByClient(changed)).warnings).toEqual([
+    expect.stringContaining('new options'),
+  ]);
+
+  await writeFile(join(dir, 'disk'), '');
+
+  expect(await reloadByClient(changed)).toMatchObject({ errors: [], warnings: [] });
+});
+
 test('a client that loses permissions through its own reload gets the response, and is then disconnected', async () => {
   await start('');
   await using client = await Client.connect({ address: rpc });
