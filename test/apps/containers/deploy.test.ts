@@ -340,6 +340,17 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   expect(await resource.find('2.0')).toEqual(spec.content);
 });
 
+test('a container without secrets is no sign of lost ones, but volumes alone may be', async () => {
+  await change(open(), await resolved('2.0'));
+  const unknown = { ...appContext({ unrecorded: 'app' }), name: app };
+  const empty = await appFiles(join(dir, 'empty'));
+  const withoutState = () => createApp(unknown, optionsOf(), empty);
+
+  expect(await withoutState().lostSecrets()).toBeUndefined();
+  docker('rm', '--force', app);
+  expect(await withoutState().lostSecrets()).toContain('no record of whether it had secrets');
+});
+
 test('a data_dir from before the first secret does not replace a container that has it', async () => {
   const spec = await resolved('2.0');
   const restored = () =>
@@ -414,7 +425,7 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds('remove', app, '-delete-data', '-yes');
 });
 
-test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and survives a broken release', {
+test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and survives a broken release and a lost container', {
   tags: ['nightly'],
   timeout: 600_000,
 }, async () => {
@@ -439,6 +450,12 @@ test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and su
 
   expect(await page()).toBe('Hello\n');
   expect(inside(app, 'cat /data/migrations')).toBe('1.0\n1.2\n1.1');
+
+  for (const damage of ['kill', 'rm --force']) {
+    docker(...damage.split(' '), app);
+    expect(await deployTag('1.2')).toMatchObject({ code: 0 });
+    expect(await page()).toBe('Hello\n');
+  }
 });
 
 test("an app cannot intercept other containers' traffic, unless its options allow raw sockets", async () => {

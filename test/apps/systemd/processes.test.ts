@@ -52,6 +52,19 @@ test('drop-ins apply to all of an app, or to one process', async () => {
   expect(await limitOf('web')).toContain('2000');
 });
 
+test.each([
+  ['disabled', 'systemctl disable $unit'],
+  ['deleted', 'rm /etc/systemd/system/$unit; systemctl daemon-reload'],
+  ['left without its script', `rm ${shop}/control/run.mail-queue`],
+])('repeating a deploy restores a unit that was %s', async (_, damage) => {
+  await sh(`unit=tserf-app-run-mail-queue@shop.service; ${damage}
+    tserf deploy shop $(basename $(readlink ${shop}/control/current)) ./release`);
+
+  const state = 'systemctl show -P ActiveState -P UnitFileState tserf-app-run-mail-queue@shop';
+  expect(await sh(state)).toBe('active\nenabled');
+  await sh(`test -s ${shop}/control/run.mail-queue`);
+});
+
 test('a process that the release has dropped is stopped, and only the others start at boot', async () => {
   expect(await pidOf('old')).toBe('0');
   await sh('systemctl disable tserf');

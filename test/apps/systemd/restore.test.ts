@@ -39,6 +39,24 @@ async function expectRunning(version: string): Promise<void> {
   }, patiently);
 }
 
+test('a server keeps its name and its state when its host name changes', async () => {
+  const version = await deploy({ run: 'sleep infinity' }, {}, 'blog');
+
+  await sh('hostname renamed; systemctl restart tserf');
+
+  await eventually(() => sh(`tserf deploy status blog | grep 'web-1 *${version}'`), patiently);
+  await sh('tserf init; test ! -e /var/lib/tserf/renamed; hostname web-1');
+});
+
+test('an app that has had no secrets can be deployed after data_dir is lost', async () => {
+  await sh('systemctl stop tserf; rm -r /var/lib/tserf/web-1; tserf init; systemctl start tserf');
+  await eventually(() => sh('tserf members'), patiently);
+
+  await deploy({ run: 'sleep infinity' }, {}, 'blog');
+
+  await sh('tserf deploy remove blog -delete-data -yes');
+});
+
 test('a data_dir from before the first secret does not start the app without it', async () => {
   const first = await deploy(definition);
   await backUp('var/lib/tserf');
@@ -114,9 +132,9 @@ test('under another name, the node reports its unused state and lost secrets, an
   await eventually(async () => {
     const status = await sh('! tserf status');
     expect(status).toMatch(/unused-state.*\/var\/lib\/tserf\/web-1 is not used/);
-    expect(status).toMatch(/lost-secrets.*shop has been deployed before/);
+    expect(status).toMatch(/lost-secrets.*shop has data from an earlier deploy/);
   }, patiently);
-  await expect(deploy(definition)).rejects.toThrow('any secrets that it had are lost');
+  await expect(deploy(definition)).rejects.toThrow('no record of whether it had secrets');
 
   await sh(`systemctl stop tserf; rm -r /etc/tserf/name.yaml /var/lib/tserf/other
     systemctl start tserf`);

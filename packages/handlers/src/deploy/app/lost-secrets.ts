@@ -20,11 +20,8 @@ export async function lostSecrets(
   if (unrecorded === undefined) return undefined;
   const isUnknownApp = unrecorded === 'app' && active === undefined;
   const names = Object.keys(active?.secrets ?? {});
-  const areLost =
-    names.length > 0 ||
-    (await runtime.hadSecrets()) ||
-    (isUnknownApp && (await runtime.hasLeftovers?.()));
-  if (!areLost) return undefined;
+  const hadSecrets = names.length > 0 || (await runtime.hadSecrets());
+  if (!hadSecrets && !(isUnknownApp && (await runtime.hasOnlyData?.()))) return undefined;
 
   const remedy = `restore data_dir, or run "tserf secret set ${name}"`;
   const forget = `"tserf deploy forget ${name}/secrets"`;
@@ -32,5 +29,7 @@ export async function lostSecrets(
     return `${name} has run with secrets, but data_dir is from before they were set: ${remedy} for all of them (to do without them, run ${forget})`;
   if (names.length > 0)
     return `${name} has lost its secrets: ${remedy} for ${shortList(names, 5)} (to do without them, run ${forget})`;
-  return `${name} has been deployed before, but any secrets that it had are lost: ${remedy} for all of them (if it needs none, run ${forget})`;
+  if (hadSecrets)
+    return `${name} has run with secrets, which are lost: ${remedy} for all of them (to do without them, run ${forget})`;
+  return `${name} has data from an earlier deploy, but no record of whether it had secrets: if it needs none, run ${forget}; otherwise ${remedy} for all of them`;
 }

@@ -19,8 +19,8 @@ export interface Runtime {
   current(): Promise<Current | undefined>;
   /** Whether there is nothing to serve. It is called often. */
   isEmpty(): Promise<boolean>;
-  /** Whether an earlier deploy has left data, which may have been restored without `hadSecrets`. */
-  hasLeftovers?(): Promise<boolean>;
+  /** Whether an earlier deploy has left data without the record of `hadSecrets`, as a restore does. */
+  hasOnlyData?(): Promise<boolean>;
   /** The record of whether the app has run with secrets. It is kept with the app, not in `data_dir`. */
   hadSecrets(): Promise<boolean>;
   /** Whether the release's directory or image exists. */

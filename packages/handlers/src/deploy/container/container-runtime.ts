@@ -71,10 +71,11 @@ export class ContainerRuntime implements Runtime {
     return this.#emptiness.isEmpty;
   }
 
-  hasLeftovers(): Promise<boolean> {
+  hasOnlyData(): Promise<boolean> {
     return withSignal([], lookupLimitMs, async (signal) => {
+      // The record is a label of the container.
       for (const name of [this.#name, this.#stopped])
-        if (await this.#docker.imageIn(name, signal)) return true;
+        if (await this.#docker.imageIn(name, signal)) return false;
       // A volume that was restored has its name, but may have no label.
       const volumes = await this.#docker.format(['volume', 'ls'], '{{.Name}}', signal);
       return volumes.some((volume) => isVolumeOf(this.#name, volume));

@@ -1,4 +1,4 @@
-import { lstat, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { lstat, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { abortable, syncDir, withReservedSpace } from '@tserf/agent/experimental';
 import { shellWord } from '@tserf/agent/plugin';
@@ -48,6 +48,13 @@ export class AppProcesses {
   /** Includes the processes of an earlier release until they have been stopped. */
   names(): Promise<string[]> {
     return this.#units.scriptNames('run');
+  }
+
+  /** The processes whose units are running, even if their scripts have been deleted. */
+  async running(): Promise<string[]> {
+    const names = (await unlessMissing(readdir(this.#units.runtimeDir))) ?? [];
+    // Those of jobs and other scripts have a dot.
+    return names.filter((name) => !name.includes('.'));
   }
 
   /** Sets the scripts that start the processes, by name. */

@@ -66,8 +66,9 @@ export class SystemdRuntime implements Runtime {
     return !((await this.#units.hasUser()) && (await this.#units.hasUnit()));
   }
 
-  hasLeftovers(): Promise<boolean> {
-    return this.#units.exists();
+  async hasOnlyData(): Promise<boolean> {
+    // Secrets are noted before a release is selected, and in the same directory.
+    return (await this.#units.exists()) && (await this.#processes.current()) === undefined;
   }
 
   hadSecrets(): Promise<boolean> {
@@ -87,11 +88,13 @@ export class SystemdRuntime implements Runtime {
   async difference(release: Release): Promise<string | undefined> {
     const current = await this.#processes.current();
     if (current !== release.version) return `it is running ${current ?? 'no release'}`;
-    for (const name of await this.#processes.names()) {
+    for (const name of await this.#processes.running()) {
       // The app can replace the link, so its target is never shown.
       const started = await this.#processes.startedVersion(name);
       if (started !== undefined && started !== current && !this.#isSpare(name))
         return `its process ${name} runs another release`;
+      if (started !== undefined && !(await this.#units.startsAtBoot(name)))
+        return `its process ${name} would not start at boot`;
     }
     return (await this.has(release))
       ? this.#dependencies.loss(release.version)

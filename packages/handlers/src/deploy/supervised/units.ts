@@ -1,4 +1,4 @@
-import { lstat, readdir, readFile, rm, statfs } from 'node:fs/promises';
+import { lstat, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   ControlError,
@@ -170,6 +170,14 @@ export class AppUnits {
     return (await this.scriptNames('run')).some((name) =>
       units.includes(`tserf-app-run-${name}@${this.#app}.service`),
     );
+  }
+
+  /** Whether a process has its script and its unit, and that unit is enabled. */
+  async startsAtBoot(name: string): Promise<boolean> {
+    const unit = `tserf-app-run-${name}@${this.#app}.service`;
+    const link = join(this.#system.unitsDir, 'multi-user.target.wants', unit);
+    if ((await unlessMissing(stat(link))) === undefined) return false;
+    return (await this.scriptNames('run')).includes(name);
   }
 
   async hasRelease(version: string): Promise<boolean> {

@@ -56,7 +56,7 @@ test('a node that has lost data_dir warns, and deploys nothing until the secrets
 
   await lose('.');
 
-  expect(await deploy('2')).toMatchObject(refusal('any secrets that it had are lost'));
+  expect(await deploy('2')).toMatchObject(refusal('has run with secrets, which are lost'));
   await waitFor(() => expect(node.log.join()).toContain('warning about lost-secrets'), timeoutMs);
   await setSecret('marlin');
   expect(await deploy('2')).toMatchObject({ code: 0 });
