@@ -231,6 +231,49 @@ test('explains why it cannot connect', async () => {
   expect(withoutSsh.stdout).toContain('ssh is not installed on this machine');
 });
 
+test('a remembered server that is down is replaced, but not one that is untrusted or refuses the login', async () => {
+  addHost('stopped', 'command="tserf relay -rpc-addr=127.0.0.1:1"');
+  const config = readFileSync(join(dir, 'ssh_config'), 'utf8');
+  writeFileSync(join(dir, 'impostors'), `impostor ${stranger.line}\n`);
+  const impostor = `Host impostor\n HostKeyAlias impostor\n UserKnownHostsFile ${dir}/impostors`;
+  writeFileSync(join(dir, 'ssh_config'), `${impostor}\n${config}`);
+  const silent = createServer(() => {})
+    .listen(0, '127.0.0.1')
+    .unref();
+  await once(silent, 'listening');
+  const file = join(dir, 'cluster');
+  writeFileSync(
+    `${file}-servers`,
+    JSON.stringify({ cluster: 'production', node: 'web', address: 'ssh://balancer' }),
+  );
+  const after = (first: string, ...args: string[]) => {
+    writeFileSync(file, JSON.stringify({ name: 'production', address: `ssh://${first}` }));
+    return run(`${dir}/bin/tserf`, args, { ...env, TSERF_CLUSTER_FILE: file });
+  };
+
+  for (const [first, reason] of [
+    ['balancer:1', 'Connection refused'],
+    [`balancer:${(silent.address() as AddressInfo).port}`, 'timed out'],
+    ['stopped', 'cannot reach the agent'],
+  ] as const) {
+    const { stdout, stderr } = await after(first, 'members', '-format=json');
+    expect(stderr).toMatch(new RegExp(`${reason}.*Trying web instead`, 's'));
+    expect(JSON.parse(stdout).members).toMatchObject([{ name: 'web' }]);
+  }
+  for (const [first, reason] of [
+    ['stranger', 'Permission denied'],
+    ['impostor', 'Host key verification failed'],
+  ] as const) {
+    const { code, stderr } = await after(first, 'members');
+    expect(code).toBe(1);
+    expect(stderr).toContain(reason);
+    expect(stderr).not.toContain('Trying');
+  }
+  expect((await after('balancer:1', 'run', 'shop', 'true')).stderr).toContain(
+    '-rpc-addr=ssh://balancer (web)',
+  );
+});
+
 test('the GitHub Actions job deploys with a restricted key, but only with its token', async () => {
   const [restriction] = /restrict,command=".*?"/.exec(readFileSync(join(root, page), 'utf8')) ?? [];
   // The user `ci` cannot open the socket, and so uses TCP.

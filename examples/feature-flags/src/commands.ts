@@ -17,6 +17,7 @@ const kill = defineAgentCommand({
   flags: { ...toFlag, ...signerFlags },
   examples: [['tserf flag kill new-checkout', 'Turn the new checkout off.']],
   failure: 'Error killing the flag',
+  scope: 'cluster',
   async run(context, client) {
     const [flag = ''] = context.args;
     const results = await askTargets(context, client, protocol.queries.kill, { flag });

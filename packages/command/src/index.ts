@@ -34,6 +34,7 @@ export { formatTable } from './output/columns.js';
 export type { Io } from './output/io.js';
 export { type JsonValue, toJson } from './output/json.js';
 export { CommandError, printLine, showText, showValue } from './output/output.js';
+export type { CommandScope } from './rpc/remembered-connection.js';
 export { type AgentContext, agentFlags, defineAgentCommand, withAgent } from './rpc/rpc.js';
 export { findTargets, toFlag } from './rpc/targets.js';
 export { type SignerContext, signerFlags } from './signing/sign-flags.js';

@@ -41,6 +41,7 @@ export const command = defineAgentCommand({
     ],
   ],
   failure: 'Error opening the dashboard',
+  scope: 'cluster',
   async run(context, client) {
     const { flags, io } = context;
     const address = (await client.stats())['http']?.['address'];

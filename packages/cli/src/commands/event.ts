@@ -61,21 +61,26 @@ export const command = defineCommand({
     const { flags, io } = context;
     const [name = '', argument] = context.args;
     let payload = await readPayload(argument, flags['payload-file'], io);
-    return withAgent(context, 'Error sending event', async (client) => {
-      if (isSigned(flags)) {
-        const command = { action: 'event', resource: name, to: flags.to };
-        payload = await signPayload(context, client, command, payload);
-      }
-      if (flags.wait) return sendAndWait({ name, payload }, client, context);
-      if (isTargeted(context)) return sendTargeted({ name, payload }, client, context);
-      const { coalesce } = flags;
-      await client.event(name, payload, { coalesce });
-      const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
-      const note = mayExceedPacket(name, payload)
-        ? 'Warning: the event may not fit in a gossip packet, and then takes minutes to reach the other members.'
-        : undefined;
-      return { text, json: { name, coalesce }, note };
-    });
+    return withAgent(
+      context,
+      'Error sending event',
+      async (client) => {
+        if (isSigned(flags)) {
+          const command = { action: 'event', resource: name, to: flags.to };
+          payload = await signPayload(context, client, command, payload);
+        }
+        if (flags.wait) return sendAndWait({ name, payload }, client, context);
+        if (isTargeted(context)) return sendTargeted({ name, payload }, client, context);
+        const { coalesce } = flags;
+        await client.event(name, payload, { coalesce });
+        const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
+        const note = mayExceedPacket(name, payload)
+          ? 'Warning: the event may not fit in a gossip packet, and then takes minutes to reach the other members.'
+          : undefined;
+        return { text, json: { name, coalesce }, note };
+      },
+      { scope: 'cluster' },
+    );
   },
 });
 

@@ -20,6 +20,7 @@ export const command = defineAgentCommand({
   },
   examples: [['tserf force-leave -prune web-7', 'Remove a machine that will not come back.']],
   failure: 'Error force leaving',
+  scope: 'cluster',
   check({ args, flags }) {
     if (!flags.missing) return args.length === 0 ? 'missing argument: name' : undefined;
     return args.length > 0 || flags.prune

@@ -29,6 +29,7 @@ export const command = defineAgentCommand({
     ],
   ],
   failure: 'Error rotating the key',
+  scope: 'cluster',
   async run(context, client) {
     const members = await client.members();
     const risks = findRisks(members, await askKeyStorage(client, members));

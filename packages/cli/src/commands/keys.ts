@@ -82,8 +82,11 @@ const singleStep = defineCommand({
   },
   async run(context) {
     const name = operations.find((each) => context.flags[each]) ?? 'list';
-    return withAgent(context, serfOutput[name].failure, (client) =>
-      runOperation(name, client, context),
+    return withAgent(
+      context,
+      serfOutput[name].failure,
+      (client) => runOperation(name, client, context),
+      { scope: 'cluster' },
     );
   },
 });

@@ -49,6 +49,7 @@ const start = defineAgentCommand({
     return undefined;
   },
   failure: 'Error starting maintenance',
+  scope: 'cluster',
   async run(context, client) {
     const { args, flags } = context;
     const [node = ''] = args;
@@ -92,6 +93,7 @@ const end = defineAgentCommand({
   flags: signerFlags,
   examples: [['tserf maintenance end web-2', 'Return web-2 to service.']],
   failure: 'Error ending maintenance',
+  scope: 'cluster',
   async run(context, client) {
     const [node = ''] = context.args;
     const delivery = await submitIntent(context, client, {
@@ -137,6 +139,7 @@ const list = defineAgentCommand({
   description: 'Lists the nodes that are in maintenance or retired.',
   examples: [['tserf maintenance list', 'See who drained which node, and for how long.']],
   failure: 'Error listing nodes in maintenance',
+  scope: 'cluster',
   async run(_context, client) {
     const records = await client.call(maintenanceProtocol.requests.list, {});
     const rows = records.map((record) => {

@@ -34,6 +34,7 @@ export const command = defineAgentCommand({
   explainExtra: (_, name) =>
     `unexpected argument "${name}". Did you mean "tserf members -name=${name}"?`,
   failure: 'Error retrieving members',
+  scope: 'cluster',
   async run({ flags, io }, client) {
     if (flags.role !== '')
       printLine(io.stdout, "Deprecation warning: 'Role' has been replaced with 'Tags'");

@@ -42,6 +42,7 @@ const listCommand = defineAgentCommand({
   ],
   examples: [['tserf operators', 'Check that a key has been removed from all nodes.']],
   failure: 'Error retrieving operators',
+  scope: 'cluster',
   explainExtra: (_, word) =>
     `unknown command "operators ${word}" (use add, remove, revoke or sign, or no subcommand to list the operators)`,
   async run(_context, client) {

@@ -96,29 +96,34 @@ export const command = defineCommand({
     const serfFilters = { filterNodes: flags.node, filterTags: Object.fromEntries(flags.tag) };
     const isTargeted = Object.keys(flags.to).length > 0;
 
-    return withAgent(context, 'Error sending query', async (client) => {
-      const filters = isTargeted ? (await findTargets(client, flags.to)).filters : serfFilters;
-      if (isSigned(flags)) {
-        const command = { action: 'query', resource: name, to: flags.to };
-        payload = await signPayload(context, client, command, payload);
-        filters.filterTags = { ...filters.filterTags, ...onlyTserf };
-      }
-      const ask = () =>
-        client.query(name, payload, {
-          ...filters,
-          timeoutMs: flags.timeout,
-          requestAck: !flags['no-ack'],
-          relayFactor,
-          early: flags.early,
-        });
-      const outcome = await printUpdates(ask, client, context);
-      if (!isSigned(flags) && mayExceedPacket(name, payload))
-        printLine(
-          io.stderr,
-          'Warning: the query may not fit in a gossip packet, and then reaches no other member.',
-        );
-      return outcome;
-    });
+    return withAgent(
+      context,
+      'Error sending query',
+      async (client) => {
+        const filters = isTargeted ? (await findTargets(client, flags.to)).filters : serfFilters;
+        if (isSigned(flags)) {
+          const command = { action: 'query', resource: name, to: flags.to };
+          payload = await signPayload(context, client, command, payload);
+          filters.filterTags = { ...filters.filterTags, ...onlyTserf };
+        }
+        const ask = () =>
+          client.query(name, payload, {
+            ...filters,
+            timeoutMs: flags.timeout,
+            requestAck: !flags['no-ack'],
+            relayFactor,
+            early: flags.early,
+          });
+        const outcome = await printUpdates(ask, client, context);
+        if (!isSigned(flags) && mayExceedPacket(name, payload))
+          printLine(
+            io.stderr,
+            'Warning: the query may not fit in a gossip packet, and then reaches no other member.',
+          );
+        return outcome;
+      },
+      { scope: 'cluster' },
+    );
   },
 });
 

@@ -21,6 +21,7 @@ export const command = defineAgentCommand({
   flags: { ...allowDowntimeFlag, ...signerFlags },
   examples: [['tserf retire web-3', 'Remove a server that will not come back.']],
   failure: 'Error retiring the node',
+  scope: 'cluster',
   async run(context, client) {
     const [node = ''] = context.args;
     const isOwnAgent = (await client.stats())['agent']?.['name'] === node;

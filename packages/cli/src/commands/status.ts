@@ -35,6 +35,7 @@ export const command = defineAgentCommand({
     ],
   ],
   failure: 'Error retrieving status',
+  scope: 'cluster',
   async run(context, client) {
     const { flags, io } = context;
     let exitCode = 1;

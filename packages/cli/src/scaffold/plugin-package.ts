@@ -129,6 +129,7 @@ export const command = defineAgentCommand({
   flags: { ...toFlag, ...signerFlags },
   examples: [['tserf ${name} -to role=web', 'Query only the web servers.']],
   failure: 'Error querying the nodes',
+  scope: 'cluster',
   async run(context, client) {
     // This also signs the query, if the protocol declares it as \`signed\`.
     const results = await askTargets(context, client, protocol.queries.count, {});

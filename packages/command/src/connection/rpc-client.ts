@@ -39,6 +39,8 @@ export interface RpcTarget {
   readonly replyTimeoutMs: number;
   /** Suppresses ssh's prompts and messages, for example during shell completion. */
   readonly isUnattended?: boolean;
+  /** Whether there are other servers to try, so that it matters if an `ssh://` server is down. */
+  readonly hasFallback?: boolean;
 }
 
 /** A function that connects to an agent, such as {@link connectToAgent}. */
@@ -66,6 +68,7 @@ export const connectToAgent: Connect = async (target) => {
     // The login may prompt the user, so the default timeout does not apply.
     timeoutMs: target.isUnattended ? timeoutMs : replyTimeoutMs,
     isUnattended: target.isUnattended,
+    hasFallback: target.hasFallback,
   });
   return explainFailure({ address: undefined, timeoutMs }, () =>
     Client.connect({ ...options, stream }),

@@ -29,6 +29,11 @@ export async function chooseCluster(
   return choices.get(env);
 }
 
+/** Makes the rest of a command use the server that it has reached, for example to reconnect. */
+export function chooseServer(env: Io['env'], cluster: RememberedCluster): void {
+  choices.set(env, cluster);
+}
+
 /** Returns the cluster that `chooseCluster` has chosen, if any. */
 export function chosenCluster(env: Io['env']): RememberedCluster | undefined {
   return choices.get(env);

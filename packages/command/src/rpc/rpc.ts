@@ -18,9 +18,10 @@ import {
 } from '../definition/flags.js';
 import { formatFlag } from '../definition/format.js';
 import type { Io } from '../output/io.js';
-import { CommandError, printFailure, printLine, showValue } from '../output/output.js';
+import { CommandError, printFailure, printLine } from '../output/output.js';
 import { isSshAddress } from '../ssh/address.js';
 import { chooseCluster, chosenCluster } from './choose-cluster.js';
+import { type CommandScope, connectToCluster } from './remembered-connection.js';
 
 /** The flags of every command that talks to an agent (protocol/command-line §1.3). */
 const rpcFlags = commonFlags({
@@ -120,15 +121,15 @@ export function failureText(error: unknown): string {
  * an expected error, prints the error and returns exit code 1.
  *
  * @param failure The prefix for errors from `use`, such as `Error backing up`.
+ * @param options `scope` is as in {@link defineAgentCommand}.
  */
 export async function withAgent<T extends Outcome>(
   { flags, io, connect }: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect'>,
   failure: string,
   use: (client: RpcClient) => Promise<T>,
+  { scope = 'node' }: { readonly scope?: CommandScope | undefined } = {},
 ): Promise<T | number> {
   const cluster = await chooseCluster(rpcTarget(flags, io.env), io.env, connect);
-  if (cluster !== undefined)
-    printLine(io.stderr, showValue(`Using the cluster '${cluster.name}' at ${cluster.address}`));
   const target = rpcTarget(flags, io.env);
   const fail = (prefix: string, error: unknown) => {
     const reason = failureText(error);
@@ -144,7 +145,9 @@ export async function withAgent<T extends Outcome>(
 
   let client: RpcClient;
   try {
-    client = await connect(target);
+    client = await (cluster === undefined
+      ? connect(target)
+      : connectToCluster(cluster, scope, { target, io, connect }));
   } catch (error) {
     return fail('Error connecting to Serf agent', error);
   }
@@ -170,6 +173,11 @@ interface AgentDefinition<T extends FlagTable>
   extends SharedFlagsDefinition<T, typeof agentFlags, RpcClient> {
   /** Printed before the reason when `run` fails, such as `Error backing up`. */
   readonly failure: string;
+  /**
+   * With `cluster`, the command uses another remembered server if the usual one is unreachable.
+   * Default: `node`, for a command whose effect or output depends on the agent that it connects to.
+   */
+  readonly scope?: CommandScope;
 }
 
 /**
@@ -183,6 +191,7 @@ interface AgentDefinition<T extends FlagTable>
  *   usage: 'count [options]',
  *   description: 'Counts the members.',
  *   failure: 'Error counting members',
+ *   scope: 'cluster',
  *   async run(_context, client) {
  *     const { length } = await client.members();
  *     return { text: `${length} members`, json: { member_count: length } };
@@ -194,6 +203,8 @@ export function defineAgentCommand<const T extends FlagTable>(
   definition: AgentDefinition<T>,
 ): Command {
   return defineCommandWithSharedFlags(definition, agentFlags, (context) =>
-    withAgent(context, definition.failure, (client) => definition.run(context, client)),
+    withAgent(context, definition.failure, (client) => definition.run(context, client), {
+      scope: definition.scope,
+    }),
   );
 }

@@ -1,21 +1,26 @@
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import { type ChildProcessByStdio, execFile, spawn } from 'node:child_process';
 import { Duplex, type Readable, type Writable } from 'node:stream';
 import { after, errorCode, shellWord, type Timer } from '@tserf/core/internal';
 import { CommandError, showValue } from '../output/output.js';
 import { parseSshAddress, type SshAddress } from './address.js';
 import { findGreeting, type Greeting, type RelayService } from './greeting.js';
+import { SshLog } from './ssh-log.js';
+import { UnreachableError } from './unreachable-error.js';
 
 export interface RelayOptions {
   /** Timeout for the login, including prompts. 0 disables it. */
   readonly timeoutMs: number;
   /** Suppresses ssh's prompts and messages. */
   readonly isUnattended?: boolean | undefined;
+  /** Limits the wait for a server that is down, and tells that from a failed login. */
+  readonly hasFallback?: boolean | undefined;
 }
 
 interface Ssh {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
   /** Resolves to the exit status, or to the name of a signal. */
   readonly exited: Promise<number | string>;
+  readonly log: SshLog | undefined;
 }
 
 /**
@@ -45,6 +50,9 @@ const ignoringInterrupts = `trap '' INT; command -v ssh >/dev/null || exit ${sta
 /** Maximum amount of output from the server's login scripts. */
 const preambleLimitBytes = 64 * 1024;
 
+/** Without a limit, ssh waits for minutes for a server that is switched off. */
+const connectLimitMs = 10_000;
+
 /** How long to wait for ssh to exit after its stdin is closed. */
 const exitGraceMs = 1_000;
 
@@ -54,22 +62,23 @@ const exitGraceMs = 1_000;
  * because its input is closed.
  *
  * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no
- *   running agent.
+ *   running agent. It is an `UnreachableError` if the server or its agent is known to be down.
  */
 export async function openRelay(
   address: SshAddress,
   service: RelayService,
-  { timeoutMs, isUnattended = false }: RelayOptions,
+  options: RelayOptions,
 ): Promise<Duplex> {
   const { destination, socket } = parseSshAddress(address);
   const command = ['tserf', 'relay'];
   if (service === 'http') command.push('-http');
   if (socket !== undefined) command.push(shellWord(`-rpc-addr=${socket}`));
-  const ssh = await startSsh(destination, command.join(' '), isUnattended);
+  const ssh = await startSsh(destination, command.join(' '), options);
   const stopWatching = killOnSignal(ssh);
   try {
-    const { greeting, rest } = await readGreeting(ssh, timeoutMs);
-    if (greeting.status === 'failed') throw new CommandError(showValue(greeting.reason));
+    const { greeting, rest } = await readGreeting(ssh, options.timeoutMs);
+    ssh.log?.unlink();
+    if (greeting.status === 'failed') throw new UnreachableError(showValue(greeting.reason));
     if (greeting.status !== service)
       throw new CommandError(`the server forces a command other than "${command.join(' ')}"`);
     return streamOf(ssh, rest);
@@ -77,7 +86,8 @@ export async function openRelay(
     ssh.child.kill();
     await stop(ssh);
     if (!(error instanceof CommandError)) throw error;
-    throw new CommandError(`${address}: ${error.message}`, { cause: error });
+    const Failure = error instanceof UnreachableError ? UnreachableError : CommandError;
+    throw new Failure(`${address}: ${error.message}`, { cause: error });
   } finally {
     stopWatching();
   }
@@ -91,11 +101,16 @@ export function sshArguments(address: SshAddress, command: string): string[] {
 async function startSsh(
   destination: readonly string[],
   command: string,
-  isUnattended: boolean,
+  { timeoutMs, isUnattended, hasFallback }: RelayOptions,
 ): Promise<Ssh> {
+  const limit = hasFallback ? await connectLimit(destination, timeoutMs) : [];
+  const isShared = process.platform !== 'win32' && (await hasMaster(destination));
+  const log = hasFallback ? new SshLog() : undefined;
   const args = [
     ...overrides,
     ...(isUnattended ? ['-oBatchMode=yes'] : []),
+    ...limit,
+    ...(log ? ['-E', log.path] : []),
     ...destination,
     command,
   ];
@@ -111,7 +126,7 @@ async function startSsh(
           stdio,
           // When ssh uses a master connection, it handles SIGINT even if the signal is ignored. It
           // never prompts in that case, so detach it from the terminal.
-          detached: await hasMaster(destination),
+          detached: isShared,
         });
   // Ignore write errors. The exit status explains why ssh stopped reading.
   child.stdin.on('error', () => {});
@@ -120,8 +135,22 @@ async function startSsh(
     child.once('error', (error) =>
       resolve(errorCode(error) === 'ENOENT' ? statuses.sshMissing : error.message),
     );
+  }).finally(() => log?.close());
+  return { child, exited, log };
+}
+
+/**
+ * Returns the option that limits the time to connect, unless the user has set one. There is none
+ * with a proxy, because the time would include that proxy's prompts.
+ */
+async function connectLimit(destination: readonly string[], loginMs: number): Promise<string[]> {
+  const settings = await new Promise<string>((resolve) => {
+    execFile('ssh', ['-G', ...destination], { timeout: 5_000 }, (_error, text) => resolve(text));
   });
-  return { child, exited };
+  if (/^(connecttimeout \d|proxyjump |proxycommand )/m.test(settings)) return [];
+  // ssh has to give up first, because a login that times out may have been waiting for the user.
+  const limitMs = loginMs > 0 ? Math.min(connectLimitMs, loginMs / 2) : connectLimitMs;
+  return [`-oConnectTimeout=${Math.ceil(limitMs / 1_000)}`];
 }
 
 function hasMaster(destination: readonly string[]): Promise<boolean> {
@@ -136,13 +165,14 @@ function hasMaster(destination: readonly string[]): Promise<boolean> {
  * Kills ssh if this process receives a stop signal during the login. Otherwise ssh would not notice
  * that this process had died, and would keep prompting.
  */
-function killOnSignal({ child }: Ssh): () => void {
+function killOnSignal({ child, log }: Ssh): () => void {
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const stopWatching = () => {
     for (const signal of signals) process.off(signal, onSignal);
   };
   const onSignal = (signal: NodeJS.Signals) => {
     child.kill();
+    log?.close();
     stopWatching();
     if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
   };
@@ -151,7 +181,7 @@ function killOnSignal({ child }: Ssh): () => void {
 }
 
 /** Reads the relay's greeting, and leaves ssh's stdout paused. */
-function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
+function readGreeting({ child, exited, log }: Ssh, timeoutMs: number) {
   let timer: Timer | undefined;
   return new Promise<{ greeting: Greeting; rest: Buffer }>((resolve, reject) => {
     const fail = (reason: string) => reject(new CommandError(reason));
@@ -168,7 +198,12 @@ function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
       else resolve(found);
     };
     child.stdout.on('data', onData);
-    child.stdout.once('close', async () => fail(exitReason(await exited, output)));
+    child.stdout.once('close', async () => {
+      const status = await exited;
+      if (status === statuses.sshFailed && log?.saysUnreachable)
+        reject(new UnreachableError('the server is unreachable'));
+      else fail(exitReason(status, output));
+    });
   }).finally(() => timer?.cancel());
 }
 

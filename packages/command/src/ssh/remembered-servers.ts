@@ -6,7 +6,7 @@ import { errorText } from '@tserf/core/internal';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 import { isSshAddress, type SshAddress } from './address.js';
-import { clusterFile } from './remembered-cluster.js';
+import { clusterFile, type RememberedCluster } from './remembered-cluster.js';
 
 interface RememberedServer {
   /** The trust domain. */
@@ -38,6 +38,17 @@ export function readRememberedServers(env: Io['env'], cluster: string): Remember
       cause,
     });
   }
+}
+
+/**
+ * Returns the servers of a cluster other than the one that commands connect to.
+ *
+ * @throws {CommandError} If their file is unreadable or invalid.
+ */
+export function otherServers(env: Io['env'], cluster: RememberedCluster): RememberedServer[] {
+  return readRememberedServers(env, cluster.name).filter(
+    ({ address }) => hostOf(address) !== hostOf(cluster.address),
+  );
 }
 
 /**

@@ -101,6 +101,7 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
     flags: { ...definition.flags, ...(definition.canMigrate && migrateFlag), ...updateFlags },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',
+    scope: 'cluster',
     check(context) {
       const own = context as UpdateContext<FlagTable>;
       return pauseProblem(own) ?? planProblem(planOf(own.flags)) ?? definition.check?.(own);
@@ -151,6 +152,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       'Show the previous version, and ask to restore it.',
     ),
     failure: 'Error rolling back',
+    scope: 'cluster',
     check({ args: [resource = ''], flags }) {
       if (ownerOf(kind, resource) === undefined) return planProblem(rollbackPlan(flags.batch));
       const remedy = `change it with "tserf ${kind.auxiliaries?.command}"`;
@@ -180,6 +182,7 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
     flags: restartFlags,
     examples: example(kind, definition, 'restart', 'Restart on all nodes, one batch at a time.'),
     failure: 'Error restarting',
+    scope: 'cluster',
     check({ args: [resource = ''], flags }) {
       const owner = ownerOf(kind, resource);
       if (owner === undefined) return planProblem(planOf(flags));
@@ -220,6 +223,7 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
     },
     examples: example(kind, definition, 'status', `Show one ${kind.noun}.`),
     failure: 'Error retrieving the status',
+    scope: 'cluster',
     async run({ args: [resource], flags, io }, client) {
       if (flags.verify) await verifyAll(requestsVia(client, kind), resource, io);
       const status = await askStatus(client, kind, resource);
@@ -237,6 +241,7 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
     flags: { ...rolloutFlag, ...signerFlags },
     examples: example(kind, definition, verb, meaning),
     failure,
+    scope: 'cluster',
     async run(context, client) {
       const request = { verb, resource: context.args[0] ?? '', id: context.flags.rollout };
       const { resource, rollout } = await findRollout(client, kind, request);
@@ -257,6 +262,7 @@ function signCommand(kind: RolloutKind, definition: Definition): Command {
     flags: signerFlags,
     examples: example(kind, definition, 'sign', 'Sign it again with your key.'),
     failure: 'Error signing',
+    scope: 'cluster',
     run: (context, client) =>
       signAgain({ context, client, kind, otherActions, resource: context.args[0] ?? '' }),
   });
@@ -269,6 +275,7 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
     flags: { ...(definition.forgetWarning && yesFlag), ...signerFlags },
     examples: example(kind, definition, 'forget', 'Stop managing it.'),
     failure: 'Error forgetting',
+    scope: 'cluster',
     async run(context, client) {
       const [resource = ''] = context.args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });

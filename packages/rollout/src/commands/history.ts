@@ -57,8 +57,11 @@ export const command = defineCommand({
     const { verify, since = verify ? Number.POSITIVE_INFINITY : weekMs } = context.flags;
     const sinceMs = Date.now() - since;
     if (verify) return (await import('./audit/verify.js')).verifyHistory(context, sinceMs);
-    return withAgent(context, 'Error retrieving the history', (client) =>
-      show(client, sinceMs, context.io.stdout.columns),
+    return withAgent(
+      context,
+      'Error retrieving the history',
+      (client) => show(client, sinceMs, context.io.stdout.columns),
+      { scope: 'cluster' },
     );
   },
 });

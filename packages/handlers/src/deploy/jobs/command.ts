@@ -20,6 +20,7 @@ export const jobsCommand = defineAgentCommand({
   ],
   examples: [['tserf deploy jobs shop', 'See whether the nightly job has run.']],
   failure: 'Error listing the jobs',
+  scope: 'cluster',
   async run({ args: [app = ''] }, client) {
     const { configured, unreachable } = await findAppNodes(client, app, {});
     if (configured.length + unreachable.length === 0)

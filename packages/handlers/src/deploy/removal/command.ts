@@ -58,6 +58,7 @@ export const removeCommand = defineAgentCommand({
     ['tserf deploy remove shop -delete-data', 'Also delete its data.'],
   ],
   failure: 'Error removing',
+  scope: 'cluster',
   check: ({ args }) =>
     args[0] === agentApp
       ? `the app ${agentApp} is the agent itself (to stop managing it, run "tserf deploy forget ${agentApp}")`

@@ -49,6 +49,7 @@ export const command = defineAgentCommand({
   ],
   programAt: 0,
   failure: 'Error running the command',
+  scope: 'cluster',
   check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be greater than 0'),
   async run(context, client) {
     const { args, flags, io } = context;

@@ -24,6 +24,7 @@ export const command = defineAgentCommand({
     ['tserf uptime > /dev/null || tserf event help', 'Act when something is down.'],
   ],
   failure: 'Error retrieving services',
+  scope: 'cluster',
   async run(context, client) {
     const { args, flags, io } = context;
     let exitCode = 0;

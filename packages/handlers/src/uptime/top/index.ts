@@ -26,17 +26,22 @@ export const command = defineCommand({
     const { interval: intervalMs, filter, sort } = flags;
     if (intervalMs < 500) return printFailure(io, 'Error', '-interval must be at least 500ms');
 
-    return withAgent(context, 'Error retrieving the cluster status', async (client) => {
-      if (io.stdout.isTTY === true && io.onKey !== undefined && flags.format === 'text') {
-        await runTop({ intervalMs, sort, filter }, client, io);
-        return 0;
-      }
-      const sampler = new Sampler(client, () => undefined);
-      await sampler.sampleOnce();
-      const rows = arrange(sampler.rows, sort, filter);
-      const note = sampler.isPluginMissing ? pluginHint : undefined;
-      return { text: tableText(rows, sort), json: { members: rows.map(jsonOf) }, note };
-    });
+    return withAgent(
+      context,
+      'Error retrieving the cluster status',
+      async (client) => {
+        if (io.stdout.isTTY === true && io.onKey !== undefined && flags.format === 'text') {
+          await runTop({ intervalMs, sort, filter }, client, io);
+          return 0;
+        }
+        const sampler = new Sampler(client, () => undefined);
+        await sampler.sampleOnce();
+        const rows = arrange(sampler.rows, sort, filter);
+        const note = sampler.isPluginMissing ? pluginHint : undefined;
+        return { text: tableText(rows, sort), json: { members: rows.map(jsonOf) }, note };
+      },
+      { scope: 'cluster' },
+    );
   },
 });
 

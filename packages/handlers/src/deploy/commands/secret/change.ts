@@ -22,6 +22,7 @@ export const setCommand = defineAgentCommand({
     ['tserf secret set notes -env-file=production.env', 'Set several secrets with one restart.'],
   ],
   failure: 'Error setting the secret',
+  scope: 'cluster',
   check({ args: [, ...names], flags, io }) {
     const problem = namesProblem(names) ?? planProblem(planOf(flags));
     if (problem !== undefined || flags['env-file'] !== undefined) return problem;
@@ -52,6 +53,7 @@ export const unsetCommand = defineAgentCommand({
   flags: changeFlags,
   examples: [['tserf secret unset notes OLD_TOKEN', 'Remove a secret.']],
   failure: 'Error unsetting the secret',
+  scope: 'cluster',
   check: ({ args: [, ...names], flags }) => namesProblem(names) ?? planProblem(planOf(flags)),
   async run(context, client) {
     const [app = '', ...names] = context.args;

@@ -31,6 +31,7 @@ export const grantCommand = defineAgentCommand({
   flags: { ...recipientsFlags, ...signerFlags },
   examples: [['tserf secret grant notes', 'Share the secrets of an app with a new server.']],
   failure: 'Error granting the secrets',
+  scope: 'cluster',
   async run(context, client) {
     const [app = ''] = context.args;
     let overview = await askOverview(client, app);

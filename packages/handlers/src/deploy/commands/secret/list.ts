@@ -8,6 +8,7 @@ export const listCommand = defineAgentCommand({
     'Lists the secrets of an app by name, showing who set each one, when, and which nodes do not have the current secrets. Values are never shown. Exits with 1 if any node is behind or does not respond.',
   examples: [['tserf secret list notes', 'Show the secrets of an app.']],
   failure: 'Error listing the secrets',
+  scope: 'cluster',
   async run({ args: [app = ''] }, client) {
     const overview = await askOverview(client, app);
     const { secrets, problems, warnings } = overview;

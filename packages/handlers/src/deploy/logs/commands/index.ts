@@ -43,6 +43,7 @@ export const command = defineAgentCommand({
     ['tserf logs shop -f -lines=0 -to name=web-1', 'Show what web-1 prints from now on.'],
   ],
   failure: 'Error reading the logs',
+  scope: 'cluster',
   check({ flags }) {
     if (flags.lines < 0 || flags.lines > linesLimit)
       return `-lines must be from 0 to ${linesLimit}`;
