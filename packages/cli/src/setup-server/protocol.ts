@@ -1,4 +1,5 @@
-// What `tserf setup` and the programs that it runs on a server tell each other.
+// What `tserf setup` and the programs that it runs on a server tell each other. The shell scripts in
+// `scripts` repeat the prefix and the paths.
 import { z } from '@tserf/agent/plugin';
 
 /**
@@ -9,8 +10,6 @@ export const messagePrefix = 'tserf-setup: ';
 
 /** What a server records about its setup, in a directory that only root can write to. */
 export const records = {
-  /** The SHA-256 hash of the installed package. Installing one in another way deletes it. */
-  package: '/etc/tserf-control/setup-package',
   /** The files in /etc/tserf that came from `-config`, one per line. */
   files: '/etc/tserf-control/setup-files',
   /** Exists while the running agent may not match its files. */

@@ -100,7 +100,7 @@ export async function configurationFor(
   };
 }
 
-/** Identifies a file's contents and mode, as `inspectScript` does. */
+/** Identifies a file's contents and mode, as `inspect.sh` does. */
 export function digestOf({ base64, isExecutable }: ConfigFile): string {
   return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
 }

@@ -48,7 +48,7 @@ const architectures = new Map([
 
 const membersSchema = z.object({ members: z.array(z.object({ name: z.string() })) });
 
-/** Interprets the messages of `inspectScript`, which was asked about `requestedPackages`. */
+/** Interprets the messages of `inspect.sh`, which was asked about `requestedPackages`. */
 export function factsOf(messages: Messages, requestedPackages: readonly string[]): Facts {
   const all = (key: string) => messages.get(key) ?? [];
   const one = (key: string) => all(key)[0] ?? '';

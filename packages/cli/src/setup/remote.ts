@@ -4,6 +4,7 @@ import { CommandError, type Io, printLine } from '@tserf/command';
 import { type SshAddress, sshArguments } from '@tserf/command/ssh';
 import { errorText, shellWord } from '@tserf/core/internal';
 import { messagePrefix } from '../setup-server/protocol.js';
+import { readScript } from './scripts.js';
 
 /** The values of a script's messages, by key. */
 export type Messages = ReadonlyMap<string, readonly string[]>;
@@ -15,6 +16,7 @@ interface RunOptions {
   readonly onProgress?: (line: string) => void;
 }
 
+/** The exit statuses of `as-root.sh` and ssh. */
 const statuses = { needsPassword: 77, sshFailed: 255 } as const;
 
 const outputLimitBytes = 16 * 1024 * 1024;
@@ -22,24 +24,6 @@ const shownLines = 15;
 
 /** Without these, a server that drops packets would hold up the command for minutes, or forever. */
 const timeouts = ['-oConnectTimeout=30', '-oServerAliveInterval=15'];
-
-/** Every script starts with this. A value may come from the agent, and must not start a message. */
-const prelude = `set -eu
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
-umask 022
-cd /
-say() { printf '%s\\n' "${messagePrefix}$(printf %s "$*" | tr '\\n' ' ')"; }
-echo
-say root yes
-`;
-
-/** These run their arguments as root. With `-k`, sudo always consumes the password. */
-const withoutPassword = `exec 2>&1
-[ "$(id -u)" != 0 ] || exec "$@"
-command -v sudo >/dev/null || { echo "this user is not root, and sudo is not installed"; exit 1; }
-sudo -k -n true 2>/dev/null || exit ${statuses.needsPassword}
-exec sudo -n "$@"`;
-const withPassword = 'exec sudo -k -S -p "" "$@" 2>&1';
 
 /** Runs shell scripts as root on a server, through the user's ssh. */
 export class Remote {
@@ -78,8 +62,9 @@ export class Remote {
   }
 
   async #ssh(script: string, { args = [], input = '', onProgress }: RunOptions) {
-    const asRoot = this.#password === undefined ? withoutPassword : withPassword;
-    const words = ['sh', '-c', asRoot, 'sh', 'sh', '-c', prelude + script, 'sh', ...args];
+    const mode = this.#password === undefined ? 'without-password' : 'with-password';
+    const asRoot = ['sh', '-c', readScript('as-root'), 'sh', mode];
+    const words = [...asRoot, 'sh', '-c', readScript('prelude') + script, 'sh', ...args];
     const command = words.map(shellWord).join(' ');
     const ssh = spawn('ssh', [...timeouts, ...sshArguments(this.address, command)], {
       stdio: ['pipe', 'pipe', 'inherit'],

@@ -61,7 +61,10 @@ async function packageOfClone(kind: string, { io, cliDir }: CommandEnvironment) 
 
 /** Returns when the code that goes into a package last changed. */
 function lastBuildMs(clone: string): number {
-  const outputs = readdirSync(join(clone, 'packages')).map((name) => `packages/${name}/dist`);
+  const outputs = readdirSync(join(clone, 'packages')).flatMap((name) => [
+    `packages/${name}/dist`,
+    `packages/${name}/scripts`,
+  ]);
   return [...outputs, 'packages/cli/systemd', 'packaging']
     .map((dir) => join(clone, dir))
     .filter(existsSync)

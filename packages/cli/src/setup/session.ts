@@ -9,13 +9,7 @@ import { type Facts, factsOf } from './facts.js';
 import { type SetupContext, systemPackagesOf } from './flags.js';
 import type { ServerPlan } from './plan.js';
 import { Remote } from './remote.js';
-import {
-  bindScript,
-  configureScript,
-  inspectScript,
-  installScript,
-  inviteScript,
-} from './scripts.js';
+import { readScript } from './scripts.js';
 
 const shownConfigSchema = z.object({ settings: z.object({ bind: z.string() }) });
 
@@ -36,14 +30,16 @@ export class Session {
   async inspect(address: SshAddress): Promise<Facts> {
     this.print(`Checking ${address}`);
     const packages = systemPackagesOf(this.#context);
-    const facts = factsOf(await this.#run(address, inspectScript, packages), packages);
+    const facts = factsOf(await this.#run(address, readScript('inspect'), packages), packages);
     if (facts.unsupported) throw new CommandError(`unsupported system: ${facts.unsupported}`);
     return facts;
   }
 
   async invitationFrom(member: SshAddress): Promise<Invitation> {
     try {
-      return decodeInvitation((await this.#run(member, inviteScript)).get('invitation')?.[0] ?? '');
+      return decodeInvitation(
+        (await this.#run(member, readScript('invite'))).get('invitation')?.[0] ?? '',
+      );
     } catch (cause) {
       throw new CommandError(`cannot get an invitation from ${member}: ${failureText(cause)}`, {
         cause,
@@ -57,7 +53,7 @@ export class Session {
     bind: string,
   ): Promise<{ current: string; wanted: string }> {
     try {
-      const messages = await this.#run(member, bindScript, [bind]);
+      const messages = await this.#run(member, readScript('bind'), [bind]);
       const read = (key: string) => {
         const shown = readJson(shownConfigSchema, messages.get(key)?.[0] ?? '');
         if (shown === undefined) throw new CommandError('cannot read its configuration');
@@ -76,7 +72,7 @@ export class Session {
     const { bind, timeout } = this.#context.flags;
     if (tserfPackage !== undefined || systemPackages.length > 0) {
       const args = [facts.format ?? '', tserfPackage?.hash ?? '', ...systemPackages];
-      await this.#run(address, installScript, args, await tserfPackage?.read());
+      await this.#run(address, readScript('install'), args, await tserfPackage?.read());
     }
     const request: Request = {
       init: invitation && { invitation: encodeInvitation(invitation), bind },
@@ -87,7 +83,7 @@ export class Session {
       needsPeer,
       timeoutMs: timeout,
     };
-    const messages = await this.#run(address, configureScript, [], JSON.stringify(request));
+    const messages = await this.#run(address, readScript('configure'), [], JSON.stringify(request));
     const report = readJson(reportSchema, messages.get('report')?.[0] ?? '');
     if (report === undefined)
       throw new CommandError('cannot read its report: pass a -package that matches your tserf');
