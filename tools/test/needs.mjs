@@ -90,7 +90,7 @@ export const needs = {
     process.env['SERF_UNDER_TEST'] === undefined
       ? files([newestSerf.path], newestSerf.remedy)
       : files([process.env['SERF_UNDER_TEST']], 'set SERF_UNDER_TEST to the path of a Serf binary'),
-  shells: () => programs({ bash: 'bash', zsh: 'zsh', fish: 'fish' }),
+  shells: () => programs({ bash: 'bash', zsh: 'zsh', fish: 'fish', tcsh: 'tcsh' }),
   ss: () => programs({ ss: 'iproute2' }),
   sshd: () => files(['/usr/sbin/sshd'], 'apt-get install openssh-server openssh-client'),
   // On other systems, Node.js for Windows runs under Wine.

@@ -65,7 +65,7 @@ export class Remote {
     const mode = this.#password === undefined ? 'without-password' : 'with-password';
     const asRoot = ['sh', '-c', readScript('as-root'), 'sh', mode];
     const words = [...asRoot, 'sh', '-c', readScript('prelude') + script, 'sh', ...args];
-    const command = words.map(shellWord).join(' ');
+    const command = forAnyShell(words.map(shellWord).join(' '));
     const ssh = spawn('ssh', [...timeouts, ...sshArguments(this.address, command)], {
       stdio: ['pipe', 'pipe', 'inherit'],
       env: this.#io.env,
@@ -106,6 +106,16 @@ export class Remote {
       throw new CommandError('the server printed too much output');
     return { status: (code ?? signal) as number | string, messages, others };
   }
+}
+
+/**
+ * Wraps a command line for sh so that any login shell passes it on. Between single quotes, tcsh
+ * refuses a line break and expands `!`, and fish interprets backslashes.
+ */
+function forAnyShell(command: string): string {
+  const octal = (character: string) => character.charCodeAt(0).toString(8).padStart(4, '0');
+  const escaped = command.replace(/[\n!'\\]/g, (character) => `\\${octal(character)}`);
+  return `exec sh -c 'eval "exec $(printf %b "$1")"' sh '${escaped}'`;
 }
 
 function askPassword({ onKey, stderr }: Io, address: SshAddress): Promise<string> {

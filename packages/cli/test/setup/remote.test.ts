@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag needs/shells
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,10 +8,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Remote } from '../../src/setup/remote.js';
 
 /** Runs its scripts on this machine, which takes the user for root. */
-function localRemote(): Remote {
+function localRemote(loginShell = 'sh'): Remote {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-remote-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const programs = { ssh: 'for last; do :; done; exec sh -c "$last"', id: 'echo 0' };
+  const programs = { ssh: `for last; do :; done; exec ${loginShell} -c "$last"`, id: 'echo 0' };
   for (const [name, text] of Object.entries(programs))
     writeFileSync(join(dir, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   return new Remote('ssh://a', recordIo({ env: { PATH: `${dir}:/usr/bin:/bin` } }).io);
@@ -26,4 +28,17 @@ test.for([
 
   expect([...messages.keys()]).toEqual(['root', 'cluster']);
   expect(messages.get('cluster')?.[0]).toMatch(/^prüfung/);
+});
+
+test.for(['bash', 'zsh', 'fish', 'tcsh'])('the login shell can be %s', async (shell) => {
+  const word = String.raw`it's !urgent, \\ \n \c %s "$HOME" ü`;
+  const remote = localRemote(shell);
+
+  const messages = await remote.run('say word "$1"\nsay input "$(cat)"', {
+    args: [word],
+    input: 'package',
+  });
+
+  expect(Object.fromEntries(messages)).toEqual({ root: ['yes'], word: [word], input: ['package'] });
+  await expect(remote.run('exit 3')).rejects.toThrow('a command failed with 3');
 });
