@@ -131,20 +131,24 @@ function isPrivate({ address }: NetworkAddress): boolean {
 }
 
 /**
- * Returns a second network card with a private address, if the default one has both a public and a
+ * Returns a network card with only private addresses, if another one has both a public and a
  * private address. On DigitalOcean, the latter only connects the machine to its provider.
  */
 function privateNetworkCard(
   addresses: readonly NetworkAddress[],
   defaultInterface: string | undefined,
 ): string | undefined {
-  const ipv4 = addresses.filter(({ address }) => !address.includes(':'));
-  const onDefault = ipv4.filter((each) => each.interface === defaultInterface);
-  const hasPublic = onDefault.some(({ address }) => !specialPurpose.includes(address));
-  if (!hasPublic || !onDefault.some(isPrivate)) return undefined;
   // A name with a colon, such as eth0:1, is only a label for another address of the same card.
-  const names = ipv4.filter(isPrivate).map((each) => each.interface);
-  return names.find((name) => name !== defaultInterface && /^(eth|en)\w+$/.test(name));
+  const cardOf = (each: NetworkAddress) => each.interface.replace(/:.*/, '');
+  const ipv4 = addresses.filter(({ address }) => !/:|^(127|169\.254)\./.test(address));
+  const publicCards = ipv4.filter((each) => !isPrivate(each)).map(cardOf);
+  const privateCards = ipv4.filter(isPrivate).map(cardOf);
+  if (!privateCards.some((card) => publicCards.includes(card))) return undefined;
+  const dedicated = privateCards.filter((card) => !publicCards.includes(card));
+  return (
+    dedicated.find((card) => card === defaultInterface) ??
+    dedicated.find((card) => /^(eth|en|bond|vlan)/.test(card))
+  );
 }
 
 function compareRanks(a: readonly number[], b: readonly number[]): number {
