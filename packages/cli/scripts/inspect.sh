@@ -35,11 +35,12 @@ cd /etc/tserf || exit
 say cluster "$(agent sed -n 's/^trust_domain: *//p' agent.yaml)"
 for name in *.yaml *.yml *.json; do
   if [ ! -e "$name" ] || [ "$name" = config-push.yaml ]; then continue; fi
-  agent grep -v '^encrypt_key: ' "./$name" | cmp -s - /usr/lib/tserf/agent.yaml || say configured yes
+  agent grep -v '^encrypt_key: ' "./$name" | cmp -s - /usr/lib/tserf/agent.yaml || say unknown yes
 done
 for key in $(agent grep -Eo '[A-Za-z0-9+/=]{24,}' /var/lib/tserf/keyring); do
   say key "$(echo "$key" | sha256sum)"
 done
+if [ ! -e /var/lib/tserf/keyring ] && agent grep -qx 'keyring_file: "/var/lib/tserf/keyring"' agent.yaml; then say lost yes; fi
 say operators "$(agent base64 -w 0 operators)"
 say revoked "$(agent base64 -w 0 revoked_keys)"
 say members "$(agent tserf members -status=alive -format=json -rpc-addr=/run/tserf/rpc.sock | base64 -w 0)"

@@ -290,7 +290,10 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
       { bind: ':0' },
       `${creating}Failed to create memberlist: failed to get final advertise address: `,
     ],
-    [{ 'keyring-file': '/nonexistent' }, `${setup}stat /nonexistent: no such file or directory (`],
+    [
+      { 'keyring-file': '/nonexistent' },
+      `${setup}stat /nonexistent: no such file or directory (if this node has run before, its state is gone: restore / `,
+    ],
     [
       { 'tags-file': '/x', tag: ['a=b'] },
       `${setup}Tags config not allowed while using tag files (`,

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { isAbsolute, join, resolve, sep } from 'node:path';
+import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import type { AgentConfig } from '@tserf/agent';
 import type { CommandContext, Result } from '@tserf/command';
@@ -19,7 +19,7 @@ import {
   toJson,
 } from '@tserf/command';
 import { configDir } from '@tserf/command/signing';
-import { docsLink, errorText, joinHostPort, shellPath } from '@tserf/core/internal';
+import { docsLink, errorText, joinHostPort, shellPath, shellWord } from '@tserf/core/internal';
 import { parseTrust, readStampedFiles, readTrustFiles } from '@tserf/signing';
 import { editWarnings } from '../init/edit-warnings.js';
 import { firstOperators } from '../init/first-operators.js';
@@ -31,11 +31,17 @@ import {
   type Invitation,
   newInvitation,
 } from '../init/invitation.js';
-import { primaryKey, writeKeyring } from '../init/keyring.js';
+import {
+  createKeyring,
+  isKeyringLost,
+  lostStateText,
+  primaryKey,
+  writeKeyring,
+} from '../init/keyring.js';
 import { type OwnAddress, ownAddress } from '../init/own-address.js';
 import { asUser, type ServiceUser, serviceUser } from '../init/service-user.js';
 import { signNodeKey } from '../init/sign-node-key.js';
-import { isPackaged, textOf, writeSetup } from '../init/write-setup.js';
+import { isPackaged, serviceState, textOf, writeSetup } from '../init/write-setup.js';
 
 const initFlags = {
   'trust-domain': text(
@@ -69,7 +75,7 @@ export const command = defineCommand({
   usage: 'init [options]',
   description: [
     'Sets up the first machine of a cluster. Writes agent.yaml, a keyring with a new encryption key, an "operators" file with your SSH keys, and config-push.yaml, which lets you push changes to the operators file. Then prints the command to run on each additional machine.',
-    "Edited files are never overwritten. On a machine that is already set up, the join command is printed again, with the current key and operators. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
+    "Edited files are never overwritten. On a machine that is already set up, the join command is printed again, with the current key and operators. With -join, a member that has lost its keyring gets the key back. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
   ],
   flags: initFlags,
   // Don't echo the argument: it may contain the key.
@@ -110,12 +116,17 @@ async function init(context: Context): Promise<Result> {
   const { readConfig } = await import('@tserf/agent');
   let written = await setUp(context, dir, invited);
   const config = await readConfig({ configPaths: [dir] });
-  const invitation = await invitationOf(config, dir);
-  const { name } = invitation;
-  if ((invited?.name ?? (flags['trust-domain'] || name)) !== name)
+  const { trustDomain: name, keyringFile } = config;
+  if (name && (invited?.name ?? (flags['trust-domain'] || name)) !== name)
     throw new CommandError(
       `${dir} is set up for another cluster, '${name}' (to start over, move its files elsewhere)`,
     );
+  if (name && keyringFile && (await isKeyringLost(keyringFile, user))) {
+    if (!invited) throw new CommandError(lostStateText(dirname(keyringFile)));
+    await rejoin(context, config, keyringFile, invited, user);
+    written = [keyringFile];
+  }
+  const invitation = await invitationOf(config, dir);
   if (invited && invited.key !== invitation.key)
     written = [await replaceKey(context, config, invited, user)];
   if (!invited && written.length === 0)
@@ -186,6 +197,27 @@ async function replaceKey(
     throw new CommandError('-replace-key requires keyring_file instead of encrypt_key');
   await writeKeyring(keyringFile, key, user);
   return keyringFile;
+}
+
+/** Gives a member that has lost its state the key from the invitation. */
+async function rejoin(
+  { io }: Context,
+  { retryJoin }: AgentConfig,
+  keyringFile: string,
+  { key, join }: Invitation,
+  user: ServiceUser | undefined,
+): Promise<void> {
+  // The service may be able to edit its configuration, so root creates no directory that it names.
+  if (user && dirname(keyringFile) !== serviceState) await writeKeyring(keyringFile, key, user);
+  else await createKeyring(keyringFile, key, user);
+  // The first member of a cluster knew the others only from its snapshot.
+  if (retryJoin.length === 0)
+    printLine(
+      io.stderr,
+      showValue(
+        `Note: this node no longer knows its members. Once the agent runs, run: tserf join ${join.map(shellWord).join(' ')}`,
+      ),
+    );
 }
 
 async function newCluster({ flags, io }: Context, dir: string): Promise<Invitation> {

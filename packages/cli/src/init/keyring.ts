@@ -1,6 +1,7 @@
-import { chown, mkdir } from 'node:fs/promises';
+import { chown, mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AgentConfig } from '@tserf/agent';
+import { docsLink, errorCode } from '@tserf/core/internal';
 import { asUser, type ServiceUser } from './service-user.js';
 
 /**
@@ -15,6 +16,19 @@ export async function primaryKey(
   const { readKeyringFile } = await import('@tserf/agent');
   const [primary] = (await asUser(user, () => readKeyringFile(keyringFile))).keys;
   return primary && Buffer.from(primary).toString('base64');
+}
+
+/** Whether a keyring file doesn't exist, as opposed to being unreadable. */
+export function isKeyringLost(path: string, user: ServiceUser | undefined): Promise<boolean> {
+  return asUser(user, () => stat(path)).then(
+    () => false,
+    (error) => errorCode(error) === 'ENOENT',
+  );
+}
+
+/** Says what to do about a member whose keyring is missing from `dir`. */
+export function lostStateText(dir: string): string {
+  return `this member's state is gone: ${dir} has no keyring. Restore that directory from a backup, or rejoin with the command that "tserf init" prints on another member (see ${docsLink('guides/backup.md#the-state-is-gone')})`;
 }
 
 /** Replaces a keyring file with one that contains only this key. */

@@ -12,6 +12,8 @@ import {
   rememberServer,
 } from '@tserf/command/ssh';
 import { errorText, systemErrorText } from '@tserf/core/internal';
+import { lostStateText } from '../init/keyring.js';
+import { serviceState } from '../init/write-setup.js';
 import { clusterNameOf, type SetupContext } from './flags.js';
 import { type Cluster, clusterOf, nodeNameOf, type Server } from './plan.js';
 import type { Session } from './session.js';
@@ -42,7 +44,9 @@ export async function connectedCluster(
     );
   try {
     const listed = servers.find((server) => server.address === address);
-    const cluster = clusterOf(listed ?? { address, facts: await session.inspect(address) });
+    const member = listed ?? { address, facts: await session.inspect(address) };
+    if (member.facts.membership === 'lost') throw new CommandError(lostStateText(serviceState));
+    const cluster = clusterOf(member);
     if (cluster === undefined || (remembered?.name ?? cluster.name) !== cluster.name)
       throw new CommandError('that server is not a member');
     if (cluster.nodes.length === 0 && listed === undefined)

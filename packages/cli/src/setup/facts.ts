@@ -24,8 +24,8 @@ export interface Facts {
   /** Whether the agent runs, and no change of its configuration was interrupted. */
   readonly isRunning: boolean;
   readonly isSelfManaged: boolean;
-  /** `unknown` is an agent that was configured without `tserf init`. */
-  readonly membership: Membership | 'none' | 'unknown';
+  /** `unknown` is an agent that was configured without `tserf init`, and `lost` has no keyring. */
+  readonly membership: Membership | 'none' | 'unknown' | 'lost';
   /** The files from earlier runs, each with the digest that it has now. */
   readonly files: ReadonlyMap<string, string>;
 }
@@ -60,7 +60,7 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     revokedKeys: decoded('revoked'),
     nodes: readJson(membersSchema, decoded('members'))?.members.map(({ name }) => name) ?? [],
   };
-  const otherwise = messages.has('configured') ? 'unknown' : 'none';
+  const otherwise = (['lost', 'unknown'] as const).find((each) => messages.has(each)) ?? 'none';
   return {
     unsupported: whyUnsupported(one('system'), one('systemd'), one('libc')),
     machine: one('machine'),

@@ -5,6 +5,8 @@ import { errorText } from '@tserf/core/internal';
 import { fingerprintOf, readKeyLine } from '@tserf/signing';
 import semver from 'semver';
 import { type Grant, grantsOf } from '../init/grants.js';
+import { lostStateText } from '../init/keyring.js';
+import { serviceState } from '../init/write-setup.js';
 import type { ConfigFile } from '../setup-server/protocol.js';
 import { type Configuration, digestOf } from './configuration.js';
 import type { Facts, Membership } from './facts.js';
@@ -173,6 +175,7 @@ function membershipProblem(
   cluster: Cluster | undefined,
 ) {
   if (membership === 'none') return undefined;
+  if (membership === 'lost') return lostStateText(serviceState);
   if (membership === 'unknown')
     return 'its agent was configured by hand, and may belong to another cluster (to start over, purge its tserf package)';
   if (membership.name !== cluster?.name)

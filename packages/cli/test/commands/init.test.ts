@@ -111,6 +111,23 @@ test('after a rotation, the invitation has the new key, which a member adopts on
   expect(read('behind/keyring')).toBe(keyring);
 });
 
+test('a member whose state is gone is told so, and rejoins with an invitation of its cluster', async () => {
+  await init('lost', ['-bind=127.0.0.1:7001']);
+  await init('survivor', ['-join', '-bind=127.0.0.1:7002'], await invitationOf('lost'));
+  fs.rmSync(join(home, 'lost/keyring'));
+
+  const refusal = await init('lost');
+  expect(refusal.code).toBe(1);
+  expect(refusal.stdout).toMatch(/state is gone.*from a backup, or rejoin/);
+  expect((await init('lost', ['-join'], await invitationOf('first'))).code).toBe(1);
+  expect(fs.existsSync(join(home, 'lost/keyring'))).toBe(false);
+
+  const { code, stderr } = await init('lost', ['-join'], await invitationOf('survivor'));
+  expect(code).toBe(0);
+  expect(stderr).toContain('tserf join 127.0.0.1:7002');
+  expect(read('lost/keyring')).toBe(read('survivor/keyring'));
+});
+
 test('creating an invitation warns if the operators differ from the last signed file', async () => {
   const warningAfter = async (name: string, text: string) => {
     fs.writeFileSync(join(home, 'signed', name), text);

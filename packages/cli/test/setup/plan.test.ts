@@ -35,7 +35,7 @@ function member(host: string, said: Said = {}, files = [shop]): Server {
   const state = {
     package: 'new',
     running: 'yes',
-    configured: 'yes',
+    unknown: 'yes',
     cluster: '"production"',
     key: 'one',
     operators: btoa('ada ssh-ed25519 ADA'),
@@ -123,7 +123,8 @@ test.each<[string, Server[], Partial<ClusterWishes>]>([
   ["another cluster, 'production'", [member('b')], { ownKeys: ['ssh-ed25519 BOB'] }],
   ["another cluster, 'production'", [member('b')], { name: 'staging' }],
   ["not to 'staging'", [fresh('b')], { connected, name: 'staging' }],
-  ['configured by hand', [fresh('b', { configured: 'yes' })], {}],
+  ['configured by hand', [fresh('b', { unknown: 'yes' })], {}],
+  ['state is gone: /var/lib/tserf', [member('b', { key: [], lost: 'yes' })], { connected }],
   ['the same machine as ssh://a', [fresh('a'), fresh('b', { machine: 'a' })], {}],
   ["also named 'a'", [fresh('a'), fresh('b', { hostname: 'a' })], {}],
   ["also named 'a'", [fresh('b', { hostname: 'a' })], { connected }],

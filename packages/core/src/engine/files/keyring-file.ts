@@ -1,4 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { errorCode, systemErrorText } from '../../common/error-text.js';
 import { withRemedy } from '../../common/remedy.js';
 import { decodeKeyText, KeyTextError } from '../../wire/key-text.js';
@@ -36,12 +37,15 @@ export async function readKeyringFile(path: string): Promise<KeyringFile> {
 
 const format = 'a JSON list of base64 keys, primary key first; generate a key with "tserf keygen"';
 
+/** A new key would cut a member off from its cluster, so this doesn't suggest one. */
+function missingRemedy(path: string): string {
+  return `if this node has run before, its state is gone: restore ${dirname(path)} from a backup, or rejoin with the command that "tserf init" prints on another member. Otherwise, create the file with a JSON list of the cluster's base64 keys, primary key first`;
+}
+
 async function readText(path: string): Promise<string> {
   const { size } = await stat(path).catch((cause: unknown) => {
     const error = new KeyringFileError(`stat ${path}: ${systemErrorText(cause)}`, { cause });
-    throw errorCode(cause) === 'ENOENT'
-      ? withRemedy(error, `create the file with ${format}`)
-      : error;
+    throw errorCode(cause) === 'ENOENT' ? withRemedy(error, missingRemedy(path)) : error;
   });
   if (size > fileLimitBytes) {
     throw new KeyringFileError(
