@@ -89,19 +89,26 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
     agent = await Agent.start(tserf, settings);
   }
 
+  async function openWebSocket(): Promise<Socket> {
+    const headers = { connection: 'Upgrade', upgrade: 'websocket' };
+    return (await once(caddy.request('chat.localhost', { headers }).end(), 'upgrade'))[1];
+  }
+
+  async function expectEcho(socket: Socket): Promise<void> {
+    socket.write('hello');
+    await until(() => expect(String(socket.read())).toBe('hello'));
+    socket.destroy();
+  }
+
   /** Expects no failed request, and that a WebSocket to the other app stays open. */
   async function undisturbed(scenario: () => Promise<void>): Promise<void> {
-    const headers = { connection: 'Upgrade', upgrade: 'websocket' };
-    const upgrade = await once(caddy.request('chat.localhost', { headers }).end(), 'upgrade');
-    const socket: Socket = upgrade[1];
+    const socket = await openWebSocket();
     const done = new AbortController();
     const visitors = [1, 2, 3].map(async () => {
       while (!done.signal.aborted) await Promise.all([shop(), sleep(30)]);
     });
     await Promise.all([scenario().finally(() => done.abort()), ...visitors]);
-    socket.write('hello');
-    await until(() => expect(String(socket.read())).toBe('hello'));
-    socket.destroy();
+    await expectEcho(socket);
   }
 
   function untilServedBy(...names: string[]): Promise<void> {
@@ -204,6 +211,16 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
     expect(names.filter((name) => servers.get(name)?.listening)).toHaveLength(2);
     for (const _ of names) expect(await statusOf('/')).toBe(200);
     for (const member of members) await member.updateTags({ set: { drain: 'shop' } });
+  });
+
+  test.runIf(id === 'newest')('keeps WebSockets open when a domain is added', async () => {
+    const socket = await openWebSocket();
+
+    configure({ ...sites, 'blog.localhost': 'chat' });
+    await run('reload');
+    await until(() => caddy.post('blog.localhost'));
+
+    await expectEcho(socket);
   });
 
   test('says when a site answers with errors', nightly, async () => {

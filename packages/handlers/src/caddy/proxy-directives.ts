@@ -13,6 +13,9 @@ const retryMatch = 'lb_retry_match {\nnot path *\n}';
  */
 const keepalive = 'keepalive off';
 
+/** The script `tserf-caddy` sets this variable to the directive, if its Caddy has that. */
+const streamCloseDelay = '{$TSERF_STREAM_CLOSE_DELAY}';
+
 /** Returns the body of a `reverse_proxy`: the user's directives, and the defaults they don't set. */
 export function proxyDirectives(serverCount: number, directives = ''): string {
   const given = splitDirectives(directives.split('\n'));
@@ -24,6 +27,7 @@ export function proxyDirectives(serverCount: number, directives = ''): string {
     ...(has('lb_policy') ? [] : ['lb_policy round_robin']),
     ...(hasRetryLimit || serverCount === 1 ? [] : ['lb_retries 10']),
     ...(has('lb_retry_match') ? [] : [retryMatch]),
+    ...(has('stream_close_delay') ? [] : [streamCloseDelay]),
     ...given.flatMap(withKeepalive),
   ].join('\n');
 }

@@ -14,6 +14,7 @@ test.each([
   ['lb_policy ip_hash', 'round_robin'],
   ['lb_try_duration 30s', 'lb_retries'],
   ['transport http {\n  keepalive 1s\n}', 'keepalive off'],
+  ['stream_close_delay 1m', 'TSERF_STREAM_CLOSE_DELAY'],
   ['transport fastcgi', 'transport http'],
 ])('%j replaces the default %j', (given, replaced) => {
   expect(proxyDirectives(3, given)).toContain(given);
