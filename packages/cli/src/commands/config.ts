@@ -45,8 +45,9 @@ const configCheck = defineCommand({
       isForOtherHost: flags.elsewhere,
       newFile: flags.with,
     });
-    for (const { file, problems, warnings, unchecked } of reports) {
-      for (const line of [...warnings, ...unchecked, ...problems]) printLine(io.stderr, line);
+    for (const { file, problems, warnings, notes, unchecked } of reports) {
+      const lines = [...warnings, ...notes.map((text) => `note: ${text}`), ...unchecked];
+      for (const line of [...lines, ...problems]) printLine(io.stderr, line);
       if (problems.length > 0) continue;
       printLine(io.stdout, `${file}: ${unchecked.length === 0 ? 'ok' : 'only partly checked'}`);
     }

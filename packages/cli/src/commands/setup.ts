@@ -6,7 +6,7 @@ import { grantsOf, grantText } from '../init/grants.js';
 import { checkSetup, type Setup } from '../setup/check.js';
 import { rememberCluster, rememberNewServer } from '../setup/connection.js';
 import { type SetupContext, setupFlags, systemPackagesOf } from '../setup/flags.js';
-import { changesText, grantsText, portsText } from '../setup/plan-text.js';
+import { changesText, grantsText, notesText, portsText } from '../setup/plan-text.js';
 import { Session } from '../setup/session.js';
 import type { Report } from '../setup-server/protocol.js';
 
@@ -59,6 +59,7 @@ function printPlan(session: Session, { name, invitation, plans }: Setup): void {
       ...changes,
     );
   }
+  session.print(...notesText(plans));
   if (invitation === undefined) return;
   session.print('New servers will trust these operators:');
   for (const grant of grantsOf(invitation.trust)) session.print(`  ${grantText(grant)}`);

@@ -23,6 +23,8 @@ interface SourceFile extends ConfigFile {
 export interface Configuration {
   readonly files: readonly ConfigFile[];
   readonly nodeName: string | undefined;
+  /** What its plugins say about their options. */
+  readonly notes: readonly string[];
 }
 
 const limits = { files: 1_000, bytes: 16 * 1024 * 1024 } as const;
@@ -97,6 +99,7 @@ export async function configurationFor(
   return {
     files: files.map(({ name, base64, isExecutable }) => ({ name, base64, isExecutable })),
     nodeName: settings.node_name || undefined,
+    notes: reports.flatMap((report) => report.notes),
   };
 }
 

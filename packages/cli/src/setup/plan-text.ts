@@ -26,6 +26,12 @@ export function changesText(plan: ServerPlan): string[] {
   ].filter((line) => line !== false);
 }
 
+/** Says what else the user should know about the plans. */
+export function notesText(plans: readonly ServerPlan[]): string[] {
+  const notes = plans.flatMap(({ server }) => server.configuration?.notes ?? []);
+  return [...new Set(notes)].map((note) => `Note: ${note}`);
+}
+
 /** Says which ports the servers need. */
 export function portsText(reports: readonly Report[]): string[] {
   const members = reports.at(-1)?.members ?? [];

@@ -28,7 +28,11 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
     'caddy',
     'git',
   ]);
-  return { address: `ssh://${host}`, facts, configuration: { files, nodeName: undefined } };
+  return {
+    address: `ssh://${host}`,
+    facts,
+    configuration: { files, nodeName: undefined, notes: [] },
+  };
 }
 
 function member(host: string, said: Said = {}, files = [shop]): Server {

@@ -43,6 +43,21 @@ test.each([
   await expect(configure({ [name]: text })).rejects.toThrow(message);
 });
 
+test("a site that serves files from outside an app's sandbox gets a note", async () => {
+  const sites = {
+    'shop.example.com': { service: 'shop', directives: 'handle /static/* {\n  file_server\n}' },
+    'blog.example.com': { service: 'blog', directives: '# file_server\nencode gzip' },
+  };
+  const files = {
+    'sites.json': JSON.stringify({ handlers: [{ use: '@tserf/handlers/caddy', with: { sites } }] }),
+  };
+
+  const { notes } = await configure(files);
+
+  expect(notes).toEqual([expect.stringMatching(/^shop.example.com has 'file_server'.*TLS keys/)]);
+  expect((await run(['config', 'check', directory(files)])).stderr).toContain(`note: ${notes[0]}`);
+});
+
 test("a clone's package is used until the code is newer", async () => {
   const clone = directory({
     'packages/cli/dist/main.js': '',

@@ -11,7 +11,7 @@ import { Caddy } from './caddy.js';
 import { CaddyPool } from './caddy-pool.js';
 import { LocalPorts, localHost } from './local-ports.js';
 import { keepOnlyMarkers, rereadMs } from './markers.js';
-import { type CaddyOptions, optionsSchema, sitesOf } from './options.js';
+import { type CaddyOptions, fileServerNotes, optionsSchema, sitesOf } from './options.js';
 import { watchSite } from './site-watch.js';
 import { type SitesFile, sitesFile } from './sites-file.js';
 
@@ -44,6 +44,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   // The name of a marker contains a colon.
   platforms: ['!win32'],
   options: optionsSchema,
+  review: (options) => ({ notes: fileServerNotes(options) }),
   async setup(context) {
     const caddy = new Caddy(context.options);
     // Two entries would overwrite each other's sites, and keep reloading Caddy.

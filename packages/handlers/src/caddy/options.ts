@@ -86,6 +86,16 @@ export function sitesOf({ sites, http_port, https_port }: CaddyOptions): Site[] 
   });
 }
 
+/** A snippet or a variable can set the root, so this doesn't guess whose files are served. */
+export function fileServerNotes(options: CaddyOptions): string[] {
+  return sitesOf(options)
+    .filter(({ directives = '' }) => /^\s*file_server\b/m.test(directives))
+    .map(
+      ({ url }) =>
+        `${url.hostname} has 'file_server', which follows symbolic links as Caddy's user. If it serves an app's files, that app can let visitors download the TLS keys of all sites. Let the app serve its own files instead`,
+    );
+}
+
 function checkAddresses(sites: object, context: z.RefinementCtx): void {
   const addresses = Object.keys(sites);
   if (addresses.length > siteLimit) context.addIssue(`can have at most ${siteLimit} sites`);

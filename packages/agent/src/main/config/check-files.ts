@@ -20,6 +20,8 @@ export interface FileReport {
   readonly problems: readonly string[];
   /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
+  /** What the plugins say about the consequences of their options. These have no location. */
+  readonly notes: readonly string[];
   /**
    * With `isForOtherHost`: plugins and providers whose options were not checked, because they are
    * not installed here.
@@ -103,11 +105,11 @@ export async function checkConfigFiles(
       warnings: [
         ...(layer === undefined ? [] : await fileWarnings(file, layer, isForOtherHost)),
         ...(layer === withOperators ? roleProblems.map((text) => `${file}: ${text}`) : []),
-        ...(layer === withHandlers ? notes.map((text) => `note: ${text}`) : []),
         ...textsOf('warning').map(
           (text) => `${text}; another file on the target machine must provide this setting`,
         ),
       ],
+      notes: layer === withHandlers ? notes : [],
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });
   }

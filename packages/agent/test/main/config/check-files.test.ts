@@ -31,6 +31,7 @@ test('every file gets a report, even after an invalid one', async () => {
       file: missing,
       problems: [`Error reading '${missing}': open ${missing}: no such file or directory`],
       warnings: [],
+      notes: [],
       unchecked: [],
     },
     {
@@ -40,9 +41,10 @@ test('every file gets a report, even after an invalid one', async () => {
         `${bad}:2:1: 'profil' is not a known key, did you mean 'profile'?`,
       ],
       warnings: [],
+      notes: [],
       unchecked: [],
     },
-    { file: good, problems: [], warnings: [], unchecked: [] },
+    { file: good, problems: [], warnings: [], notes: [], unchecked: [] },
   ]);
 });
 
@@ -99,13 +101,14 @@ test('each file of a directory is checked', async () => {
   await write('c.yml', 'role: web');
 
   expect(await checkConfigFiles([dir])).toEqual([
-    { file: join(dir, 'a.json'), problems: [], warnings: [], unchecked: [] },
+    { file: join(dir, 'a.json'), problems: [], warnings: [], notes: [], unchecked: [] },
     {
       file: join(dir, 'c.yml'),
       problems: [],
       warnings: [
         `${join(dir, 'c.yml')}: Deprecation warning: 'Role' has been replaced with 'Tags'`,
       ],
+      notes: [],
       unchecked: [],
     },
   ]);
@@ -165,7 +168,7 @@ test('isForOtherHost skips the checks of this host', async () => {
   );
 
   expect(await checkConfigFiles([file], { isForOtherHost: true })).toEqual([
-    { file, problems: [], warnings: [], unchecked: [] },
+    { file, problems: [], warnings: [], notes: [], unchecked: [] },
   ]);
 });
 
@@ -368,6 +371,7 @@ describe('for another machine', () => {
 
     expect(report).toMatchObject({
       problems: [],
+      notes: [],
       unchecked: [
         expect.stringMatching(/:1:14: .*absent\.mjs; its options were not checked$/),
         expect.stringMatching(/:2:14: .*is not installed.*; its options were not checked$/),
@@ -380,6 +384,7 @@ describe('for another machine', () => {
 
     expect(report).toMatchObject({
       problems: [expect.stringContaining('"@tserf/handlers/config-push"')],
+      notes: [],
       unchecked: [expect.stringContaining("'deployer' is not installed")],
     });
   });
@@ -389,6 +394,7 @@ describe('for another machine', () => {
 
     expect(report).toMatchObject({
       problems: [expect.stringContaining('has no plugin')],
+      notes: [],
       unchecked: [],
     });
   });

@@ -58,7 +58,11 @@ export async function userDataOf(
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
   const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });
-  const notices = reports.flatMap(({ warnings, unchecked }) => [...warnings, ...unchecked]);
+  const notices = reports.flatMap(({ warnings, notes, unchecked }) => [
+    ...warnings,
+    ...notes.map((text) => `note: ${text}`),
+    ...unchecked,
+  ]);
   const secrets = secretsIn(await readSettings({ configPaths: [agent] }));
   if (secrets.length > 0)
     notices.push(
