@@ -5,6 +5,7 @@ import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildRelease, removeServers } from '../harness/debian-servers.ts';
+import { eventually } from '../harness/eventually.ts';
 import { Laptop, on, outputOf } from '../harness/laptop.ts';
 import { killAll } from '../harness/processes.ts';
 
@@ -147,8 +148,12 @@ test('a member of another cluster is left untouched', async () => {
   expect(stateOf('web-2')).toBe(before);
 });
 
-test('a single self-managed server accepts pushed configuration', async () => {
+test('a single self-managed server is repaired, and accepts pushed configuration', async () => {
   laptop.write('rack.yaml', 'tags: { rack: b }');
+  on('web-3', 'rm -r /etc/systemd/system/tserf.service.d /opt/tserf; systemctl daemon-reload');
+  expect(await tserf('setup ssh://root@web-3 -rpc-addr=ssh://root@web-3')).toContain(
+    'restore the files',
+  );
 
   await tserf('push rack.yaml -path=/etc/tserf/rack.yaml');
   expect(on('web-3', 'tserf info')).toContain('rack = b');
@@ -187,6 +192,19 @@ test('-bind and -operator can only repeat what is in effect', async () => {
   await tserf(`${line} -bind=${on('test-1', 'hostname -i')} -operator=key.pub`);
 });
 
+test('a member whose state is gone is told so, and can rejoin', async () => {
+  const line = 'setup ssh://root@test-1 ssh://ada@test-2 -config=server';
+  on('test-1', 'systemctl stop tserf; rm -r /var/lib/tserf');
+
+  expect(await tserf(line, 1)).toContain('state is gone');
+  expect(on('test-1', '! tserf init 2>&1')).toContain('state is gone');
+  const { next } = JSON.parse(on('test-2', 'tserf init -format=json'));
+  const [join = 'false'] = /tserf join .*/.exec(on('test-1', `{ ${next}; } 2>&1`)) ?? [];
+  await eventually(() => on('test-1', join), { withinMs: 60_000 });
+
+  expect(await tserf(line)).toContain('test-2 is healthy, in a cluster of 2 members');
+});
+
 test('a tserf that is not in a clone installs the release, unless it was tampered with', async () => {
   const name = `tserf-${process.arch}.deb`;
   cpSync(releaseDir, join(laptop.dir, 'mirror'), { recursive: true });
@@ -216,4 +234,116 @@ test('only -package downgrades a server', async () => {
   expect(await tserf(line)).toMatch(/keeps tserf 9.0.0, which is newer.*no changes/s);
   await tserf(`${line} -package=mirror`);
   expect(on('demo-1', 'tserf version')).not.toContain('9.0.0');
+});
+
+const withSite = 'setup ssh://root@demo-1 -config=site -install=caddy';
+
+const writeSite = (directives: string) =>
+  laptop.write(
+    'site/caddy.yaml',
+    `handlers:
+      - use: "@tserf/handlers/caddy"
+        with: { sites: { "http://shop.localhost": { service: shop, directives: ${directives} } } }`,
+  );
+
+const visit = () => on('demo-1', 'curl -fsS http://shop.localhost/hello');
+
+/** Runs a Perl program as a service, until the file /run/NAME shows that it has got that far. */
+async function startPerl(name: string, program: string): Promise<void> {
+  on(
+    'demo-1',
+    `systemd-run --unit=${name} perl -MIO::Socket::INET -MFcntl -e '${program} or die; mkdir "/run/${name}"; sleep'`,
+  );
+  await eventually(() => on('demo-1', `rmdir /run/${name}`), { withinMs: 60_000 });
+}
+
+test("a program on Caddy's port is named before anything changes", async () => {
+  writeSite('respond /hello hello');
+  await startPerl('web', 'our @s = IO::Socket::INET->new(Listen => 1, LocalPort => 80)');
+  const before = stateOf('demo-1');
+
+  expect(await tserf(withSite, 1)).toContain('perl (web.service) listens on port 80');
+  expect(stateOf('demo-1') + on('demo-1', '! command -v caddy')).toBe(before);
+  on('demo-1', 'systemctl stop web');
+});
+
+test('a busy package manager is waited for, whichever lock it holds', async () => {
+  const locks = {
+    lists: '/var/lib/apt/lists/lock',
+    frontend: '/var/lib/dpkg/lock-frontend',
+    archives: '/var/cache/apt/archives/lock',
+  };
+  // This update takes its lock, but needs no network and keeps the lists.
+  on(
+    'demo-1',
+    `echo '[ "$1" != update ] || set -- "$@" --no-list-cleanup -oDir::Etc::SourceList=/dev/null -oDir::Etc::SourceParts=/dev/null
+    exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get`,
+  );
+  for (const [name, path] of Object.entries(locks))
+    await startPerl(name, `open(F, ">>", "${path}") and fcntl(F, F_SETLK, pack("sx30", F_WRLCK))`);
+  expect(await tserf(`${withSite} -timeout=1s`, 1)).toMatch(/still busy.*lists\/lock.*-timeout/);
+
+  const running = laptop.start(`tserf ${withSite}`);
+  for (const [name, path] of Object.entries(locks)) {
+    await running.printed(new RegExp(`waiting for the package manager.*${path}.*perl`), 120_000);
+    on('demo-1', `systemctl stop ${name}`);
+  }
+
+  await outputOf(running);
+  expect(visit()).toBe('hello');
+});
+
+test('sites that Caddy refuses are undone', async () => {
+  writeSite('nonsense');
+  const output = await tserf(withSite, 1);
+  writeSite('respond /hello hello');
+
+  expect(output).toMatch(/closes all its WebSockets.*unrecognized directive.*keeps its previous/s);
+  expect(visit()).toBe('hello');
+});
+
+test('repeating it starts what has stopped, and restores what was deleted', async () => {
+  const line = 'setup ssh://root@demo-1';
+  const files = [
+    '/usr/lib/systemd/system/tserf-app-.service.d/10-sandbox.conf',
+    '/etc/systemd/system/caddy.service.d/10-tserf.conf',
+  ].join(' ');
+  on(
+    'demo-1',
+    `systemctl disable --now tserf caddy; rm ${files}; systemctl daemon-reload
+    echo nonsense >> /etc/caddy/Caddyfile`,
+  );
+
+  expect(await tserf(line, 1)).toMatch(
+    /restore \S+10-sandbox.conf.*enable the agent.*start Caddy.*Caddy does not start.*Caddyfile/s,
+  );
+  on('demo-1', "sed -i '$d' /etc/caddy/Caddyfile");
+  await tserf(line);
+
+  on('demo-1', `ls ${files}`);
+  expect(on('demo-1', 'systemctl is-enabled tserf caddy')).toBe('enabled\nenabled');
+  expect(visit()).toBe('hello');
+  expect(await tserf(line)).toContain('no changes');
+});
+
+test('a configuration stays while the agent is still starting', async () => {
+  laptop.write('site/slow.yaml', 'handlers: [{ use: ./slow.mjs }]');
+  laptop.write(
+    'site/slow.mjs',
+    `import { existsSync } from 'node:fs';
+    import { setTimeout } from 'node:timers/promises';
+    export default {
+      name: 'slow',
+      async setup({ signal }) {
+        while (!existsSync('/run/ready')) await setTimeout(100, undefined, { signal });
+      },
+      onMembers() {},
+    };`,
+  );
+
+  expect(await tserf(`${withSite} -timeout=20s`, 1)).toMatch(
+    /slow is starting.*keeps the new configuration/s,
+  );
+  on('demo-1', 'ls /etc/tserf/slow.yaml; touch /run/ready');
+  await tserf(withSite);
 });

@@ -39,6 +39,7 @@ export { portsTag } from './node/tags/ports-tag.js';
 // Load balancers.
 
 export type { PoolReading, PoolServer, PoolSite, ReadOccasion } from './health/pools/pool.js';
+export { poolsQuery } from './health/pools/protocol.js';
 export type { Routing } from './health/pools/routing.js';
 
 // Cluster status.

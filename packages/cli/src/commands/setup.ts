@@ -17,7 +17,7 @@ export const command = defineCommand({
   usage: 'setup [options] server ...',
   description: [
     'Sets up servers through SSH: installs tserf, your system packages and your configuration, creates a cluster or joins yours, and waits until each agent is healthy. A server is ssh://USER@HOST, where the user is root or may use sudo.',
-    'All servers are checked first, and then changed one at a time. A configuration that makes an agent unhealthy is undone. Repeat the command to apply changes, or to finish an interrupted run.',
+    'All servers are checked first, and then changed one at a time. A configuration with which an agent fails is undone. Repeat the command to apply changes, to finish an interrupted run, or to restore what has stopped or was deleted.',
     'The cluster is remembered in ~/.config/tserf/cluster. Later commands use it unless they are given an address, or this machine has an agent.',
   ],
   flags: setupFlags,

@@ -13,6 +13,14 @@ export interface AgentState {
   readonly sites: ReadonlyMap<string, SiteState>;
   /** Why a load balancer doesn't serve the sites as they are configured. */
   readonly sitesRefusal?: string | undefined;
+  /** The pool of one of the sites, which shows whether their load balancer runs. */
+  readonly pool?: PoolState | undefined;
+}
+
+export interface PoolState {
+  readonly name: string;
+  readonly state: PoolSite['state'];
+  readonly reason?: string | undefined;
 }
 
 export interface SiteState {
@@ -22,29 +30,86 @@ export interface SiteState {
   readonly reason?: string | undefined;
 }
 
+/** Why an agent is not healthy. */
+export interface Problem {
+  readonly text: string;
+  /** Whether something has yet to succeed or fail, which is no reason to undo a change. */
+  readonly isPending: boolean;
+}
+
 /**
  * A plugin that runs but reports a problem is healthy, because the cause is usually elsewhere, such
  * as a DNS record that doesn't exist yet.
  */
-const failedHandlerStates = ['starting', 'setup failed', 'thread exited'];
+const stoppedHandlerStates = ['starting', 'setup failed', 'thread exited'];
 
-const failedServiceStates = ['starting', 'unknown', 'down'];
+const failure = (text: string): Problem => ({ text, isPending: false });
+const pending = (text: string): Problem => ({ text, isPending: true });
 
 /**
- * Returns why an agent is not healthy after a change, or undefined if it is. A service or site
- * that was already failing `before` doesn't count against the change.
+ * Returns why an agent is not healthy after a change, or undefined if it is. A service, site or
+ * load balancer that was already failing `before` doesn't count against the change.
  */
-export function healthProblem(now: AgentState, before: AgentState | undefined): string | undefined {
-  for (const { name, state, problem } of now.handlers)
-    if (failedHandlerStates.includes(state))
-      return `the handler ${name} is not running: ${problem ?? state}`;
+export function healthProblem(
+  now: AgentState,
+  before: AgentState | undefined,
+): Problem | undefined {
+  const hadPeer = before !== undefined && peerProblem(before) === undefined;
+  const wasBalancerFailing = before !== undefined && balancerProblem(before)?.isPending === false;
+  const balancer = balancerProblem(now);
+  // Nothing else can be judged until the plugins run.
+  return (
+    handlerProblem(now) ??
+    worstOf([
+      wasBalancerFailing && !balancer?.isPending ? undefined : balancer,
+      ...serviceProblems(now, before),
+      ...siteProblems(now, before),
+      hadPeer ? peerProblem(now) : undefined,
+    ])
+  );
+}
+
+/** Returns why a plugin doesn't run. */
+export function handlerProblem({ handlers }: AgentState): Problem | undefined {
+  return worstOf(
+    handlers
+      .filter(({ state }) => stoppedHandlerStates.includes(state))
+      .map(({ name, state, problem }) =>
+        state === 'starting'
+          ? pending(`the handler ${name} is starting`)
+          : failure(`the handler ${name} is not running: ${problem ?? state}`),
+      ),
+  );
+}
+
+function balancerProblem({ sitesRefusal, pool }: AgentState): Problem | undefined {
+  if (sitesRefusal !== undefined) return failure(sitesRefusal);
+  if (pool === undefined || pool.state === 'up') return undefined;
+  const text = `the pool ${pool.name} is ${pool.state}: ${pool.reason}`;
+  return { text, isPending: pool.state === 'unknown' };
+}
+
+function* serviceProblems(now: AgentState, before: AgentState | undefined): Generator<Problem> {
   for (const [name, state] of now.services)
-    if (before?.services.get(name) === 'serving' && failedServiceStates.includes(state))
-      return `${name} was serving, and is now ${state}`;
-  for (const [url, { state, reason }] of now.sites)
+    if (before?.services.get(name) === 'serving' && (state === 'down' || isUndecided(state)))
+      yield { text: `${name} was serving, and is now ${state}`, isPending: state !== 'down' };
+}
+
+function* siteProblems(now: AgentState, before: AgentState | undefined): Generator<Problem> {
+  for (const [url, { service, state, reason }] of now.sites)
     if (before?.sites.get(url)?.state === 'up' && state !== 'up' && state !== 'unlisted')
-      return `${url} was up, and no longer is: ${reason ?? state}`;
-  return before !== undefined && peerProblem(before) === undefined ? peerProblem(now) : undefined;
+      yield {
+        text: `${url} was up, and is now ${state}${reason ? `: ${reason}` : ''}`,
+        isPending: state === 'unknown' || isUndecided(now.services.get(service)),
+      };
+}
+
+function isUndecided(serviceState: string | undefined): boolean {
+  return serviceState === 'starting' || serviceState === 'unknown';
+}
+
+function worstOf(problems: readonly (Problem | undefined)[]): Problem | undefined {
+  return problems.find((each) => each?.isPending === false) ?? problems.find(Boolean);
 }
 
 /** Whether the agent may have yet to find out what works. */
@@ -53,14 +118,16 @@ export function isStarting({ handlers, services, sites }: AgentState): boolean {
   const mayServe = (service: string) => (services.get(service) ?? 'serving') === 'serving';
   return (
     handlers.some(({ state }) => state === 'starting') ||
-    [...services.values()].some((state) => state === 'starting' || state === 'unknown') ||
+    [...services.values()].some(isUndecided) ||
     [...sites.values()].some(({ state, service }) => state === 'unknown' && mayServe(service))
   );
 }
 
 /** Finds a mistake in the sites that waiting would not fix. */
 export function siteMistake(now: AgentState, before: AgentState | undefined): string | undefined {
-  if (now.sitesRefusal !== undefined) return now.sitesRefusal;
+  // An earlier refusal stays until the plugin tries again.
+  if (now.sitesRefusal !== undefined && now.sitesRefusal !== before?.sitesRefusal)
+    return now.sitesRefusal;
   for (const [url, { service, state }] of now.sites) {
     const previous = before?.sites.get(url);
     if (state === 'dangling' && previous?.state === 'up' && previous.service !== service)
@@ -70,8 +137,10 @@ export function siteMistake(now: AgentState, before: AgentState | undefined): st
 }
 
 /** Returns what to do if the agent is alone. */
-export function peerProblem({ members }: AgentState): string | undefined {
+export function peerProblem({ members }: AgentState): Problem | undefined {
   if (members.length > 1) return undefined;
   const [own] = members;
-  return `the agent at ${own?.address} reaches no other member: open port ${own?.port}, TCP and UDP, between the servers, and check the addresses in /etc/tserf/agent.yaml`;
+  return failure(
+    `the agent at ${own?.address} reaches no other member: open port ${own?.port}, TCP and UDP, between the servers, and check the addresses in /etc/tserf/agent.yaml`,
+  );
 }

@@ -1,10 +1,17 @@
-import { readInventory, readStatus, warningsQuery } from '@tserf/agent/experimental';
+import { poolsQuery, readInventory, readStatus, warningsQuery } from '@tserf/agent/experimental';
 import { publishedPorts } from '@tserf/agent/plugin';
 import { CommandError, type RpcClient } from '@tserf/command';
 import { connectToAgent, failureText } from '@tserf/command/experimental';
 import { pause } from '@tserf/core/internal';
-import { type AgentState, isStarting, type SiteState } from './agent-health.js';
-import { attempt, run } from './programs.js';
+import {
+  type AgentState,
+  isStarting,
+  type PoolState,
+  type Problem,
+  type SiteState,
+} from './agent-health.js';
+import { isActive, journalOf, run } from './programs.js';
+import { pollMs, type WaitOptions, waitForVerdict } from './verdict.js';
 
 const target = {
   address: '/run/tserf/rpc.sock',
@@ -13,8 +20,9 @@ const target = {
   replyTimeoutMs: 60_000,
 };
 
-const pollMs = 250;
 const startLimitMs = 20_000;
+
+const unservedStates = ['outage', 'undeployed'];
 
 /** A node leaves before these change, or the others would report its old identity as failed. */
 const identitySettings = ['node_name', 'bind', 'advertise', 'interface'];
@@ -29,7 +37,7 @@ export async function readBaseline(): Promise<AgentState | undefined> {
     const state = await readAgent();
     const isLate = performance.now() > deadlineMs;
     if (typeof state === 'string') {
-      if (isLate || !isActive()) return undefined;
+      if (isLate || !isActive('tserf')) return undefined;
     } else if (isLate || !isStarting(state)) return state;
     await pause(pollMs);
   }
@@ -50,7 +58,10 @@ function readAgent(): Promise<AgentState | string> {
       const summary = status.services.find(({ name }) => name === service);
       if (summary !== undefined) {
         const site = summary.sites?.find((each) => each.url === url && each.balancer === node);
-        return { service, state: site?.state ?? 'unknown', reason: site?.reason };
+        const state = site?.state ?? 'unknown';
+        // Such a site stays unknown, but waiting would not help it.
+        const isUnserved = state === 'unknown' && unservedStates.includes(summary.state);
+        return { service, state: isUnserved ? 'down' : state, reason: site?.reason };
       }
       return members.some(({ tags }) => publishedPorts(tags).has(service))
         ? { service, state: 'unlisted' }
@@ -63,6 +74,8 @@ function readAgent(): Promise<AgentState | string> {
       handlers,
       services: new Map(services),
       sites: new Map(sites),
+      // A pool is unknown until its plugin has configured the balancer or raised the refusal.
+      pool: await poolOf(client, node, own?.sites?.[0]?.service),
       sitesRefusal: await sitesRefusal(client, node),
     };
   });
@@ -72,7 +85,18 @@ function readAgent(): Promise<AgentState | string> {
 async function sitesRefusal(client: RpcClient, node: string): Promise<string | undefined> {
   for await (const reply of client.ask(warningsQuery, {}, { nodes: [node] }))
     if (reply.status === 'ok') return reply.output.find(({ name }) => name === 'sites')?.message;
-  return undefined;
+  throw new CommandError('it has not listed its warnings');
+}
+
+async function poolOf(
+  client: RpcClient,
+  node: string,
+  service: string | undefined,
+): Promise<PoolState | undefined> {
+  if (service === undefined) return undefined;
+  for await (const reply of client.ask(poolsQuery, { service }, { nodes: [node] }))
+    if (reply.status === 'ok') return reply.output.find((pool) => pool.service === service);
+  throw new CommandError('it has not listed its pools');
 }
 
 /** Makes the agent use its files. Restarts it only if it must, or if a reload is not enough. */
@@ -95,32 +119,18 @@ export function restartAgent(): void {
 /**
  * Waits until the agent responds and `problemOf` finds nothing.
  *
- * @throws {CommandError} With the last problem, after `timeoutMs` or as soon as the agent exits.
+ * @throws {CommandError} As `waitForVerdict` does, or as soon as the agent exits.
  */
-export async function waitForAgent(
-  problemOf: (state: AgentState) => string | undefined,
-  timeoutMs: number,
+export function waitForAgent(
+  problemOf: (state: AgentState) => Problem | undefined,
+  options: WaitOptions,
 ): Promise<AgentState> {
-  const deadlineMs = performance.now() + timeoutMs;
-  for (;;) {
+  return waitForVerdict(async () => {
     const state = await readAgent();
-    const isLate = performance.now() > deadlineMs;
-    if (typeof state === 'string') {
-      if (!isActive()) throw new CommandError(`the agent has exited:\n${journal()}`);
-      if (isLate) throw new CommandError(`the agent does not respond: ${state}\n${journal()}`);
-    } else {
-      const problem = problemOf(state);
-      if (problem === undefined) return state;
-      if (isLate) throw new CommandError(problem);
-    }
-    await pause(pollMs);
-  }
-}
-
-const isActive = () => attempt(['systemctl', 'is-active', 'tserf']).isOk;
-
-function journal(): string {
-  return attempt(['journalctl', '--unit=tserf', '--lines=8', '--output=cat']).stdout.trim();
+    if (typeof state !== 'string') return problemOf(state) ?? { result: state };
+    if (!isActive('tserf')) throw new CommandError(`the agent has exited:\n${journalOf('tserf')}`);
+    return { text: `the agent does not respond: ${state}`, isPending: true };
+  }, options);
 }
 
 async function askAgent<T>(ask: (client: RpcClient) => Promise<T>): Promise<T | string> {

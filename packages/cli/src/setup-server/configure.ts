@@ -1,16 +1,25 @@
 import { existsSync } from 'node:fs';
 import { readFile, realpath, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { replaceFile, z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { systemConfigDir } from '@tserf/command/signing';
 import { errorText, pause, readJson } from '@tserf/core/internal';
 import { asUser, findServiceUser, type ServiceUser } from '../init/service-user.js';
-import { type AgentState, healthProblem, peerProblem, siteMistake } from './agent-health.js';
+import {
+  type AgentState,
+  handlerProblem,
+  healthProblem,
+  peerProblem,
+  siteMistake,
+} from './agent-health.js';
 import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';
-import { asAgent, attempt, packagedTserf, run } from './programs.js';
+import { asAgent, attempt, isActive, packagedTserf, run } from './programs.js';
 import { isSettingsFile, type Report, type Request, records } from './protocol.js';
 import { agentExecutable, allowSelfManagement, selfManagedConfig } from './self-managed.js';
+import { enableAgent, restoreCaddyDropIn, startCaddy } from './units.js';
+import { UndecidedError, type WaitOptions } from './verdict.js';
 
 type Say = (progress: string) => void;
 
@@ -23,6 +32,10 @@ export async function configure(request: Request, say: Say): Promise<Report> {
   const user = findServiceUser();
   if (user === undefined) throw new CommandError('there is no user tserf: reinstall the package');
   if (admit !== undefined) run(['usermod', '--append', '--groups=tserf', '--', admit]);
+  enableAgent();
+  const wereRunning = isActive('tserf') && (!request.usesCaddy || isActive('caddy'));
+  if (request.usesCaddy) startCaddy();
+  if (request.restoresCaddyDropIn) restoreCaddyDropIn();
   if (init !== undefined) {
     await markUnfinished();
     const bind = init.bind === undefined ? [] : [`-bind=${init.bind}`];
@@ -31,23 +44,39 @@ export async function configure(request: Request, say: Say): Promise<Report> {
   }
   if (write.length + remove.length > 0 || becomesSelfManaged || existsSync(records.unfinished))
     await changeConfiguration(request, user, say);
-  else run(['systemctl', 'start', 'tserf']);
+  else if (!wereRunning) {
+    run(['systemctl', 'start', 'tserf']);
+    await waitForPlugins(undefined, { timeoutMs, say });
+  }
 
   if (init !== undefined && needsPeer) say('waiting for the other members');
   const state = await waitForAgent(
     (now) => healthProblem(now, undefined) ?? (needsPeer ? peerProblem(now) : undefined),
-    timeoutMs,
+    { timeoutMs, say },
   );
   return reportOf(state, user);
 }
 
+/** Waits until the plugins run after a start or a reload, and the status has their sites. */
+async function waitForPlugins(before: AgentState | undefined, wait: WaitOptions): Promise<void> {
+  const { handlers } = await waitForAgent(handlerProblem, wait);
+  const hasCaddy = handlers.some(({ plugin, state }) => plugin === 'caddy' && state !== 'inactive');
+  if (!hasCaddy && (before?.sites.size ?? 0) === 0) return;
+  wait.say('checking the sites');
+  await pause(staleSitesMs);
+}
+
 /**
- * Changes the files, and undoes that unless the agent is healthy with them. They are checked in
+ * Changes the files, and undoes that if the agent fails with them. They are checked in
  * place, because they may refer to each other by path, but before the agent reads them.
  */
 async function changeConfiguration(request: Request, user: ServiceUser, say: Say): Promise<void> {
   const { remove, becomesSelfManaged, timeoutMs } = request;
-  const write = [...request.write, ...(becomesSelfManaged ? [selfManagedConfig] : [])];
+  const wait = { timeoutMs, say };
+  const write = [...request.write];
+  // An existing file may have been edited by hand.
+  if (becomesSelfManaged && !existsSync(join(systemConfigDir, selfManagedConfig.name)))
+    write.push(selfManagedConfig);
   const names = request.write.map(({ name }) => name);
   const wasUnfinished = existsSync(records.unfinished);
   // A reload doesn't load a plugin's code again.
@@ -56,14 +85,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
     else restartAgent();
-    const { handlers } = await waitForAgent((now) => healthProblem(now, undefined), timeoutMs);
-    const hasCaddy = handlers.some(
-      ({ plugin, state }) => plugin === 'caddy' && state !== 'inactive',
-    );
-    if (hasCaddy || (before?.sites.size ?? 0) > 0) {
-      say('checking the sites');
-      await pause(staleSitesMs);
-    }
+    await waitForPlugins(before, wait);
   };
 
   const inverse = await inverseOf({ write, remove }, user);
@@ -82,20 +104,24 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
       const mistake = siteMistake(now, before);
       if (mistake !== undefined) throw new CommandError(mistake);
       return healthProblem(now, before);
-    }, timeoutMs);
+    }, wait);
     for (const url of before?.sites.keys() ?? [])
       if (!sites.has(url)) say(`${url} is no longer one of its sites`);
     // This signs the key for secrets, which belongs to the node's name.
     if (wasUnfinished || node !== before?.node) run([packagedTserf, 'init']);
   } catch (cause) {
     if (write.length + remove.length === 0) throw cause;
+    if (cause instanceof UndecidedError)
+      throw new CommandError(`${cause.message}\nThe server keeps the new configuration.`, {
+        cause,
+      });
     say('restoring the previous configuration');
     try {
       await changeFiles(inverse, user);
       await recordFiles(recorded);
       if (hasAgentSeenIt) {
         await activate();
-        await waitForAgent((now) => healthProblem(now, before), timeoutMs);
+        await waitForAgent((now) => healthProblem(now, before), wait);
       }
     } catch (error) {
       const text = `${errorText(cause)}\nReturning to the previous configuration failed too: ${errorText(error)}`;
@@ -133,7 +159,6 @@ async function reportOf(state: AgentState, user: ServiceUser): Promise<Report> {
   const handlers = state.handlers.filter((handler) => handler.state !== 'inactive');
   const plugins = handlers.flatMap(({ plugin }) => plugin ?? []);
   const warnings = handlers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
-  if (state.sitesRefusal !== undefined) warnings.push(state.sitesRefusal);
   const executable = await asUser(user, () => realpath(agentExecutable()));
   if (executable !== packagedTserf)
     warnings.push(

@@ -32,3 +32,10 @@ export function run(line: CommandLine, input = '') {
   if (result.isOk) return result;
   throw new CommandError(`"${line.join(' ')}" failed:\n${result.stdout}${result.stderr}`.trim());
 }
+
+export const isActive = (unit: string) => attempt(['systemctl', 'is-active', unit]).isOk;
+
+/** Returns the end of a unit's log. */
+export function journalOf(unit: string): string {
+  return attempt(['journalctl', `--unit=${unit}`, '--lines=8', '--output=cat']).stdout.trim();
+}

@@ -43,6 +43,9 @@ export const requestSchema = z.strictObject({
   write: z.array(fileSchema),
   remove: z.array(fileName),
   becomesSelfManaged: z.boolean(),
+  /** Whether the server needs `caddy.service`, which is then enabled and started if it isn't. */
+  usesCaddy: z.boolean(),
+  restoresCaddyDropIn: z.boolean(),
   /** A user to add to the tserf group. */
   admit: z.string().optional(),
   /** Whether the cluster has another live member, which this server must reach. */

@@ -53,9 +53,9 @@ export const selfManagedConfig: ConfigFile = {
   isExecutable: false,
 };
 
-/** The executable that the service starts. Root must not run it. */
+/** The executable that the service starts, once its link is in place. Root must not run it. */
 export const agentExecutable = () =>
-  existsSync(selfManagedDropIn) ? deployedTserf : packagedTserf;
+  existsSync(selfManagedDropIn) && existsSync(deployedTserf) ? deployedTserf : packagedTserf;
 
 /** Lets the agent replace its executable and its configuration, and restart itself. Idempotent. */
 export async function allowSelfManagement(user: ServiceUser): Promise<void> {

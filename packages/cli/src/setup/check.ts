@@ -6,7 +6,8 @@ import { findOperators, operatorsFile } from '../init/first-operators.js';
 import { type Invitation, newInvitation } from '../init/invitation.js';
 import { configurationFor, readSourceFiles } from './configuration.js';
 import { connectedCluster } from './connection.js';
-import { clusterNameOf, type SetupContext } from './flags.js';
+import { clusterNameOf, type SetupContext, systemPackagesOf } from './flags.js';
+import { obstaclesTo } from './obstacles.js';
 import {
   isNewerThan,
   operatorProblems,
@@ -58,7 +59,16 @@ export async function checkSetup(
     for (const server of servers) await refuseOtherBind(session, server, flags.bind);
 
   const packages = await findPackages(context, session, servers);
-  const plans = planServers(servers, cluster, { packages, isSelfManaged: flags['self-managed'] });
+  const plans = planServers(servers, cluster, {
+    packages,
+    isSelfManaged: flags['self-managed'],
+    systemPackages: systemPackagesOf(context),
+  });
+  refuse(
+    plans.flatMap((plan) =>
+      obstaclesTo(plan, flags.bind).map((text) => `${plan.server.address}: ${text}`),
+    ),
+  );
   // A download can fail, so it must finish before the first server changes.
   for (const { tserfPackage } of plans) await tserfPackage?.read();
   if (cluster === undefined) {

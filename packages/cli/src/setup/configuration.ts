@@ -3,6 +3,7 @@ import type { Stats } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { checkConfigFiles, readSettings } from '@tserf/agent';
+import { z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { byCodePoint, errorText } from '@tserf/core/internal';
 import {
@@ -11,6 +12,7 @@ import {
   isSettingsFile,
   selfManagedFile,
 } from '../setup-server/protocol.js';
+import { type AgentAddresses, agentAddressesSchema } from './ports.js';
 
 /** A file in the directory of `-config`. */
 interface SourceFile extends ConfigFile {
@@ -25,7 +27,25 @@ export interface Configuration {
   readonly nodeName: string | undefined;
   /** What its plugins say about their options. */
   readonly notes: readonly string[];
+  readonly addresses: AgentAddresses;
+  readonly caddyEntries: readonly CaddyEntry[];
 }
+
+/** An entry of `handlers` for the caddy plugin. */
+export interface CaddyEntry {
+  /** Whether `where` limits it to some nodes. */
+  readonly isConditional: boolean;
+  /** Whether the user runs its Caddy, instead of `caddy.service`. */
+  readonly isUserManaged: boolean;
+  readonly hasHttps: boolean;
+}
+
+export const caddyPlugin = '@tserf/handlers/caddy';
+
+const caddyOptionsSchema = z.object({
+  sites: z.record(z.string(), z.unknown()).default({}),
+  reload: z.string().optional(),
+});
 
 const limits = { files: 1_000, bytes: 16 * 1024 * 1024 } as const;
 
@@ -100,6 +120,17 @@ export async function configurationFor(
     files: files.map(({ name, base64, isExecutable }) => ({ name, base64, isExecutable })),
     nodeName: settings.node_name || undefined,
     notes: reports.flatMap((report) => report.notes),
+    addresses: agentAddressesSchema.parse(settings),
+    caddyEntries: (settings.handlers ?? [])
+      .filter(({ use }) => use === caddyPlugin)
+      .map((entry) => {
+        const { sites, reload } = caddyOptionsSchema.parse(entry.with ?? {});
+        return {
+          isConditional: Object.keys(entry.where ?? {}).length > 0,
+          isUserManaged: reload !== undefined,
+          hasHttps: Object.keys(sites).some((site) => !site.startsWith('http://')),
+        };
+      }),
   };
 }
 

@@ -1,6 +1,7 @@
 import { z } from '@tserf/agent/plugin';
 import { readJson } from '@tserf/core/internal';
 import semver from 'semver';
+import { type AgentAddresses, agentAddressesSchema, type Listener, listenerOf } from './ports.js';
 import type { Messages } from './remote.js';
 
 /** What a server is and has, before anything changes. */
@@ -17,17 +18,44 @@ export interface Facts {
   readonly packageHash: string | undefined;
   /** The version of its tserf package. */
   readonly version: string | undefined;
+  /** Paths of its tserf package that no longer exist. */
+  readonly deletedPaths: readonly string[];
   /** Which of the requested system packages it lacks. */
   readonly missingPackages: readonly string[];
   /** The user who logs in, if that user may not open the agent's socket. */
   readonly outsider: string | undefined;
   /** Whether the agent runs, and no change of its configuration was interrupted. */
   readonly isRunning: boolean;
-  readonly isSelfManaged: boolean;
+  /** `partly` if something that `-self-managed` has created is missing. */
+  readonly selfManaged: 'yes' | 'partly' | 'no';
+  readonly units: Readonly<Record<'agent' | 'controlSocket' | 'caddy', Unit>>;
+  readonly listeners: readonly Listener[];
+  /** What its agent is configured to listen on. Known only if the agent doesn't respond. */
+  readonly addresses: AgentAddresses | undefined;
+  readonly caddy: CaddyFacts;
   /** `unknown` is an agent that was configured without `tserf init`, and `lost` has no keyring. */
   readonly membership: Membership | 'none' | 'unknown' | 'lost';
   /** The files from earlier runs, each with the digest that it has now. */
   readonly files: ReadonlyMap<string, string>;
+}
+
+/** A systemd unit. */
+export interface Unit {
+  readonly isActive: boolean;
+  readonly state: 'enabled' | 'disabled' | 'masked' | 'absent';
+}
+
+export interface CaddyFacts {
+  readonly version: string | undefined;
+  /** The global options of its Caddyfile. */
+  readonly httpPort: number;
+  readonly httpsPort: number;
+  readonly defaultBind: string | undefined;
+  /** The files in /etc/tserf that name the caddy plugin. */
+  readonly configFiles: readonly string[];
+  /** Whether that plugin has ever given sites to `caddy.service`. */
+  readonly hasSites: boolean;
+  readonly isDropInDeleted: boolean;
 }
 
 export interface Membership {
@@ -47,6 +75,7 @@ const architectures = new Map([
 ]);
 
 const membersSchema = z.object({ members: z.array(z.object({ name: z.string() })) });
+const shownConfigSchema = z.object({ settings: agentAddressesSchema });
 
 /** Interprets the messages of `inspect.sh`, which was asked about `requestedPackages`. */
 export function factsOf(messages: Messages, requestedPackages: readonly string[]): Facts {
@@ -69,10 +98,27 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     format: (['deb', 'rpm'] as const).find((format) => format === one('format')),
     packageHash: all('package')[0],
     version: semver.valid(one('version')) ?? undefined,
+    deletedPaths: all('deleted'),
     missingPackages: requestedPackages.filter((name) => all('missing').includes(name)),
     outsider: all('outsider')[0],
     isRunning: messages.has('running'),
-    isSelfManaged: messages.has('self-managed'),
+    selfManaged: (['yes', 'partly'] as const).find((each) => each === one('self-managed')) ?? 'no',
+    units: {
+      agent: unitOf('tserf', all('unit')),
+      controlSocket: unitOf('tserf-control.socket', all('unit')),
+      caddy: unitOf('caddy', all('unit')),
+    },
+    listeners: all('listener').map(listenerOf),
+    addresses: readJson(shownConfigSchema, one('settings'))?.settings,
+    caddy: {
+      version: semver.coerce(one('caddy-version'))?.version,
+      httpPort: Number(all('caddy-http_port')[0] ?? 80),
+      httpsPort: Number(all('caddy-https_port')[0] ?? 443),
+      defaultBind: all('caddy-default_bind')[0],
+      configFiles: all('caddy-file'),
+      hasSites: messages.has('caddy-sites'),
+      isDropInDeleted: messages.has('caddy-drop-in-deleted'),
+    },
     membership: membership.name && messages.has('key') ? membership : otherwise,
     files: new Map(
       all('file').map((line) => {
@@ -81,6 +127,16 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
       }),
     ),
   };
+}
+
+/** Each line has a unit's name, and the output of `systemctl is-active` and `is-enabled`. */
+function unitOf(name: string, lines: readonly string[]): Unit {
+  const words = lines.map((line) => line.split(' ')).find(([unit]) => unit === name);
+  const [, activity, enablement] = words ?? [];
+  const isActive = activity === 'active' || activity === 'reloading';
+  if (!enablement || enablement === 'not-found') return { isActive, state: 'absent' };
+  if (enablement.startsWith('masked')) return { isActive, state: 'masked' };
+  return { isActive, state: enablement === 'disabled' ? 'disabled' : 'enabled' };
 }
 
 function whyUnsupported(system: string, systemd: string, libc: string): string | undefined {

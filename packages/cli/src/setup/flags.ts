@@ -34,8 +34,8 @@ export const setupFlags = {
   ),
   timeout: duration(
     'DURATION',
-    'How long to wait for each agent to become healthy. Default: 1m.',
-    60_000,
+    'How long to wait for a busy package manager, or for an agent that is still starting. Default: 10m.',
+    600_000,
   ),
 } satisfies FlagTable;
 

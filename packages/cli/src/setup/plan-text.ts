@@ -1,5 +1,8 @@
 import { shellWord, shortList } from '@tserf/core/internal';
+import semver from 'semver';
 import type { Report } from '../setup-server/protocol.js';
+import { caddyPlugin } from './configuration.js';
+import type { Unit } from './facts.js';
 import type { ServerPlan } from './plan.js';
 
 const listLimit = 12;
@@ -7,12 +10,13 @@ const listLimit = 12;
 /** Describes what will change on a server. Empty if nothing will. */
 export function changesText(plan: ServerPlan): string[] {
   const { server, tserfPackage, membership } = plan;
-  const { outsider, isRunning, version } = server.facts;
+  const { outsider, isRunning, version, deletedPaths, selfManaged, units } = server.facts;
   const replaced = version === undefined ? '' : ` over tserf ${version}`;
   const listed = (verb: string, names: readonly string[]) =>
     names.length > 0 && `${verb} ${shortList(names, listLimit)}`;
   return [
     tserfPackage !== undefined && `install ${tserfPackage.source}${replaced}`,
+    listed('restore', deletedPaths),
     listed('install', plan.systemPackages),
     outsider !== undefined && `add ${outsider} to the group tserf`,
     membership !== 'keep' && `${membership} the cluster`,
@@ -21,14 +25,25 @@ export function changesText(plan: ServerPlan): string[] {
       plan.write.map(({ name }) => name),
     ),
     listed('remove', plan.remove),
-    plan.becomesSelfManaged && 'let the agent change its own configuration and version',
+    plan.becomesSelfManaged &&
+      (selfManaged === 'partly'
+        ? 'restore the files of -self-managed'
+        : 'let the agent change its own configuration and version'),
+    units.agent.state === 'disabled' && 'enable the agent',
     membership === 'keep' && !isRunning && 'start the agent',
+    isRunning && isStopped(units.controlSocket) && 'start tserf-control.socket',
+    plan.usesCaddy && units.caddy.state === 'disabled' && 'enable Caddy',
+    plan.usesCaddy && isStopped(units.caddy) && 'start Caddy',
+    plan.restoresCaddyDropIn && "restore Caddy's drop-in",
   ].filter((line) => line !== false);
 }
 
 /** Says what else the user should know about the plans. */
 export function notesText(plans: readonly ServerPlan[]): string[] {
-  const notes = plans.flatMap(({ server }) => server.configuration?.notes ?? []);
+  const notes = plans.flatMap((plan) => [
+    ...(plan.server.configuration?.notes ?? []),
+    ...webSocketNotes(plan),
+  ]);
   return [...new Set(notes)].map((note) => `Note: ${note}`);
 }
 
@@ -64,4 +79,22 @@ export function grantsText(reports: readonly Report[]): string[] {
       `  tserf secret grant ${shellWord(app)}`,
     ];
   });
+}
+
+function isStopped({ isActive, state }: Unit): boolean {
+  return !isActive && (state === 'enabled' || state === 'disabled');
+}
+
+function webSocketNotes({ server, write, remove, restoresCaddyDropIn }: ServerPlan): string[] {
+  const { version, hasSites, configFiles } = server.facts.caddy;
+  if (!hasSites || !server.facts.units.caddy.isActive) return [];
+  if (version === undefined || semver.gte(version, '2.7.0')) return [];
+  const mayReload =
+    restoresCaddyDropIn ||
+    [...write.map(({ name }) => name), ...remove].some((name) => configFiles.includes(name)) ||
+    write.some(({ base64 }) => Buffer.from(base64, 'base64').includes(caddyPlugin));
+  if (!mayReload) return [];
+  return [
+    `a change of the sites on ${server.address} closes all its WebSockets, because it has Caddy ${version} (2.7 and later keep them open)`,
+  ];
 }

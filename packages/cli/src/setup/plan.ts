@@ -42,6 +42,9 @@ export interface ServerPlan {
   readonly write: readonly ConfigFile[];
   readonly remove: readonly string[];
   readonly becomesSelfManaged: boolean;
+  /** Whether it needs `caddy.service` to be enabled and running. */
+  readonly usesCaddy: boolean;
+  readonly restoresCaddyDropIn: boolean;
   readonly needsPeer: boolean;
 }
 
@@ -90,6 +93,8 @@ export function planServers(
   options: {
     readonly packages: ReadonlyMap<Server, ServerPackage>;
     readonly isSelfManaged: boolean;
+    /** The value of `-install`. */
+    readonly systemPackages: readonly string[];
   },
 ): ServerPlan[] {
   refuseEach(servers, (server) => packageProblem(server.facts, options.packages.get(server)));
@@ -100,15 +105,21 @@ export function planServers(
     const entry = isFirst ? 'create' : 'join';
     const available = options.packages.get(server);
     const isDropped = (name: string) => configuration?.files.every((file) => file.name !== name);
+    const isInstalled = available?.hash === facts.packageHash && facts.deletedPaths.length === 0;
+    const isUserManaged = configuration?.caddyEntries.some((each) => each.isUserManaged) === true;
+    const drivesCaddy = !isUserManaged && hasCaddyEntry(server);
     return {
       server,
-      tserfPackage: available?.hash === facts.packageHash ? undefined : available,
+      tserfPackage: isInstalled ? undefined : available,
       systemPackages: facts.missingPackages,
       membership: facts.membership === 'none' ? entry : 'keep',
       write:
         configuration?.files.filter((file) => facts.files.get(file.name) !== digestOf(file)) ?? [],
       remove: [...facts.files.keys()].filter(isDropped),
-      becomesSelfManaged: options.isSelfManaged && !facts.isSelfManaged,
+      becomesSelfManaged:
+        facts.selfManaged === 'partly' || (options.isSelfManaged && facts.selfManaged === 'no'),
+      usesCaddy: drivesCaddy || (!isUserManaged && options.systemPackages.includes('caddy')),
+      restoresCaddyDropIn: drivesCaddy && facts.caddy.isDropInDeleted,
       needsPeer: !isFirst,
     };
   });
@@ -170,6 +181,16 @@ function refuseEach(servers: readonly Server[], problemOf: (server: Server) => s
   );
 }
 
+/** Whether the caddy plugin will run on a server, as far as that can be known beforehand. */
+function hasCaddyEntry({ facts, configuration }: Server): boolean {
+  const entries = configuration?.caddyEntries ?? [];
+  if (entries.some(({ isConditional }) => !isConditional)) return true;
+  const isKept = (name: string) =>
+    configuration === undefined ||
+    (!facts.files.has(name) && configuration.files.every((file) => file.name !== name));
+  return facts.caddy.hasSites && (entries.length > 0 || facts.caddy.configFiles.some(isKept));
+}
+
 function membershipProblem(
   { address, facts: { membership } }: Server,
   cluster: Cluster | undefined,
@@ -199,6 +220,9 @@ function packageProblem(facts: Facts, available: ServerPackage | undefined) {
   const isInstalled = facts.packageHash !== undefined;
   if (facts.format === undefined && (!isInstalled || facts.missingPackages.length > 0))
     return 'unsupported system: installing packages needs apt or dnf';
+  const [deleted] = facts.deletedPaths;
+  if (deleted !== undefined && available === undefined)
+    return `${deleted} is missing: pass the package of tserf ${facts.version} with -package, to install it again`;
   if (isInstalled || available !== undefined) return undefined;
   const kind = packageKind(facts);
   return `it needs tserf-${kind}: run "npm run package -- ${kind}" in a clone of tserf, and pass the file with -package`;

@@ -71,7 +71,8 @@ export class Session {
     const { address, facts } = server;
     const { bind, timeout } = this.#context.flags;
     if (tserfPackage !== undefined || systemPackages.length > 0) {
-      const args = [facts.format ?? '', tserfPackage?.hash ?? '', ...systemPackages];
+      const seconds = String(Math.ceil(timeout / 1_000));
+      const args = [facts.format ?? '', tserfPackage?.hash ?? '', seconds, ...systemPackages];
       await this.#run(address, readScript('install'), args, await tserfPackage?.read());
     }
     const request: Request = {
@@ -79,6 +80,8 @@ export class Session {
       write: [...plan.write],
       remove: [...plan.remove],
       becomesSelfManaged,
+      usesCaddy: plan.usesCaddy,
+      restoresCaddyDropIn: plan.restoresCaddyDropIn,
       admit: facts.outsider,
       needsPeer,
       timeoutMs: timeout,

@@ -7,6 +7,9 @@ import {
   siteMistake,
 } from '../../src/setup-server/agent-health.js';
 
+const failure = (text: string) => ({ text: expect.stringContaining(text), isPending: false });
+const pending = (text: string) => ({ ...failure(text), isPending: true });
+
 function agent({ handler = 'idle', shop = 'serving', members = ['a', 'b'] } = {}): AgentState {
   return {
     node: 'a',
@@ -22,7 +25,22 @@ test.each([
   [{ shop: 'down' }, 'shop was serving, and is now down'],
   [{ members: ['a'] }, 'open port 7946'],
 ])('a change that leads to %j has failed', (now, problem) => {
-  expect(healthProblem(agent(now), agent())).toContain(problem);
+  expect(healthProblem(agent(now), agent())).toEqual(failure(problem));
+});
+
+test.each([
+  [{ handler: 'starting' }, 'dns is starting'],
+  [{ handler: 'starting', shop: 'down', members: ['a'] }, 'dns is starting'],
+  [{ shop: 'starting' }, 'is now starting'],
+  [{ shop: 'unknown' }, 'is now unknown'],
+])('a change that leads to %j has not failed yet', (now, problem) => {
+  expect(healthProblem(agent(now), agent())).toEqual(pending(problem));
+});
+
+test("a service that is starting doesn't hide a failure", () => {
+  expect(healthProblem(agent({ shop: 'starting', members: ['a'] }), agent())).toEqual(
+    failure('open port'),
+  );
 });
 
 test('a change is not blamed for what was wrong before, or for a problem that a plugin reports', () => {
@@ -38,7 +56,9 @@ function withSite(state: SiteState['state'], service = 'shop'): AgentState {
 test.each(['down', 'unknown', 'dangling'] as const)(
   'a site that is %s counts against a change only if it was up',
   (state) => {
-    expect(healthProblem(withSite(state), withSite('up'))).toContain('shop.example.com was up');
+    expect(healthProblem(withSite(state), withSite('up'))).toEqual(
+      (state === 'unknown' ? pending : failure)('shop.example.com was up'),
+    );
     expect(healthProblem(withSite(state), withSite('down'))).toBeUndefined();
     expect(healthProblem(withSite(state), agent())).toBeUndefined();
   },
@@ -69,4 +89,24 @@ test('an agent is starting until it has checked its services and their sites', (
 
 test('sites that the balancer refuses are a mistake, also on a new server', () => {
   expect(siteMistake({ ...agent(), sitesRefusal: 'nonsense' }, undefined)).toBe('nonsense');
+});
+
+test("an earlier refusal is not the change's mistake, but the server is not healthy with it", () => {
+  const refused = { ...agent(), sitesRefusal: 'caddy.service is not active' };
+
+  expect(siteMistake(refused, refused)).toBeUndefined();
+  expect(healthProblem(refused, refused)).toBeUndefined();
+  expect(healthProblem(refused, undefined)).toEqual(failure('not active'));
+});
+
+test('a server is not healthy until its balancer is known to work', () => {
+  const withPool = (state: 'up' | 'down' | 'unknown') => ({
+    ...agent(),
+    pool: { name: 'caddy-shop', state, reason: 'Caddy does not answer' },
+  });
+
+  expect(healthProblem(withPool('down'), undefined)).toEqual(failure('Caddy does not answer'));
+  expect(healthProblem(withPool('down'), withPool('down'))).toBeUndefined();
+  expect(healthProblem(withPool('unknown'), withPool('down'))).toEqual(pending('is unknown'));
+  expect(healthProblem(withPool('up'), undefined)).toBeUndefined();
 });

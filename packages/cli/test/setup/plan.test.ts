@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { digestOf } from '../../src/setup/configuration.js';
+import { type CaddyEntry, type Configuration, digestOf } from '../../src/setup/configuration.js';
 import { factsOf } from '../../src/setup/facts.js';
+import { obstaclesTo } from '../../src/setup/obstacles.js';
 import {
   type Cluster,
   type ClusterWishes,
@@ -12,7 +13,7 @@ import {
   planServers,
   type Server,
 } from '../../src/setup/plan.js';
-import { changesText, grantsText, portsText } from '../../src/setup/plan-text.js';
+import { changesText, grantsText, notesText, portsText } from '../../src/setup/plan-text.js';
 
 type Said = Readonly<Record<string, string | string[]>>;
 
@@ -31,7 +32,7 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
   return {
     address: `ssh://${host}`,
     facts,
-    configuration: { files, nodeName: undefined, notes: [] },
+    configuration: { files, nodeName: undefined, notes: [], addresses: {}, caddyEntries: [] },
   };
 }
 
@@ -55,7 +56,7 @@ function plan(servers: Server[], wishes: Partial<ClusterWishes> = {}, isSelfMana
   const packages = new Map(
     servers.filter(({ facts }) => packageKind(facts) === 'x64.deb').map((each) => [each, deb]),
   );
-  return planServers(servers, cluster, { packages, isSelfManaged }).map(
+  return planServers(servers, cluster, { packages, isSelfManaged, systemPackages: [] }).map(
     (each) => `${each.server.facts.hostname}: ${changesText(each).join('; ')}`,
   );
 }
@@ -104,6 +105,11 @@ test.each<[string, Server]>([
   ['install caddy', member('a', { missing: 'caddy' })],
   ['add ada to the group tserf', member('a', { outsider: 'ada' })],
   ['start the agent', member('a', { running: [] })],
+  ['enable the agent', member('a', { unit: 'tserf active disabled' })],
+  ['start tserf-control.socket', member('a', { unit: 'tserf-control.socket inactive static' })],
+  ['', member('a', { unit: 'tserf-control.socket inactive masked' })],
+  ['install tserf-x64.deb; restore /usr/bin/tserf', member('a', { deleted: '/usr/bin/tserf' })],
+  ['restore the files of -self-managed', member('a', { 'self-managed': 'partly' })],
   ['write shop.yaml', member('a', {}, [file('shop.yaml', 'changed')])],
   ['write shop.yaml', member('a', {}, [{ ...shop, isExecutable: true }])],
   ['write blog.yaml; remove shop.yaml', member('a', {}, [file('blog.yaml')])],
@@ -132,6 +138,11 @@ test.each<[string, Server[], Partial<ClusterWishes>]>([
   ['the same machine as ssh://a', [fresh('a'), fresh('b', { machine: 'a' })], {}],
   ["also named 'a'", [fresh('a'), fresh('b', { hostname: 'a' })], {}],
   ["also named 'a'", [fresh('b', { hostname: 'a' })], { connected }],
+  [
+    '/usr/bin/tserf is missing',
+    [member('a', { system: 'Linux aarch64', deleted: '/usr/bin/tserf' })],
+    {},
+  ],
   ['needs apt or dnf', [fresh('b', { format: [] })], {}],
   ['needs tserf-arm64.rpm', [fresh('b', { system: 'Linux aarch64', format: 'rpm' })], {}],
 ])('a server is refused: %s (%#)', (message, servers, wishes) => {
@@ -145,6 +156,126 @@ test.each<[Said, string]>([
   [{ libc: 'glibc 2.17' }, 'has glibc 2.17'],
 ])('%j is unsupported', (said, reason) => {
   expect(fresh('a', said).facts.unsupported).toContain(reason);
+});
+
+describe('what else is on a server', () => {
+  const https: CaddyEntry = { isConditional: false, isUserManaged: false, hasHttps: true };
+  const stopped = { unit: 'caddy failed disabled' };
+  const hadSites = { ...stopped, 'caddy-sites': 'yes', 'caddy-file': 'shop.yaml' };
+  const nginx = (address: string) => ({ listener: `tcp ${address} nginx.service nginx` });
+  const anyIpv6 = '0'.repeat(32);
+
+  const configured = (server: Server, settings: Partial<Configuration>): Server => ({
+    ...server,
+    configuration: server.configuration && { ...server.configuration, ...settings },
+  });
+  const withEntry = (server: Server, entry: Partial<CaddyEntry> = {}) =>
+    configured(server, { caddyEntries: [{ ...https, ...entry }] });
+  const unconfigured = (server: Server): Server => ({ ...server, configuration: undefined });
+  const plansOf = (server: Server, systemPackages: string[] = []) =>
+    planServers([server], connected, {
+      packages: new Map([[server, deb]]),
+      isSelfManaged: false,
+      systemPackages,
+    });
+  const obstacles = (server: Server, systemPackages?: string[], bind?: string) =>
+    plansOf(server, systemPackages).flatMap((each) => obstaclesTo(each, bind));
+
+  test.each<[string, Server, string[]?]>([
+    ['enable Caddy,start Caddy', withEntry(member('a', stopped))],
+    ['enable Caddy,start Caddy', member('a', stopped), ['caddy']],
+    ['enable Caddy,start Caddy', unconfigured(member('a', hadSites))],
+    ['enable Caddy,start Caddy', withEntry(member('a', hadSites), { isConditional: true })],
+    ['', member('a', stopped)],
+    ['', member('a', hadSites)],
+    ['', withEntry(member('a', stopped), { isConditional: true })],
+    ['', withEntry(member('a', stopped), { isUserManaged: true }), ['caddy']],
+    [
+      "restore Caddy's drop-in",
+      withEntry(member('a', { unit: 'caddy active enabled', 'caddy-drop-in-deleted': 'yes' })),
+    ],
+  ])('Caddy is repaired only if the server uses it: "%s" (%#)', (changes, server, install) => {
+    expect(plansOf(server, install).flatMap(changesText).join()).toBe(changes);
+  });
+
+  test.each<[string, Server, string[]?]>([
+    [
+      'nginx (nginx.service) listens on port 80, which Caddy needs',
+      fresh('b', { missing: 'caddy', ...nginx('00000000:0050') }),
+      ['caddy'],
+    ],
+    [
+      'port 443',
+      withEntry(member('a', { unit: 'caddy active enabled', ...nginx(`${anyIpv6}:01BB`) })),
+    ],
+    ['port 80', unconfigured(member('a', { ...hadSites, ...nginx('0100007F:0050') }))],
+    [
+      'dockerd (docker.service) listens on port 7946, which the agent needs',
+      fresh('b', { listener: `udp ${anyIpv6}:1F0A docker.service dockerd` }),
+    ],
+    ['my agent listens on port 7373', fresh('b', { listener: 'tcp 0100007F:1CCD  my agent' })],
+    [
+      "another port with 'http_addr'",
+      configured(fresh('b', nginx('00000000:1F90')), { addresses: { http_addr: ':8080' } }),
+    ],
+    [
+      'port 8000',
+      member('a', {
+        settings: '{"settings":{"bind":"10.0.0.5:8000"}}',
+        ...nginx('0000000000000000FFFF00000500000A:1F40'),
+      }),
+    ],
+    ['pass -install=caddy', withEntry(fresh('b'))],
+    ['systemctl unmask caddy', withEntry(member('a', { unit: 'caddy inactive masked' }))],
+    ['systemctl unmask tserf', fresh('b', { unit: 'tserf inactive masked' })],
+  ])('an obstacle is found: %s', (message, server, install) => {
+    expect(obstacles(server, install)).toEqual([expect.stringContaining(message)]);
+  });
+
+  test.each<[string, Server]>([
+    ['no Caddy is wanted', fresh('b', nginx('00000000:0050'))],
+    ['it is the agent', fresh('b', { listener: 'tcp 0100007F:1F0A tserf.service tserf' })],
+    ['it has another address', fresh('b', nginx('0500000A:1CCD'))],
+    [
+      'Caddy has another port',
+      withEntry(member('a', { ...stopped, 'caddy-http_port': '81', ...nginx('00000000:0050') })),
+    ],
+    [
+      'Caddy has another address',
+      withEntry(
+        member('a', { ...stopped, 'caddy-default_bind': '10.0.0.6', ...nginx('0500000A:0050') }),
+      ),
+    ],
+    [
+      'no site has HTTPS',
+      withEntry(member('a', { ...stopped, ...nginx('00000000:01BB') }), { hasHttps: false }),
+    ],
+    [
+      'new files may move the agent',
+      member('a', { settings: '{"settings":{}}', ...nginx('00000000:1CCD') }, []),
+    ],
+  ])('a listener is no obstacle if %s', (_, server) => {
+    expect(obstacles(server)).toEqual([]);
+  });
+
+  test('-bind can avoid a port that is taken', () => {
+    expect(obstacles(fresh('b', nginx('00000000:1F0A')), [], '10.0.0.5:7947')).toEqual([]);
+  });
+
+  test.each([
+    ['2.6.2', 'changed', 1],
+    ['2.6.2', '', 0],
+    ['v2.11.2 h1:abc=', 'changed', 0],
+  ])(
+    'with Caddy %s and sites that are "%s", there are %i notes about WebSockets',
+    (version, text, count) => {
+      const said = { ...hadSites, unit: 'caddy active enabled', 'caddy-version': version };
+
+      const notes = notesText(plansOf(member('a', said, [file('shop.yaml', text)])));
+
+      expect(notes.filter((note) => note.includes('WebSockets'))).toHaveLength(count);
+    },
+  );
 });
 
 describe('-operator for an existing cluster', () => {

@@ -47,7 +47,10 @@ test('a new server is remembered once, for its cluster', () => {
 });
 
 test('a configured name wins over the hostname', () => {
-  remember({ ...server('ssh://10.0.0.2', 'a'), configuration: { files: [], nodeName: 'b' } });
+  remember({
+    ...server('ssh://10.0.0.2', 'a'),
+    configuration: { files: [], nodeName: 'b', notes: [], addresses: {}, caddyEntries: [] },
+  });
 
   expect(remembered()).toEqual([first, 'b ssh://10.0.0.2']);
 });

@@ -87,6 +87,8 @@ export class CaddyPool implements PoolTarget {
   }
 
   async read(signal: AbortSignal, occasion: ReadOccasion): Promise<PoolContents> {
+    // Until then, Caddy would answer for the previous sites, and `tserf setup` would go by that.
+    if (!this.#caddy.hasOutcome) throw new Error('its plugin is starting');
     const reason = await this.#caddy.whyUnrouted(this.service, signal);
     if (reason !== undefined) return { state: 'down', reason };
     const marked = await this.#exclusively(() =>

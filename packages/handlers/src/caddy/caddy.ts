@@ -30,6 +30,8 @@ type Answer =
 export class Caddy {
   readonly dir: string;
   hasDir = false;
+  /** Whether an attempt to load this plugin's sites has succeeded or failed. */
+  hasOutcome = false;
   readonly #file: string;
   readonly #address: string;
   readonly #reloadCommand: string | undefined;

@@ -128,6 +128,7 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
     const hasLasted = silentSinceMs !== undefined && nowMs - silentSinceMs >= lastingMs;
     context.problem(hasLasted ? silence : undefined);
     context.services.warn('sites', refusal && `cannot configure Caddy: ${refusal}`);
+    caddy.hasOutcome ||= (loaded ?? silence ?? refusal) !== undefined;
   }
 
   async function configure(signal: AbortSignal): Promise<void> {
