@@ -27,6 +27,7 @@ export { type Listener, readListeners, readUserNames } from './system/sockets.js
 export { addressAsUrl } from './health/address-as-url.js';
 export { checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export { type Check, checkSchema, checkTargetShape } from './health/check-schema.js';
+export { ResponseError } from './health/network-check.js';
 export {
   serviceStatusSchema,
   servicesQuery,

@@ -20,7 +20,7 @@ for path; do
   fi
   if [ ! -L "./$path" ] && [ -d "./$path" ]; then
     to=$(cd -P "$shared/$path" && pwd)
-    (cd "./$path" && find . -exec sh -c "$copy_program" sh "$to" {} +)
+    (cd "./$path" && find . -exec sh -c "$copy_program" sh "$to" "$path" {} +)
   elif [ ! -L "./$path" ] && [ -e "./$path" ]; then
     echo "cannot share $path: it is a file, and only directories can be shared" >&2
     exit 1

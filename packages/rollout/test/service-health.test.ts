@@ -3,6 +3,8 @@ import type { AddressInfo } from 'node:net';
 import { defineHandler, z } from '@tserf/agent/plugin';
 import { TestHandler } from '@tserf/agent/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { withRestartRemedy } from '../src/executor/restart-remedy.js';
+import type { RolloutHost } from '../src/host/host.js';
 import { DeclaredServices } from '../src/plugin/declared-services.js';
 import type { ResourceHealth } from '../src/resource/resource.js';
 import { healthOf, serviceShape } from '../src/resource/service.js';
@@ -28,6 +30,19 @@ test('a redirect does not make a broken release healthy', async () => {
   await expect(health.check(signal)).rejects.toThrow(
     /^http:\/\/127\.0\.0\.1:\d+\/: connection refused \(after a redirect/,
   );
+});
+
+test('between rollouts, a check that gets no response names the command that restarts the service', async () => {
+  const server = createServer(() => undefined);
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const http = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  const hung = healthOf(z.object(serviceShape).parse({ health: { http, timeout: '50ms' } }));
+  const host = { kind: { command: 'deploy', canRestart: true } } as RolloutHost;
+  const check = (health: ResourceHealth) => withRestartRemedy(health, host, 'shop').check(signal);
+
+  await expect(check(hung as ResourceHealth)).rejects.toThrow('run "tserf deploy restart shop"');
+  await expect(check(await redirectingService({}))).rejects.not.toThrow('restart');
 });
 
 test('between rollouts, the checks of a service report its response time and warnings', async () => {

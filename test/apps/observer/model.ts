@@ -6,6 +6,8 @@ export interface Model {
   /** For each server, the versions that it was given and that were not undone, oldest first. */
   readonly versions: ReadonlyMap<string, readonly string[]>;
   readonly releases: ReadonlyMap<string, Release>;
+  /** Which version a deploy was meant to bring to which server, whatever its result. */
+  readonly sent: readonly { readonly node: string; readonly version: string }[];
   readonly inMaintenance: readonly string[];
   readonly secret: string;
   readonly balancer: string;
@@ -20,6 +22,7 @@ export function modelOf(
   const empty: Model = {
     versions,
     releases: new Map(),
+    sent: [],
     inMaintenance: [],
     secret: firstSecret,
     balancer,
@@ -38,7 +41,10 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
     return { ...model, inMaintenance };
   }
   const releases = new Map(model.releases);
+  const sent = [...model.sent];
   if (command.type === 'deploy') {
+    for (const node of targetsOf(model, command, output))
+      sent.push({ node, version: command.version });
     const { type: _type, to: _to, maxFailures: _maxFailures, ...release } = command;
     releases.set(release.version, release);
   }
@@ -49,7 +55,7 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
     const kept = command.type === 'rollback' ? given.slice(0, -2) : given;
     versions.set(node, [...kept, command.version]);
   }
-  return { ...model, versions, releases };
+  return { ...model, versions, releases, sent };
 }
 
 /** A rollout can succeed and still exit with 1, if some nodes have yet to catch up. */
@@ -77,9 +83,9 @@ export function previousOn({ versions }: Model, node: string): string | undefine
   return versions.get(node)?.at(-2);
 }
 
-/** A rollback may take a node one version back, or leave it as it is. */
-export function mayRestore(model: Model, node: string, version: string): boolean {
-  return version === previousOn(model, node) || version === desiredOn(model, node);
+/** A rollback must not spread a version to a node that it was never deployed to. */
+export function mayRestore({ sent }: Model, node: string, version: string): boolean {
+  return sent.some((each) => each.node === node && each.version === version);
 }
 
 export function isGood({ releases }: Model, version: string | undefined): boolean {

@@ -256,7 +256,9 @@ describe('a build', () => {
   test('that times out is killed', () => {
     writeRelease({ build: 'echo compiling; sleep infinity' });
 
-    expect(fails('tserf deploy slow 1 ./release')).toMatch(/timed out after 10s.*compiling/s);
+    expect(fails('tserf deploy slow 1 ./release')).toMatch(
+      /timed out after 10s.*'command_timeout'.*compiling/s,
+    );
 
     expect(sh('find /proc -maxdepth 1 -user tserf-app-slow 2>/dev/null || true')).toBe('');
   });

@@ -52,6 +52,11 @@ describe('writable, assets and shared', () => {
     expect(await sh(`cat ${current}/storage/app/starts`)).toBe('1\n2\n3\n2');
   });
 
+  test('other users can read neither the data nor the writable directories', async () => {
+    for (const path of ['bootstrap/cache/starts', 'storage/app/starts'])
+      await expect(sh(`runuser -u nobody -- cat ${current}/${path}`)).rejects.toThrow('denied');
+  });
+
   test("the build's cache is apart from the data", async () => {
     expect(await sh(`ls -A ${shop}/cache`)).toBe('download');
     expect(await sh(`ls -A ${shop}/shared`)).toBe('storage');
@@ -71,6 +76,52 @@ describe('writable, assets and shared', () => {
 
     await expect(deploy(hostile)).rejects.toThrow('cannot make tmp writable');
   });
+});
+
+test('a Procfile is refused with a definition that can be deployed as it is', async () => {
+  await sh(`mkdir heroku; cd heroku
+    echo 'print("hello"); import time; time.sleep(600)' > app.py
+    printf 'web: python3 app.py\\nrelease: echo "done: 1" > ~/migrated\\n' > Procfile`);
+
+  await sh(`tserf deploy blog heroku ./heroku 2>&1 | sed '1,/^$/d' > definition
+    mv definition heroku/tserf.yaml
+    tserf deploy blog heroku ./heroku`);
+
+  expect(await sh('cat /var/lib/tserf-apps/blog/shared/migrated')).toBe('done: 1');
+  expect(await sh('tserf logs blog')).toContain('hello');
+});
+
+test.for([
+  ['npm was not found: install it', { run: idle, build: 'npm ci' }],
+  ["raise 'command_timeout'", { run: idle, build: idle, command_timeout: '5s' }],
+  ["list the directory in 'writable'", { run: 'touch app.db' }],
+  ['must stay in the foreground', { run: 'sleep infinity &' }],
+  [
+    'it listens on port 3000',
+    { run: 'python3 -m http.server 3000', health: '/', health_timeout: '8s' },
+  ],
+] as const)('a failed deploy says "%s"', async ([remedy, definition]) => {
+  await expect(deploy(definition, {}, 'blog')).rejects.toThrow(remedy);
+});
+
+test('a deploy names a file in a shared directory that it has not replaced', async () => {
+  await deploy({ run: idle, shared: ['data'] }, { 'data/seed': 'old' }, 'blog');
+
+  expect(await sh('echo new > release/data/seed; tserf deploy blog seeded ./release')).toContain(
+    'did not replace data/seed',
+  );
+});
+
+test('the status of an app that hangs says how to restart it', async () => {
+  const health = { http: '/', every: '1s', timeout: '1s' };
+  await deploy({ run: 'exec python3 -m http.server $PORT', health }, {}, 'blog');
+
+  await sh('systemctl kill --signal=STOP tserf-app-run-web@blog');
+
+  await eventually(async () => {
+    expect(await sh('! tserf deploy status blog')).toContain('run "tserf deploy restart blog"');
+  }, soon);
+  await sh('systemctl kill --signal=CONT tserf-app-run-web@blog');
 });
 
 test('a repair that fails leaves the damaged release in place', async () => {

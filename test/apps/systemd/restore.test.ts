@@ -91,6 +91,32 @@ test("an app comes back from a copy of its whole directory, with another user's 
   await expectRunning(first);
 });
 
+test('an app that is being rebuilt says so, and one that lacks a program names it', async () => {
+  await sh('ln -s /usr/bin/python3 /usr/local/bin/java');
+  const version = await deploy({
+    ...definition,
+    build: 'while test -e data/held; do sleep 0.2; done',
+    run: definition.run.replace('python3', 'java'),
+    health_timeout: '1h',
+  });
+  // After a clean stop, the agent doesn't verify the release.
+  await sh('systemctl stop tserf');
+  await backUp(`var/lib/tserf ${shop}/shared`);
+
+  await restore(`rm /usr/local/bin/java; touch ${shop}/shared/data/held`);
+
+  const shows = (command: string, pattern: RegExp) =>
+    eventually(async () => expect(await sh(`! ${command}`)).toMatch(pattern), patiently);
+  await shows('tserf status', /^shop .* building on web-1$/m);
+  await sh(`rm ${shop}/shared/data/held`);
+  await shows('tserf status', /behind: shop lacks .*; java was not found: install it/);
+  expect(await sh('! tserf deploy status shop')).toContain('| /bin/sh: 1: exec: java: not found');
+
+  await sh('ln -s /usr/bin/python3 /usr/local/bin/java');
+  await eventually(() => sh(`tserf deploy shop ${version}`), patiently);
+  await expectRunning(version);
+});
+
 test('root gives away no file that has a hard link outside the directory', async () => {
   await sh(`cp /etc/shadow /var/lib/precious; cd ${shop}
     chown -hR root shared; ln /var/lib/precious shared/data/link`);

@@ -1,5 +1,6 @@
 import { formatGoDuration, isLoopback, withSignal } from '@tserf/core/internal';
 import { connectTcp, httpRequest } from '../http-client/client.js';
+import { HttpError } from '../http-client/http-error.js';
 import type { AddressRefusal } from '../http-client/tcp.js';
 import type { HttpResponse } from '../http-client/types.js';
 import { endpointOf, hostOf, isLocalhostName } from '../http-client/urls.js';
@@ -12,6 +13,21 @@ interface Options {
 }
 
 type Measured = CheckDetails & { readonly responseMs: number };
+
+/** The server has not answered a check in time, or has answered with the wrong `status`. */
+export class ResponseError extends Error {
+  override readonly name = 'ResponseError';
+  /** Undefined if there was no response. */
+  readonly status: number | undefined;
+
+  constructor(message: string, status?: number) {
+    super(message);
+    this.status = status;
+  }
+}
+
+const httpsRemedy =
+  "if a proxy or CDN handles HTTPS, the app needs X-Forwarded-Proto: https, from that proxy and in the check's 'headers'";
 
 /** `contains` searches only this much of a body. */
 const bodyLimitBytes = 2 ** 20;
@@ -34,7 +50,8 @@ export function runNetworkCheck(
   return withSignal([options.signal], timeout, async (signal) => {
     const details = await run(address, check, { ...options, signal }).catch((error) => {
       options.signal.throwIfAborted();
-      throw signal.aborted ? new Error(`no response within ${formatGoDuration(timeout)}`) : error;
+      if (!signal.aborted) throw error;
+      throw new ResponseError(`no response within ${formatGoDuration(timeout)}`);
     });
     if (details.responseMs <= limitMs) return details;
     const took = formatGoDuration(Math.ceil(details.responseMs));
@@ -56,6 +73,8 @@ async function checkHttp(url: string, check: CheckSettings, options: Options): P
   const { contains, certificate_warning_days: warningDays = defaultWarningDays } = check;
   const isExpected = (status: number) => isExpectedStatus(status, check.status);
   const host = hostOf(new URL(url));
+  const isLocal = isLocalhostName(host) || isLoopback(host);
+  let wantsHttps = false;
   const response = await httpRequest(url, {
     ...options,
     headers: check.headers,
@@ -65,10 +84,17 @@ async function checkHttp(url: string, check: CheckSettings, options: Options): P
     insecure: check.insecure,
     // Bypass the proxy for loopback hosts. Otherwise the check would reach the proxy's own loopback
     // interface instead of this node's.
-    direct: isLocalhostName(host) || isLoopback(host),
+    direct: isLocal,
+    onRedirect(next) {
+      wantsHttps = isLocal && url.startsWith('http:') && next.startsWith('https:');
+    },
+  }).catch((error) => {
+    if (!wantsHttps || !(error instanceof HttpError)) throw error;
+    throw new HttpError(error.code, `${error.message}; ${httpsRemedy}`);
   });
   try {
-    if (!isExpected(response.status)) throw new Error(statusProblem(response));
+    if (!isExpected(response.status))
+      throw new ResponseError(statusProblem(response), response.status);
     const headersMs = performance.now();
     if (contains !== undefined) await findText(response.body, contains);
     const responseMs = response.responseMs + performance.now() - headersMs;

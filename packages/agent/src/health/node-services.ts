@@ -111,12 +111,14 @@ export class NodeServices {
       const doubt = this.#doubtAbout(name);
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const declarations = this.#declarationsOf(name);
+      const isBuilding = declarations.some((each) => each.isBuilding);
       const version = declarations.findLast((each) => each.version)?.version;
       const stop = declarations.findLast((each) => each.stop)?.stop;
       const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
-        condition: this.#isEmpty(name) ? 'empty' : running,
+        condition: isBuilding || this.#isEmpty(name) ? 'empty' : running,
+        ...(isBuilding && { isBuilding }),
         ...(version && { version }),
         ...(stop && { stop }),
         ...(doubt && { doubt }),

@@ -57,6 +57,8 @@ export interface ServiceDeclaration {
    * node becomes empty, it counts as removed from the absent nodes as well.
    */
   readonly isExpected?: boolean | undefined;
+  /** Whether the service has nothing to serve yet, and is being installed. The status says so. */
+  readonly isBuilding?: boolean | undefined;
   /**
    * Set if the service is `empty` because an operator has stopped it.
    *
@@ -74,6 +76,7 @@ export interface ServiceDeclaration {
 export interface LocalService {
   readonly name: string;
   readonly condition: PublishedCondition;
+  readonly isBuilding?: boolean | undefined;
   readonly isBehind?: boolean | undefined;
   readonly stop?: ServiceStop | undefined;
   /** Why the node can't tell whether the service works, if it can't. */

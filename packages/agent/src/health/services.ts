@@ -391,6 +391,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
           stop: { by: printable(String(stop.by)).slice(0, stopperLimit), atMs: stop.atMs },
         }),
       ...(isExpected && { isExpected: true }),
+      ...(service.isBuilding && { isBuilding: true }),
       ...(standing && {
         standing:
           standing === 'unconfirmed' ? standing : { behindOn: standing.behindOn.map(String) },

@@ -341,7 +341,7 @@ function instanceSinceMs(
   return sinceOf(state, previous, facts);
 }
 
-type Verdict = Pick<ServiceInstance, 'state' | 'reason'>;
+type Verdict = Pick<ServiceInstance, 'state' | 'reason' | 'isBuilding'>;
 
 const doubtVerdicts: Record<Doubt, Verdict> = {
   'no-check': { state: 'unchecked' },
@@ -383,7 +383,8 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
   // a service is drained, and has the names that don't fit.
   if (isDown(node, service)) return { state: 'down' };
-  if (service.condition === 'empty') return { state: 'empty' };
+  if (service.condition === 'empty')
+    return { state: 'empty', ...(service.isBuilding && { isBuilding: true }) };
   if (isDrained(node.tags, service.name) && service.isBehind)
     return { state: 'drained', reason: 'it has not caught up with the desired state' };
   if (isDrained(node.tags, service.name))

@@ -67,14 +67,23 @@ function hasWarnings({ warnings }: ServiceSummary | NodeSummary): boolean {
 }
 
 function okText(services: readonly ServiceSummary[], nodes: Named): string {
-  const clause = (wanted: ServiceSummary['state'], word: string) => {
-    const subjects = services.filter(({ state }) => state === wanted);
+  const inState = (wanted: ServiceSummary['state']) =>
+    services.filter(({ state }) => state === wanted);
+  const clause = (subjects: Named, word: string) => {
     const verb = subjects.length === 1 ? 'is' : 'are';
     return subjects.length === 0 ? [] : [`${namesOf(subjects, 'services')} ${verb} ${word}`];
   };
-  const idle = [...clause('stopped', 'stopped'), ...clause('undeployed', 'not deployed')];
-  if (idle.length > 0) return `${[...clause('ok', 'up'), ...idle].join('; ')}.`;
-  const running = services.filter(({ state }) => state === 'ok');
+  const running = inState('ok');
+  const building = inState('undeployed').filter((service) =>
+    service.nodes.some(({ isBuilding }) => isBuilding),
+  );
+  const undeployed = inState('undeployed').filter((service) => !building.includes(service));
+  const others = [
+    ...clause(building, 'building'),
+    ...clause(inState('stopped'), 'stopped'),
+    ...clause(undeployed, 'not deployed'),
+  ];
+  if (others.length > 0) return `${[...clause(running, 'up'), ...others].join('; ')}.`;
   return running.length > 0 ? allUp(running, 'services') : allUp(nodes, 'nodes');
 }
 

@@ -46,6 +46,8 @@ const serviceInstanceSchema = z.object({
   state: openEnum(instanceStates, 'unknown'),
   /** Explains the state, if its name doesn't say enough. */
   reason: z.string().optional(),
+  /** Set if the instance is `empty`, and its node is installing a release. */
+  isBuilding: z.boolean().optional(),
   version: z.string().optional(),
   /**
    * When this agent first saw this state, where `rejected` and `unknown` count as one. For

@@ -38,7 +38,7 @@ test.each([
   [
     '301?https://127.0.0.1:1/',
     undefined,
-    'connection refused (after a redirect to https://127.0.0.1:1)',
+    "connection refused (after a redirect to https://127.0.0.1:1); if a proxy or CDN handles HTTPS, the app needs X-Forwarded-Proto: https, from that proxy and in the check's 'headers'",
   ],
   ['301?https://a:b@other.invalid/c', undefined, 'status 301 (a redirect to other.invalid)'],
   ['301?https://other.invalid/', '3xx', undefined],

@@ -127,6 +127,12 @@ test('the headline does not say "all" if a service is not deployed', () => {
   expect(statusOf([db, empty]).headline.text).toBe('db is up; notes is not deployed.');
 });
 
+test('a service whose first release is being installed is building', () => {
+  const api = { services: [{ name: 'api', condition: 'empty', isBuilding: true }] } as const;
+
+  expect(statusOf([api, empty]).headline.text).toBe('api is building; notes is not deployed.');
+});
+
 test('an instance that stays unknown becomes a warning, but one without a check does not', () => {
   const later = (nodes: TestNode[]) =>
     statusOf(nodes, { previous: statusOf(nodes), nowMs: nowMs + minuteMs });

@@ -138,16 +138,18 @@ function siteRows({ name, sites = [] }: ServiceSummary): Row[] {
 
 /** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */
 function exceptionsOf({ state, stop, nodes }: ServiceSummary, nowMs: number): string {
-  if (state === 'undeployed') return 'not deployed';
+  if (state === 'undeployed' && !nodes.some(({ isBuilding }) => isBuilding)) return 'not deployed';
   const usual = stop === undefined ? 'serving' : 'stopped';
-  const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== usual));
-  const parts = [...states].map((each) => {
-    const instances = nodes.filter(({ state }) => state === each);
+  const wordOf = ({ state, isBuilding }: ServiceInstance) =>
+    isBuilding ? 'building' : (instanceWords[state] ?? state);
+  const words = new Set(nodes.filter(({ state }) => state !== usual).map(wordOf));
+  const parts = [...words].map((word) => {
+    const instances = nodes.filter((instance) => wordOf(instance) === word);
     const names = instances.map(({ node }) => node);
     const reasons = [...new Set(instances.flatMap(({ reason }) => reason ?? []))];
     const why = reasons.length === 0 ? '' : ` (${firstItems(reasons, nameLimit).join('; ')})`;
     const where = names.length > nameLimit ? countNodes(names.length) : names.join(', ');
-    return `${instanceWords[each] ?? each} on ${where}${why}`;
+    return `${word} on ${where}${why}`;
   });
   if (stop !== undefined)
     parts.unshift(`stopped by ${stop.by} ${showDuration(Math.max(0, nowMs - stop.atMs))} ago`);

@@ -10,6 +10,7 @@ import {
   StepError,
   serviceLog,
 } from '@tserf/rollout';
+import { hookRemedy } from '../shared/command-remedies.js';
 import { type Accepted, accept } from './acceptance.js';
 import { hideOutput, withoutOutput } from './hide-output.js';
 import type { Options, Rule } from './options.js';
@@ -85,6 +86,7 @@ export class FileService {
     await runStepCommand(command, step, {
       name: `the hook '${hook}'`,
       timeoutMs: rule.command_timeout,
+      remedy: hookRemedy,
       file,
       keepBackground: hook === 'reload',
     }).catch((error) => {

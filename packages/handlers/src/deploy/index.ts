@@ -8,7 +8,7 @@ import type { AppContext } from './app/app.js';
 import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema } from './app/names.js';
-import { optionsSchema } from './app/options.js';
+import { kindOf, optionsSchema } from './app/options.js';
 import { assignPorts } from './app/ports.js';
 import { reviewApps } from './app/review.js';
 import { appsWithSettings, hasSettings } from './app/settings.js';
@@ -98,6 +98,10 @@ export default defineRolloutPlugin({
           return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
         },
         canStop: ({ app }) => apps.get(app)?.stop !== undefined,
+        needsDefinition({ app }) {
+          const entry = apps.has(app) ? context.options.apps[app] : undefined;
+          return entry !== undefined && kindOf(entry) === 'run' && entry.run === undefined;
+        },
         jobs: ({ app }) => jobs.reportsOf(app),
         overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
@@ -182,11 +186,11 @@ async function appsOf(
       files.settings.salvaged.active?.port === port ? name : [],
     );
   for (const { name, entry, files } of opened) {
-    const site = () => siteOf(context, name);
+    const sites = () => sitesOf(context, name);
     const appContext = {
       name,
       appsOnPort,
-      site,
+      sites,
       preparations,
       log: context.log,
       secrets: secrets.of(name),
@@ -213,7 +217,7 @@ async function warnOfLostSecrets(
   services.warn('lost-secrets', problems.join('; ') || undefined);
 }
 
-async function siteOf({ inventory }: RolloutContext, app: string): Promise<string | undefined> {
+async function sitesOf({ inventory }: RolloutContext, app: string): Promise<string[]> {
   const sites = (await inventory()).flatMap((node) => node.sites ?? []);
-  return sites.find(({ service }) => service === app)?.url;
+  return sites.flatMap(({ service, url }) => (service === app ? url : []));
 }

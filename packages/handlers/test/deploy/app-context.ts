@@ -14,7 +14,7 @@ export function appContext(given: ContextOptions = {}): AppContext {
   return {
     name: 'shop',
     appsOnPort: () => [],
-    site: async () => undefined,
+    sites: async () => [],
     log,
     preparations: new Map(),
     secrets: {

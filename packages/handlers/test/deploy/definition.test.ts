@@ -10,6 +10,7 @@ import {
 } from '../../src/deploy/app/definition.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
 import { mainServiceOf, separatedData } from '../../src/deploy/app/processes.js';
+import { definitionFromProcfile } from '../../src/deploy/commands/procfile.js';
 
 const parse = (text: string) => parseDefinition(Buffer.from(text));
 const entryOf = (shop: object) => optionsSchema.parse({ apps: { shop } }).apps['shop'] ?? {};
@@ -34,6 +35,12 @@ describe('a file', () => {
     ['run: [a, b]', "1:1: 'run' must be a command, or commands by name"],
     ['run:\n  Web_1: ./shop', "2:3: 'run.Web_1' must be up to 20 lowercase letters"],
     ['run: a\nrun: b', '2:1: '],
+    [
+      'env: { PATH: "/opt/node24/bin:$PATH" }',
+      "1:8: 'env.PATH' must not contain $PATH, which is not expanded: write out the directories, such as /usr/local/sbin:",
+    ],
+    ['env: { DB: $HOME/db }', "1:8: 'env.DB' must not contain $HOME, which is not expanded"],
+    [`env: { A: a, B: "\${A}" }`, "1:14: 'env.B' must not contain $A, which is not expanded"],
     ['- run', '1:1: the file must be an object'],
     ['jobs:\n  nightly: { cron: "0 3 * * *" }', "2:3: 'jobs.nightly.run' is missing"],
     ['shared: [media, ../up]', "1:17: 'shared.1' must be the path of a directory"],
@@ -106,6 +113,10 @@ describe('a file', () => {
     expect(await Promise.all(blocks.map(parse))).not.toEqual([]);
   });
 
+  test('may have other dollar signs in its variables', async () => {
+    await expect(parse('env: { HASH: $2y$10$PORTx, FORMAT: $level }')).resolves.toBeDefined();
+  });
+
   test('sets variables as they are written', async () => {
     const definition = await parse('env: { API: 1.10, ZIP: 01067, DEBUG: False, WORKERS: 4 }');
 
@@ -116,6 +127,18 @@ describe('a file', () => {
       WORKERS: '4',
     });
   });
+});
+
+test('the definition for a Procfile is valid, and has the same commands', async () => {
+  const web = 'gunicorn --bind :$PORT "shop:create()"';
+  const worker = "QUEUE=* rake jobs:work # it's: slow";
+  const procfile = `# Heroku\r\nweb: ${web}\r\n\r\nMail_Worker:${worker}\nrelease: true\nclock: [ -x a ] && a`;
+
+  expect(await parse(definitionFromProcfile(procfile) ?? '')).toEqual({
+    migrate: 'true',
+    run: { web, 'mail-worker': worker, clock: '[ -x a ] && a' },
+  });
+  expect(definitionFromProcfile('release: ./migrate')).toBeUndefined();
 });
 
 describe("a node's entry", () => {

@@ -120,6 +120,14 @@ test('runs its hooks in the release directory: `before` unless it is undoing a c
   ]);
 });
 
+test('a hook that takes too long names its limit', async () => {
+  const resource = open({ build: 'sleep 60', command_timeout: '100ms' });
+
+  await expect(deploy(resource, specFor('1'))).rejects.toThrow(
+    "timed out after 100ms; if it needs longer, raise 'command_timeout'",
+  );
+});
+
 test.for([
   ['leaves a healthy app alone', 'false', ''],
   ['restarts an app that it has stopped', 'rm ../../up; false', '2\n'],
@@ -225,7 +233,9 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
   await resource.prune(journal.specs);
 
   await expect(engine.apply(specFor('2', 'bad'), change)).rejects.toMatchObject({
-    message: expect.stringMatching(/not healthy after 1 s.*\(rolled back to 1\)/),
+    message: expect.stringMatching(
+      /not healthy after 1 s \(its 'health_timeout'\).*\(rolled back to 1\)/,
+    ),
     output: '2',
   });
 

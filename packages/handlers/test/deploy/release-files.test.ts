@@ -155,6 +155,19 @@ describe('shared directories', () => {
     expect(fs.readdirSync(join(dir, 'shared/var/uploads/new'))).toEqual(['1', '2', '3']);
   });
 
+  test('keep their files, and the deploy names those that the release would have changed', async () => {
+    const app = open({ shared: ['assets'] });
+    const remark = vi.fn();
+    await app.deploy(specFor('1', { 'assets/manifest.json': '1', 'assets/logo': 'logo' }));
+
+    const next = specFor('2', { 'assets/manifest.json': '2', 'assets/logo': 'logo' });
+    await app.prepare(next, { ...step, remark });
+
+    expect(remark.mock.calls).toEqual([
+      [expect.stringMatching(/^did not replace assets\/manifest\.json, because .*'shared'/)],
+    ]);
+  });
+
   test('adopt the files that the running release has accumulated', async () => {
     const spec = specFor('1', { 'uploads/.keep': '' });
     await open().deploy(spec);

@@ -140,11 +140,18 @@ test('errors mask current and previous secrets, including individual lines of a 
 test('a secret overrides a variable of the same name', async () => {
   const settings = await open({ env: { PASSWORD: 'default' } }).desired(release('1'));
 
-  expect(environmentOf('shop', settings)).toEqual({
+  expect(environmentOf('shop', settings)).toMatchObject({
     PASSWORD: 'first-password',
     DEPLOY_APP: 'shop',
     DEPLOY_VERSION: '1',
   });
+});
+
+test("Python's output is unbuffered, unless `env` says otherwise", async () => {
+  const valueWith = async (env: Record<string, string>) =>
+    environmentOf('shop', await open({ env }).desired(release('1')))['PYTHONUNBUFFERED'];
+
+  expect([await valueWith({}), await valueWith({ PYTHONUNBUFFERED: '' })]).toEqual(['1', '']);
 });
 
 test('a restart without a secret also deletes it from the settings of the previous version', async () => {

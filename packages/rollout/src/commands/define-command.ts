@@ -141,7 +141,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description: [
-      'Goes back to the previous version, which you name. In a terminal, you can omit the version, and confirm the one that is shown. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
+      'Goes back to the version that you name: the previous one, or any that all selected nodes have kept. In a terminal, you can omit the version, and confirm the previous one. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
       'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired on all selected nodes changes nothing and exits with 1, unless it repeats a rollback. For a node that is behind, the desired version counts, not the one that it runs.',
     ],
     flags: { ...toFlag, ...paceFlags, ...signerFlags },

@@ -112,7 +112,7 @@ export class Drafts {
   async #rollbackSubject(change: Extract<Change, { type: 'rollback' }>, census: Census) {
     const { resource, version } = change;
     const { content, undoes, keepers } = await this.rollback(change, census);
-    const original = await this.#original(resource, { version, content });
+    const original = await this.#keptOriginal(resource, { version, content });
     const evidence = { original, undoes: undoes?.envelope.spec };
     return {
       version,
@@ -130,7 +130,17 @@ export class Drafts {
       nodes: members.map(({ name }) => name).sort(),
     };
     const selected = await selectedNames(to, members);
-    return { fleet, decision: decideRollback({ version, to, selected }, fleet) };
+    const decision = decideRollback({ version, to, selected }, fleet);
+    if (decision.type === 'rollback' || version === undefined) return { fleet, decision };
+    // Going back one version must not wait for any member, so they are asked only now.
+    const kept = await this.#keptReleases(resource, version);
+    return { fleet, decision: decideRollback({ version, to, selected, kept }, fleet) };
+  }
+
+  async #keptReleases(resource: string, version: string): Promise<Map<string, Version>> {
+    const { replies } = await askAll(this.#host, 'find', { resource, version }, { tries: 2 });
+    const kept = [...replies].filter(([, { content }]) => content !== undefined);
+    return new Map(kept.map(([node, { content }]) => [node, { version, content }]));
   }
 
   async #before(intent: Intent, census: Census): Promise<Spec['before']> {
@@ -154,8 +164,8 @@ export class Drafts {
     const own = await this.#verifier.originalOf(resource, version, kept);
     if (own !== undefined) return own;
     const original = await this.#original(resource, version);
-    const previous = this.#store.of(resource).flatMap(({ before }) => before ?? []);
-    if (previous.some((each) => isSame(each, version))) return original;
+    const known = this.#store.of(resource).flatMap((spec) => [spec, ...(spec.before ?? [])]);
+    if (known.some((each) => isSame(each, version))) return original;
     const spec = original && readSpec({ spec: original });
     return spec && (await this.#verifier.rejection(spec)) === undefined ? original : undefined;
   }

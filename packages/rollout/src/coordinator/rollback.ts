@@ -21,6 +21,8 @@ interface Request {
   readonly to: Spec['to'];
   /** The nodes that `to` selects. */
   readonly selected: ReadonlySet<string>;
+  /** The releases named `version` that nodes have kept, by node. */
+  readonly kept?: ReadonlyMap<string, Version>;
 }
 
 export interface Rollback {
@@ -54,7 +56,7 @@ export function decideRollback(request: Request, fleet: Fleet): Rollback | Refus
   const back =
     request.version === undefined
       ? onlyPrevious(newest, targets, specs)
-      : namedVersion(request.version, targets, specs);
+      : namedVersion(request.version, targets, specs, request.kept);
   if ('reason' in back) return back;
 
   const undone = current.filter((spec) => !isSame(spec, back));
@@ -137,23 +139,29 @@ function onlyPrevious(
 }
 
 /**
- * Finds the content of a version that is each target's desired or previous one. If both have this
- * name, it means the previous one.
+ * Finds the content of a version that is each target's desired or previous one, or that the target
+ * has kept. If several have this name, it means the previous one.
  */
 function namedVersion(
   name: string,
   targets: readonly string[],
   specs: readonly PlacedSpec[],
+  kept: Request['kept'],
 ): Version | Refusal {
   const current = desiredBy(targets, specs);
-  const candidates = [...current, ...current.flatMap(({ before }) => before)].filter(
-    ({ version }) => version === name,
-  );
+  const keptBy = (node: string) => kept?.get(node) ?? [];
+  const candidates = [
+    ...targets.flatMap(keptBy),
+    ...current,
+    ...current.flatMap(({ before }) => before),
+  ].filter(({ version }) => version === name);
   const strangersTo = (version: Version | undefined) =>
-    targets.filter((node) => !includes(versionsOf(node, specs), version));
-  return (
-    candidates.findLast((version) => strangersTo(version).length === 0) ??
-    refusal(`${name} is not the previous version of ${listed(strangersTo(candidates.at(-1)))}`)
+    targets.filter((node) => !includes(versionsOf(node, specs).concat(keptBy(node)), version));
+  const found = candidates.findLast((version) => strangersTo(version).length === 0);
+  if (found !== undefined) return found;
+  const strangers = listed(strangersTo(candidates.at(-1)));
+  return refusal(
+    `${name} is neither the previous version of ${strangers}, nor known to be kept there`,
   );
 }
 

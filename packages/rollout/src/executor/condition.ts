@@ -9,6 +9,7 @@ import { failingCompanion } from '../switching/companions.js';
 import type { ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
 import type { Integrity } from './integrity.js';
+import { withRestartRemedy } from './restart-remedy.js';
 
 /**
  * How long a reply to another member may wait for a health check. If the check takes longer, its
@@ -122,7 +123,8 @@ export class Condition {
       // versioned separately.
       version: hasVersion ? this.#journal.actual?.version : undefined,
       port: this.isEmpty || this.#mayHaveLeft(resource.port) ? undefined : resource.port,
-      checks: health?.watch === undefined ? [] : [health],
+      checks:
+        health?.watch === undefined ? [] : [withRestartRemedy(health, this.#host, this.#name)],
     };
   }
 
@@ -311,6 +313,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
       stop: known.stop ?? part.stop,
+      isBuilding: known.isBuilding || part.isBuilding,
       version: known.version ?? part.version,
       downtime: known.downtime ?? part.downtime,
       port: known.port ?? part.port,

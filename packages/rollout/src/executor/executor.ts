@@ -250,10 +250,26 @@ export class Executor {
     return this.has(desired) ? undefined : this.backoff.failureOf(desired?.id);
   }
 
-  /** Describes `failure` for the operator, with the remedy if retrying may never help. */
+  /** The error of `failure`, or of an attempt that is still being undone, which can take minutes. */
+  get lastError(): Pick<StepError, 'message' | 'output'> | undefined {
+    const { pending, attempt } = this.#journal;
+    const isOwn = attempt?.step === undefined && !this.has(this.desired);
+    return isOwn && pending?.course.reason === 'failure'
+      ? pending.course.cause
+      : this.failure?.error;
+  }
+
+  /** Whether the node has nothing to serve, and is installing a version. */
+  get isBuilding(): boolean {
+    const isGoingBack = this.#journal.pending?.course.direction === 'back';
+    const { isEmpty, isEmptying, stop } = this.condition;
+    return isEmpty && this.isRunning && !isEmptying && !isGoingBack && stop === undefined;
+  }
+
+  /** Describes `lastError` for the operator, with the remedy if retrying may never help. */
   get failureText(): string | undefined {
     const { kind } = this.#host;
-    const error = this.failure?.error;
+    const error = this.lastError;
     // Auxiliary resources have their own commands.
     const isAuxiliary = ownerOf(kind, this.name) !== undefined;
     if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error?.message;
@@ -351,9 +367,12 @@ export class Executor {
    */
   reconcile(spec: Spec, step: 'prepare' | 'apply', { mustOverlap = false } = {}): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
-    return this.#tasks.run({ ...options, mustOverlap }, (change) =>
-      this.#perform(step, spec, change),
-    );
+    return this.#tasks.run({ ...options, mustOverlap }, async (change) => {
+      // Otherwise, a version that is installed again but doesn't start would count as in place.
+      if (this.condition.isEmpty && this.actual?.content !== undefined)
+        await this.integrity.markEmpty(this.actual);
+      await this.#perform(step, spec, change);
+    });
   }
 
   /**

@@ -154,14 +154,14 @@ export class Executors {
   async publish(): Promise<ReadonlyMap<string, unknown>> {
     const errors = new Map<string, unknown>();
     const companions: ManagedService[] = [];
-    for (const { name, condition } of this.all) {
+    for (const { name, condition, isBuilding } of this.all) {
       try {
         const { service, activity, startProblem } = condition;
         // What passes the check may be the failed version, so `Standby` decides when the drain ends.
         const isEnding = this.isDrained(name) && service?.isDrained === false;
         if (isEnding && activity === 'idle' && startProblem !== undefined)
           this.onStandby.add(service.name);
-        this.#services.set(name, service);
+        this.#services.set(name, service && { ...service, isBuilding });
         companions.push(...condition.companions);
       } catch (error) {
         errors.set(name, error);
@@ -216,8 +216,14 @@ export class Executors {
     const state = hasOther ? `is on ${actual.version} instead of` : 'lacks';
     // The remedy precedes the reason, because a long warning is cut off at the end.
     const needsRemedy = executor.failure?.failures && condition.startProblem === undefined;
-    const remedy = needsRemedy ? ' (to retry now, repeat the rollout)' : '';
-    return `${name} ${state} ${desired?.version}${remedy}: ${reason ?? 'catching up'}`;
+    const remedies = [
+      // A warning reaches people who may not read the app's output.
+      executor.lastError?.output && `"tserf ${this.#host.kind.command} status" has its output`,
+      needsRemedy && 'to retry now, repeat the rollout',
+    ].filter(Boolean);
+    const remedy = remedies.length > 0 ? ` (${remedies.join('; ')})` : '';
+    const activity = executor.isBuilding ? 'building' : 'catching up';
+    return `${name} ${state} ${desired?.version}${remedy}: ${reason ?? activity}`;
   }
 
   #isOnStandby(resource: string): boolean {
@@ -275,7 +281,7 @@ export class Executors {
       relatedRollout: isRollout ? undefined : this.#relatedRollout(name, resource),
       problem: problem && clipReason(problem),
       warning: warning && clipReason(warning),
-      output: clipOutput(executor.failure?.error.output ?? ''),
+      output: clipOutput(executor.lastError?.output ?? ''),
       service: resource.service,
       // During a change, the port may already belong to the next version.
       port: executor.condition.activity === 'idle' ? this.#services.get(name)?.port : undefined,
@@ -374,7 +380,9 @@ export class Executors {
     if (isCurrent) return executor.condition.damage();
     const { failureText, integrity, actual, condition } = executor;
     const obstacle = failureText ?? (await this.refusal(executor)) ?? executor.waitingFor;
-    const damage = integrity.findingFor(actual)?.damage;
+    // Once a repair has begun, the damage is no longer what keeps the node behind.
+    const isRepairing = failureText !== undefined || executor.isRunning;
+    const damage = isRepairing ? undefined : integrity.findingFor(actual)?.damage;
     // The retry after a failure may have to wait too.
     const reasons = [condition.startProblem, damage, obstacle, failureText && executor.waitingFor];
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;

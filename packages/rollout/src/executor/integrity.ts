@@ -11,8 +11,8 @@ const findingSchema = z.object({
   specId: z.string(),
   damage: z.string(),
   /**
-   * Whether the damage was found after an unclean shutdown, in which case the node repairs it
-   * automatically.
+   * Whether the node repairs it automatically, because it was found after an unclean shutdown, or
+   * the resource was empty.
    */
   needsRepair: z.boolean(),
 });
@@ -112,6 +112,13 @@ export class Integrity {
 
   beginChange(): void {
     this.#changes += 1;
+  }
+
+  /** Records that the installed version is gone or stopped, so that only a successful change counts. */
+  async markEmpty(spec: Spec): Promise<void> {
+    if (!this.isVerifiable || this.findingFor(spec)?.needsRepair) return;
+    this.#finding = { specId: spec.id, damage: 'it has not been started yet', needsRepair: true };
+    await this.#save({ isClean: false });
   }
 
   /** Clears any damage, because applying a version repairs it. */

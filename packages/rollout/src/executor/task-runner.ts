@@ -168,7 +168,8 @@ export class TaskRunner {
       drain: task.drain,
       ...stepOf(task),
       remark(text) {
-        task.remark = clipReason(text);
+        // The latest comes first, because a terminal cuts off the end of the line.
+        task.remark = clipReason(task.remark === undefined ? text : `${text}; ${task.remark}`);
       },
       sources: task.sources ?? [],
       isReconciling: task.attempt?.step === undefined,

@@ -55,6 +55,7 @@ export interface ManagedService extends ServiceDeclaration {
 export interface RolloutHost {
   readonly kind: {
     readonly plugin: string;
+    readonly canRestart?: boolean;
     readonly command: string;
     readonly action: string;
     readonly auxiliaries?: Auxiliaries | undefined;

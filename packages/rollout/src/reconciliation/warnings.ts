@@ -40,7 +40,10 @@ export class ResourceWarnings {
 
   async #round(): Promise<void> {
     const { host, executors } = this.#parts;
-    const behind = await Promise.all(executors.all.map((executor) => this.#whyBehind(executor)));
+    // Failures come first, because a long warning is cut off.
+    const rank = ({ lastError }: Executor) => (lastError === undefined ? 1 : 0);
+    const sorted = executors.all.toSorted((one, other) => rank(one) - rank(other));
+    const behind = await Promise.all(sorted.map((executor) => this.#whyBehind(executor)));
     host.warn(
       'behind',
       behind.filter((each) => each !== undefined),

@@ -235,7 +235,7 @@ export interface StepContext {
   enter(phase: string): void;
   /**
    * Tells the operator something that stays on the screen, such as why work was skipped. A rollout
-   * shows the last remark of each node. It is absent where nobody would see it, as in `verify`.
+   * shows those of each node's last step that had any. It is absent where nobody would see it, as in `verify`.
    */
   remark?(text: string): void;
   /**
@@ -252,8 +252,8 @@ export class StepError extends Error {
   override readonly name: string = 'StepError';
   readonly output: string;
 
-  constructor(reason: string, output = '') {
-    super(reason);
+  constructor(reason: string, output = '', options?: ErrorOptions) {
+    super(reason, options);
     this.output = output;
   }
 }
@@ -277,7 +277,7 @@ export class ContentUnavailableError extends StepError {
  * The health check of a resource's service. {@link healthOf} builds one from the standard options.
  */
 export interface ResourceHealth {
-  /** How long the service may take to pass its first check. */
+  /** How long the service may take to pass its first check. Errors call it `health_timeout`. */
   readonly timeoutMs: number;
   /** How long the service must stay healthy after passing its first check. */
   readonly healthyForMs: number;
@@ -297,4 +297,9 @@ export interface ResourceHealth {
   keepsExiting?(signal: AbortSignal): Promise<boolean>;
   /** Returns the service's recent output, which is shown if it does not become healthy. */
   output(signal: AbortSignal): Promise<string>;
+  /** Says what to do about a version that does not become healthy, if the cause is a known one. */
+  remedy?(failure: {
+    readonly output: string;
+    readonly keepsExiting: boolean;
+  }): Promise<string | undefined>;
 }

@@ -1,6 +1,7 @@
 import {
   checkSchema,
   isDiskFull,
+  ResponseError,
   reasonOf,
   runCheck,
   systemErrorText,
@@ -97,7 +98,9 @@ export function healthOf(
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
         const site = health.headers['host'] ?? health.headers['Host'];
         const suffix = site === undefined ? '' : ` (with Host: ${site})`;
-        throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}${suffix}`);
+        const reason = `${protocol}//${host}${pathname}: ${reasonOf(error)}${suffix}`;
+        const hasTimedOut = error instanceof ResponseError && error.status === undefined;
+        throw new (hasTimedOut ? InterruptedStepError : StepError)(reason, '', { cause: error });
       }
     },
     async output(signal) {

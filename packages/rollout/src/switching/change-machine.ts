@@ -204,6 +204,8 @@ export interface Facts {
 /** An interrupted command runs again once. */
 const attemptsLimit = 2;
 
+const markerRemedy = 'a hook that restarts the agent must first run: touch "$TSERF_RESTART_MARKER"';
+
 export const haltCause: Failure = { message: 'the change was stopped', output: '' };
 export const abandonmentCause: Failure = { message: 'it lost touch with its rollout', output: '' };
 
@@ -375,10 +377,8 @@ function afterRestart(
   facts: Facts,
 ): Change | EndedChange {
   if (isJournalOutdated) return afterLostRecord(change, facts);
-  const again = (interruptions: number) =>
-    interruptions < attemptsLimit
-      ? change
-      : afterFailure(change, { message: interruptedTwice, output: '' }, facts);
+  const again = (interruptions: number, message = interruptedTwice) =>
+    interruptions < attemptsLimit ? change : afterFailure(change, { message, output: '' }, facts);
   switch (change.phase) {
     // These change something, and may be what has killed the agent.
     case 'activate':
@@ -386,6 +386,7 @@ function afterRestart(
     case 'switch':
       return again(change.attempts);
     case 'start':
+      return again(change.attempts - plannedRestarts, `${interruptedTwice}; ${markerRemedy}`);
     case 'companions':
       return again(change.attempts - plannedRestarts);
     // After a reboot the service is starting, and has to prove itself again.

@@ -49,5 +49,6 @@ export function overallHealth(resource: ManagedResource): ResourceHealth | undef
     },
     keepsExiting: async (signal) => (await failing.keepsExiting?.(signal)) ?? false,
     output: (signal) => failing.output(signal),
+    remedy: async (failure) => failing.remedy?.(failure),
   };
 }

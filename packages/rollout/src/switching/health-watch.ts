@@ -62,11 +62,14 @@ export class HealthWatch {
       failures = problem instanceof CompanionError ? 0 : failures + 1;
       if (isServing && failures > 1 && nowMs - lastServedMs >= checkMs)
         throw await this.#failure(becameUnhealthy(lastServedMs - this.#servingSinceMs), problem);
-      if (passedMs >= timeoutMs)
-        throw await this.#failure(`not healthy after ${timeoutMs / 1_000} s`, problem);
+      if (passedMs >= timeoutMs) {
+        const limit = timeoutMs === this.#health.timeoutMs ? " (its 'health_timeout')" : '';
+        throw await this.#failure(`not healthy after ${timeoutMs / 1_000} s${limit}`, problem);
+      }
       if (nowMs - askedMs >= checkMs) {
         askedMs = nowMs;
-        if (await this.#keepsExiting()) throw await this.#failure('keeps exiting', problem);
+        if (await this.#keepsExiting())
+          throw await this.#failure('keeps exiting', problem, { keepsExiting: true });
         if (await passes(alternative, this.#step.signal))
           timeoutMs = Math.min(timeoutMs, 1_000 * Math.round(passedMs / 1_000) + patienceMs);
       }
@@ -122,9 +125,21 @@ export class HealthWatch {
   }
 
   /** The check's output says that the service fails, and its log may say why. */
-  async #failure(summary: string, problem: StepError): Promise<StepError> {
-    const outputs = [problem.output, await this.#health.output(this.#step.signal)];
-    return new StepError(`${summary}: ${problem.message}`, outputs.filter(Boolean).join('\n'));
+  async #failure(
+    summary: string,
+    problem: StepError,
+    { keepsExiting = false } = {},
+  ): Promise<StepError> {
+    const output = await this.#health.output(this.#step.signal);
+    // The failure of a rollback follows that of its change in the same message.
+    const remedy =
+      this.#options.direction === 'forward'
+        ? await this.#health.remedy?.({ output, keepsExiting }).catch(() => undefined)
+        : undefined;
+    return new StepError(
+      `${summary}: ${problem.message}${remedy === undefined ? '' : `; ${remedy}`}`,
+      [problem.output, output].filter(Boolean).join('\n'),
+    );
   }
 
   #pause(ms: number): Promise<void> {

@@ -88,7 +88,7 @@ test('a node that has failed to catch up says how to retry, ahead of the reason'
   web[2].service().settings = 'initial';
 
   expect(warnings(web[2])).toEqual([
-    expect.stringMatching(/^shop is on 1 instead of 2 \(to retry now, repeat the rollout\): ./),
+    expect.stringMatching(/^shop is on 1 instead of 2 \(.*to retry now, repeat the rollout\): ./),
   ]);
 
   await deploy('2');

@@ -30,7 +30,8 @@ test("a release whose worker doesn't start fails at the canary, with the worker'
   const { nodes } = await deploy('2');
 
   expect(nodes[0]).toMatchObject({
-    reason: 'not healthy after 3 s: shop.worker: it has exited (rolled back to 1)',
+    reason:
+      "not healthy after 3 s (its 'health_timeout'): shop.worker: it has exited (rolled back to 1)",
     output: 'no such queue',
   });
   expect(web[1].service().started).toEqual(['1']);

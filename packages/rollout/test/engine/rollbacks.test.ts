@@ -35,6 +35,16 @@ describe('rollback', () => {
     expect(turn).toMatchObject({ draft: { before: [{ version: back, content: {} }] } });
   });
 
+  test.for([true, false])('goes to any kept version (signed: %s)', async (isSigned) => {
+    const { deploy, rollback, versions } = await runningCluster(2, { isSigned });
+    for (const version of ['2', 'bad', '3']) await deploy(version);
+
+    await expect(rollback('bad')).rejects.toThrow('nor known to be kept');
+    expect((await rollback('1')).end?.result).toBe('succeeded');
+
+    expect(versions()).toEqual(['1', '1']);
+  });
+
   test('to the desired version changes nothing, not even the way back', async () => {
     const { deploy, rollback, versions } = await runningCluster(2);
     await deploy('2');
@@ -126,13 +136,13 @@ describe('after rollouts to different nodes, a rollback', () => {
     {
       deploys: 'live zone=b, 1 zone=a, 2 zone=a',
       version: '1',
-      reason: '1 is not the previous version of web-2, web-3',
+      reason: '1 is neither the previous version of web-2, web-3',
       choices: { '1 -to zone=a': '1 live live' },
     },
     {
       deploys: '1, trial zone=a, 1',
       version: 'trial',
-      reason: 'trial is not the previous version of web-2, web-3',
+      reason: 'trial is neither the previous version of web-2, web-3',
       choices: { 'trial -to zone=a': 'trial 1 1' },
     },
   ])('is refused with commands that work: $reason', async (given) => {
@@ -154,7 +164,7 @@ describe('after rollouts to different nodes, a rollback', () => {
   test('is refused with commands that also work one after the other', async () => {
     const { rollback, versions } = await clusterAfter('1 zone=a, 1 zone=b, 2, trial name=web-1');
 
-    const { refusal } = await rollback('1').catch((error) => error);
+    const { refusal } = await rollback('0').catch((error) => error);
     for (const { version, to } of refusal.choices.toReversed()) await rollback(version, to);
 
     expect(versions()).toEqual(['2', '1', '1']);

@@ -123,7 +123,7 @@ describe('untrueResults', () => {
         { command: { type: 'deploy', version: 'v2' }, ...bothOn('v2') },
         { command: { type: 'rollback', version: 'v1' }, ...bothOn('v1') },
       ),
-    ).toEqual(['rollback exited with 0, but the previous version of a was v0, not v1']);
+    ).toEqual(['rollback exited with 0, but v1 was never deployed to a']);
   });
 
   test('reports a rollback that leaves the undone version on a node, unless -to asks for that', () => {

@@ -9,7 +9,6 @@ import {
   mayRestore,
   modelAfter,
   modelOf,
-  previousOn,
   targetsOf,
 } from '../model.ts';
 import {
@@ -109,7 +108,7 @@ function problemsAtExit(exit: Exit): string[] {
 
 function wronglyRestored({ before, command }: Exit, node: string): string | undefined {
   if (command.type !== 'rollback' || mayRestore(before, node, command.version)) return undefined;
-  return `the previous version of ${node} was ${previousOn(before, node)}, not ${command.version}`;
+  return `${command.version} was never deployed to ${node}`;
 }
 
 /** Judges a target of a rollout that has succeeded. */

@@ -59,6 +59,7 @@ const entrySchema = z.object({
       z.object({
         name: z.string().regex(serviceNamePattern),
         condition: openEnum(publishedConditions, 'starting'),
+        isBuilding: z.boolean().optional(),
         isBehind: z.boolean().optional(),
         stop: stopSchema.optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),

@@ -31,6 +31,10 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
    * command started. Default: false.
    */
   readonly keepBackground?: boolean;
+  /** Says what to do about a failure, such as which option sets `timeoutMs`, for the error message. */
+  readonly remedy?:
+    | ((failure: { readonly hasTimedOut: boolean; readonly output: string }) => string | undefined)
+    | undefined;
 }
 
 /**
@@ -92,6 +96,7 @@ export async function runCommand(
     input,
     keepBackground,
     onOutput,
+    remedy,
   }: CommandOptions,
 ): Promise<string> {
   const { script, program } = prepare(command, file, dir);
@@ -114,7 +119,9 @@ export async function runCommand(
       : (failureText(result.end, program.file) ?? (limited.aborted ? 'aborted' : undefined));
     if (failure === undefined) return output;
     const wasKilled = limited.aborted || result.end.type === 'signalled';
-    throw new ShellCommandError(name ?? quotedName(script), failure, output, { wasKilled });
+    const advice = remedy?.({ hasTimedOut: isTimeout(limited), output });
+    const text = advice === undefined ? failure : `${failure}; ${advice}`;
+    throw new ShellCommandError(name ?? quotedName(script), text, output, { wasKilled });
   });
 }
 

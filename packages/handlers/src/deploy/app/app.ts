@@ -82,8 +82,8 @@ export interface AppContext {
   readonly assignedPort?: number | undefined;
   /** Returns the apps of this node that were last started with a port. */
   appsOnPort(port: number): readonly string[];
-  /** Resolves to the URL of the app's first site, if a load balancer has one. */
-  site(): Promise<string | undefined>;
+  /** Resolves to the URLs of the app's sites, in the order in which its load balancers list them. */
+  sites(): Promise<readonly string[]>;
   readonly secrets: AppSecrets;
   /** The last preparation of each app, until it starts. A reload replaces the apps, but not this. */
   readonly preparations: Map<string, Preparation>;

@@ -15,6 +15,12 @@ export const inspectionProtocol = defineProtocol({
     },
     /** Whether tserf runs the app's processes on this node, rather than the app's hooks. */
     canStop: { permission: 'read', input: z.object({ app: appNameSchema }), output: z.boolean() },
+    /** Whether this node has nothing to run unless the app's releases have a definition. */
+    needsDefinition: {
+      permission: 'read',
+      input: z.object({ app: appNameSchema }),
+      output: z.boolean(),
+    },
     /** Describes the app's variables and secrets that have no effect on this node, if any. */
     overridden: {
       permission: 'plugin',

@@ -6,6 +6,7 @@ import { healthPathOf, healthSchema } from './health-path.js';
 import { checkSchedules, jobCronPattern, jobLimit } from './job-schedules.js';
 import { appNameSchema, processNameSchema, webProcess } from './names.js';
 import { isWithin } from './shared-dirs.js';
+import { referenceProblem } from './variables.js';
 
 /**
  * How long an app is drained before a restart, unless it sets the `drain` option. Apps that only
@@ -302,6 +303,10 @@ export function* layerProblems(app: Layer): Generator<OptionProblem> {
       path: ['env', 'PORT'],
       message: "is set by tserf: to choose it, set 'port' in the node's entry",
     };
+  for (const name of Object.keys(app.env ?? {})) {
+    const message = referenceProblem(name, app.env ?? {});
+    if (message !== undefined) yield { path: ['env', name], message };
+  }
   if (!takesPort(app) && app.port === undefined && healthPathOf(app.health) !== undefined)
     yield {
       path: ['health'],

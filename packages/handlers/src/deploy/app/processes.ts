@@ -48,6 +48,10 @@ export function nodesWithApp(
   return nodes.filter(({ services }) =>
     services
       .filter((service) => version === undefined || service.version === version)
-      .some(({ name }) => name === app || name.startsWith(`${app}.`)),
+      .some(({ name }) => isServiceOf(app, name)),
   );
+}
+
+export function isServiceOf(app: string, service: string): boolean {
+  return service === app || service.startsWith(`${app}.`);
 }

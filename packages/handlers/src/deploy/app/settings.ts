@@ -387,11 +387,22 @@ export function environmentOf(app: string, settings: Settings): Record<string, s
   // Inside a container, the app may listen on another port than the published one.
   const port = settings.location.runtime === 'container' ? undefined : settings.port;
   return {
+    ...defaultVariablesOf(settings),
     ...settings.env,
     ...settings.secrets,
     ...(port !== undefined && { PORT: String(port) }),
     DEPLOY_APP: app,
     DEPLOY_VERSION: settings.version,
+  };
+}
+
+/** The variables that `env` and secrets may override. */
+export function defaultVariablesOf({ location }: Release): Record<string, string> {
+  return {
+    // Otherwise, Python holds back what `print` writes to anything but a terminal.
+    PYTHONUNBUFFERED: '1',
+    // Otherwise, Poetry installs into the `HOME` of the build, which is not that of the app.
+    ...(location.runtime === 'systemd' && { POETRY_VIRTUALENVS_IN_PROJECT: 'true' }),
   };
 }
 

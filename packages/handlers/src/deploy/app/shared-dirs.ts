@@ -1,3 +1,4 @@
+import { shortList } from '@tserf/agent/experimental';
 import { readProgram, withArguments } from './shell-program.js';
 
 const linkProgram = readProgram('link-shared.sh');
@@ -9,6 +10,13 @@ const copyProgram = readProgram('copy-missing.sh');
  */
 export function linkSharedScript(sharedDir: string, paths: readonly string[]): string {
   return withArguments(linkProgram, [copyProgram, sharedDir, ...paths]);
+}
+
+/** Describes the files of a release that the output of `linkSharedScript` says were not used. */
+export function describeKeptFiles(output: string): string | undefined {
+  const paths = output.split('\n').flatMap((line) => /^kept (.+)/.exec(line)?.[1] ?? []);
+  if (paths.length === 0) return undefined;
+  return `did not replace ${shortList(paths.sort(), 3)}, because files in 'shared' are never overwritten (take what a release must update out of 'shared')`;
 }
 
 /** Whether a path of a release is one of these directories, or inside one. */

@@ -7,6 +7,7 @@ import { kind } from '../protocol.js';
 import { appOf, secretsResourceOf } from '../secrets/names.js';
 import { definitionContent, schemaCommand } from './definition.js';
 import { versionFromGit } from './git-version.js';
+import { refuseProcfile } from './procfile.js';
 import { readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
 
@@ -77,7 +78,7 @@ export const command = defineRolloutCommand(kind, {
     ],
     schema: ['Prints the JSON Schema of tserf.yaml, for editors', async () => schemaCommand],
   }),
-  async update({ args, flags, io }, { limits, progress }) {
+  async update({ args, flags, io }, { client, resource, limits, progress }) {
     const { version, source } = argumentsOf(args);
     const sha256 = hashIn(flags.checksum ?? '');
     const printNote = (note: string) => {
@@ -97,6 +98,7 @@ export const command = defineRolloutCommand(kind, {
     try {
       const { refusal, warnings } = reviewFiles(files);
       if (refusal !== undefined) throw new CommandError(refusal);
+      await refuseProcfile(files, { client, app: resource, to: flags.to });
       for (const warning of warnings) printNote(`Warning: ${warning}`);
       return {
         version: nameOf(files),

@@ -1,6 +1,7 @@
 import { checkSchema } from '@tserf/agent/experimental';
 import { healthOf, type ResourceHealth, StepError } from '@tserf/rollout';
 import { pathOn } from '../app/health-path.js';
+import { overlapRemedy } from '../app/remedies.js';
 import type { RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
 import { portVariable } from './arguments.js';
@@ -30,7 +31,7 @@ interface Checked extends Pick<Settings, 'health' | 'port'> {
  */
 export function containerHealth(
   docker: Docker,
-  { options, masking }: RuntimeContext,
+  { options, masking, activePort }: RuntimeContext,
   { container, port, health = noCheck, log = `docker logs --tail 20 ${container} 2>&1` }: Checked,
 ): ResourceHealth | undefined {
   const service = healthOf({ ...options, health, log }, async () => ({
@@ -51,6 +52,8 @@ export function containerHealth(
     },
     keepsExiting: async (signal) =>
       (await stateOf(docker, container, signal)).restarts >= restartsLimit,
+    remedy: async ({ keepsExiting }) =>
+      keepsExiting && port !== activePort ? overlapRemedy : undefined,
   };
 }
 

@@ -1,5 +1,6 @@
 import { type Check, withSignal } from '@tserf/agent/experimental';
 import { type ResourceHealth, runStepCommand, type StepContext, StepError } from '@tserf/rollout';
+import { hookRemedy } from '../../shared/command-remedies.js';
 import { listenersOn } from '../../shared/listeners.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
@@ -331,7 +332,7 @@ export class ContainerRuntime implements Runtime {
     const timeoutMs = this.#context.options.command_timeout;
     const name = `the hook '${hook}'`;
     await this.#context.masking.masked(
-      runStepCommand(command, step, { name, timeoutMs, environment }),
+      runStepCommand(command, step, { name, timeoutMs, environment, remedy: hookRemedy }),
     );
   }
 }

@@ -1,6 +1,7 @@
 import { readJson } from '@tserf/agent/experimental';
 import { type CommandOptions, runCommand, type z } from '@tserf/agent/plugin';
 import { StepError } from '@tserf/rollout';
+import { dockerRemedy } from '../app/remedies.js';
 
 /** A signal that never aborts, for commands that should stop only on timeout. */
 export const noSignal: AbortSignal = new AbortController().signal;
@@ -24,7 +25,13 @@ export class Docker {
 
   /** @throws {ShellCommandError} */
   run(words: readonly string[], signal: AbortSignal, options: Partial<CommandOptions> = {}) {
-    return runCommand(['docker', ...words], { signal, timeoutMs: this.timeoutMs, ...options });
+    const { timeoutMs } = this;
+    return runCommand(['docker', ...words], {
+      signal,
+      timeoutMs,
+      remedy: dockerRemedy,
+      ...options,
+    });
   }
 
   /** Runs a command that lists or inspects objects, and returns the template's result for each. */

@@ -12,13 +12,14 @@ import {
   StepError,
   sha256Schema,
 } from '@tserf/rollout';
+import { hookRemedy } from '../../shared/command-remedies.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince, touchScript } from '../app/file-release.js';
 import { versionProblem } from '../app/names.js';
 import { type Current, isSameRelease, type Release } from '../app/release.js';
 import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
-import { linkSharedScript } from '../app/shared-dirs.js';
+import { describeKeptFiles, linkSharedScript } from '../app/shared-dirs.js';
 import { ReleaseDirs } from './release-dirs.js';
 import {
   acceptDifferences,
@@ -313,12 +314,15 @@ export class HooksRuntime implements Runtime {
     await syncTree(dir, step.signal);
   }
 
-  async #linkShared({ version, shared }: Settings, { signal }: StepContext): Promise<void> {
+  async #linkShared({ version, shared }: Settings, step: StepContext): Promise<void> {
     if (shared.length === 0) return;
+    const { signal } = step;
     const dir = this.#dirs.pathOf(version);
     const timeoutMs = this.#context.options.command_timeout;
     const script = linkSharedScript(this.#dirs.sharedDir, shared);
-    await runCommand(script, { name: "linking 'shared'", dir, signal, timeoutMs });
+    const output = await runCommand(script, { name: "linking 'shared'", dir, signal, timeoutMs });
+    const kept = describeKeptFiles(output);
+    if (kept !== undefined) step.remark?.(kept);
     await syncTree(dir, signal);
   }
 
@@ -336,6 +340,7 @@ export class HooksRuntime implements Runtime {
       environment: environmentOf(this.#context.name, settings),
       name: `the hook '${name}'`,
       timeoutMs: this.#context.options.command_timeout,
+      remedy: hookRemedy,
       keepBackground: name === 'before' || name === 'after',
     });
     return this.#context.masking.masked(running);

@@ -21,6 +21,7 @@ export const startCommand = defineAgentCommand({
   flags: startFlags,
   examples: [['tserf deploy start shop', 'Start the app on all nodes.']],
   failure: 'Error starting',
+  scope: 'cluster',
   check: ({ flags }) => planProblem(planOf(flags)),
   async run(context, client) {
     const { flags } = context;

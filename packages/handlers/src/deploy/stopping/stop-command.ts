@@ -38,6 +38,7 @@ export const stopCommand = defineAgentCommand({
   flags: signerFlags,
   examples: [['tserf deploy stop shop', 'Stop the app, for example to restore its database.']],
   failure: 'Error stopping',
+  scope: 'cluster',
   async run(context, client) {
     const [app = ''] = context.args;
     const nodes = await requireAppNodes(client, app);

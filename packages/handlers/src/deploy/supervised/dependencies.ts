@@ -5,8 +5,9 @@ import { type Files, StepError } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { missingInputText } from '../app/definition.js';
 import type { Install } from '../app/options.js';
+import { buildRemedy } from '../app/remedies.js';
 import type { InstallStep, RuntimeContext } from '../app/runtime.js';
-import type { Settings } from '../app/settings.js';
+import { defaultVariablesOf, type Settings } from '../app/settings.js';
 import {
   type Fingerprint,
   type InstallPlan,
@@ -174,7 +175,13 @@ export class Dependencies {
     const { name: app, masking, optionsOf } = this.#context;
     const { cacheDir, releasesDir } = this.#units;
     // The version and the port differ between the releases that share the result.
-    const environment = { HOME: cacheDir, ...settings.env, ...settings.secrets, DEPLOY_APP: app };
+    const environment = {
+      ...defaultVariablesOf(settings),
+      HOME: cacheDir,
+      ...settings.env,
+      ...settings.secrets,
+      DEPLOY_APP: app,
+    };
     step.enter("running 'install'");
     await masking.masked(
       this.#units.run(commandScript(command, join(releasesDir, name), environment), {
@@ -183,6 +190,7 @@ export class Dependencies {
         slot: buildSlot,
         version: name,
         timeoutMs: optionsOf(settings).command_timeout,
+        remedy: buildRemedy,
         signal: step.signal,
       }),
     );

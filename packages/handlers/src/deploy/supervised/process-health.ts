@@ -1,8 +1,9 @@
 import { type Check, checkSchema, reasonOf } from '@tserf/agent/experimental';
 import { healthOf, lastLines, type ResourceHealth, StepError } from '@tserf/rollout';
-import { listenersOn } from '../../shared/listeners.js';
+import { allListeners, appUserPrefix, listenersOn } from '../../shared/listeners.js';
 import { pathOn } from '../app/health-path.js';
 import { mainProcessOf } from '../app/names.js';
+import { startRemedy } from '../app/remedies.js';
 import type { RunningSettings, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
 import { foreignListener } from './foreign-listener.js';
@@ -61,6 +62,15 @@ export class ProcessHealth {
       keepsExiting: async (signal) => this.#keepsExiting(mainInstanceOf(await running()), signal),
       output: async (signal) =>
         this.#output(mainInstanceOf(await running()), signal).catch(reasonOf),
+      remedy: async (failure) => {
+        const { port } = (await running()) ?? {};
+        return startRemedy({
+          ...failure,
+          isSpare: port !== undefined && port !== this.#context.activePort,
+          port: health === undefined || pathOn(health, port) !== undefined ? port : undefined,
+          openPorts: await this.#openPorts(),
+        });
+      },
     };
   }
 
@@ -77,7 +87,14 @@ export class ProcessHealth {
       },
       keepsExiting: (signal) => this.#keepsExiting(name, signal),
       output: (signal) => this.#output(name, signal).catch(reasonOf),
+      remedy: async (failure) =>
+        startRemedy({ ...failure, isSpare: false, port: undefined, openPorts: [] }),
     };
+  }
+
+  async #openPorts(): Promise<number[]> {
+    const user = appUserPrefix + this.#context.name;
+    return (await allListeners()).flatMap((each) => (each.user === user ? each.port : []));
   }
 
   /** Whatever else listens on the port would answer the health check, and get the app's visitors. */

@@ -6,10 +6,11 @@ import { pipeline } from 'node:stream/promises';
 import { syncDir } from '@tserf/agent/experimental';
 import { shellWord } from '@tserf/agent/plugin';
 import { StepError } from '@tserf/rollout';
+import { timeoutRemedy } from '../../shared/command-remedies.js';
 import { describeDamage, touchScript } from '../app/file-release.js';
 import type { InstallStep } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
-import { isWithin, linkSharedScript } from '../app/shared-dirs.js';
+import { describeKeptFiles, isWithin, linkSharedScript } from '../app/shared-dirs.js';
 import { readProgram, withArguments } from '../app/shell-program.js';
 import { type AppUnits, buildSlot, type Slot } from './units.js';
 
@@ -80,9 +81,11 @@ export class ReleaseJobs {
       .catch(fail);
     try {
       const signal = AbortSignal.any([step.signal, failed.signal]);
-      await this.#run('installing the release', script, signal, unpackSlot);
+      const output = await this.#run('installing the release', script, signal, unpackSlot);
       // tar accepts an archive that ends early.
       signal.throwIfAborted();
+      const kept = describeKeptFiles(output);
+      if (kept !== undefined) step.remark?.(kept);
     } finally {
       pipe.destroy();
     }
@@ -209,6 +212,6 @@ export class ReleaseJobs {
 
   #run(name: string, script: string, signal: AbortSignal, slot = buildSlot): Promise<string> {
     const options = { name, slot, version: this.#version, timeoutMs: this.#timeoutMs, signal };
-    return this.#units.run(script, options);
+    return this.#units.run(script, { ...options, remedy: timeoutRemedy });
   }
 }

@@ -14,6 +14,7 @@ import { changesSince } from '../app/file-release.js';
 import { mainProcessOf, versionProblem, webProcess } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
+import { buildRemedy } from '../app/remedies.js';
 import type {
   InstallStep,
   JobRun,
@@ -153,6 +154,7 @@ export class SystemdRuntime implements Runtime {
     await this.#run(command, settings, {
       name: "'migrate'",
       label: 'migrate',
+      remedy: buildRemedy,
       slot: buildSlot,
       signal,
       isUninterruptible: true,
@@ -252,6 +254,8 @@ export class SystemdRuntime implements Runtime {
         slot: { kind: 'job', name },
         version: settings.version,
         timeoutMs: job.timeout,
+        remedy: ({ hasTimedOut }) =>
+          hasTimedOut ? "if it needs longer, raise its 'timeout'" : undefined,
         dueMs,
         signal,
         isUninterruptible: true,
@@ -335,7 +339,7 @@ export class SystemdRuntime implements Runtime {
       await this.#run(
         build,
         { ...settings, env },
-        { name, label: 'build', slot: buildSlot, signal },
+        { name, label: 'build', remedy: buildRemedy, slot: buildSlot, signal },
       );
     }
     enter('syncing');

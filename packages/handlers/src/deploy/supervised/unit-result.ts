@@ -5,6 +5,7 @@ import { unlessMissing } from '../../shared/unless-missing.js';
 export interface UnitFailure {
   readonly text: string;
   readonly wasKilled: boolean;
+  readonly hasTimedOut?: boolean;
 }
 
 /**
@@ -33,7 +34,7 @@ export function failureOf(
     case 'core-dump':
       return killed(`killed by signal ${status}`);
     case 'timeout':
-      return killed(`timed out after ${formatGoDuration(timeoutMs)}`);
+      return { ...killed(`timed out after ${formatGoDuration(timeoutMs)}`), hasTimedOut: true };
     case 'success':
     case undefined:
       return killed('stopped before it finished');

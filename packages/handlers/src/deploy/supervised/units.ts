@@ -9,6 +9,7 @@ import {
   withReservedSpace,
 } from '@tserf/agent/experimental';
 import { replaceFile, ShellCommandError, shellWord } from '@tserf/agent/plugin';
+import type { CommandRemedy } from '../../shared/command-remedies.js';
 import { appUserPrefix, userNames } from '../../shared/listeners.js';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { countOomKills, failureOf } from './unit-result.js';
@@ -59,6 +60,7 @@ export interface ScriptOptions {
   readonly version: string;
   /** systemd enforces it, even while the agent is down. By default, there is no limit. */
   readonly timeoutMs?: number;
+  readonly remedy?: CommandRemedy;
   /** Stops the script and all its processes. */
   readonly signal: AbortSignal;
   /** Keep the script running when the signal aborts, and only stop waiting for it. */
@@ -291,7 +293,9 @@ export class AppUnits {
       const output = lines.join('\n');
       const failure = failureOf(result, timeoutMs, (await countOomKills()) > oomKills);
       if (failure === undefined) return output;
-      throw new ShellCommandError(name, failure.text, output, failure);
+      const advice = options.remedy?.({ hasTimedOut: failure.hasTimedOut ?? false, output });
+      const text = advice === undefined ? failure.text : `${failure.text}; ${advice}`;
+      throw new ShellCommandError(name, text, output, failure);
     } finally {
       // The script contains secrets, but that of a job that goes on still marks its release.
       if (slot.kind !== 'job' || !signal.aborted) await this.deleteScript(fileOf(slot));

@@ -58,7 +58,7 @@ beforeAll(async () => {
     nodes: [{ name: 'balancer', options: {} }, 'web-1'],
     optionsFor: ({ name, dir }) =>
       name === 'web-1'
-        ? appsIn(dir, 'roles', 'shop', 'known', 'gone', 'killed', 'racing', 'lied')
+        ? appsIn(dir, 'roles', 'shop', 'known', 'gone', 'killed', 'racing', 'lied', 'busy')
         : appsIn(dir, 'shop'),
     operators: [ada, keeper, ci, bob],
     // Use `lan`, because with the `local` profile, members on a busy machine declare each other
@@ -277,6 +277,19 @@ test('nothing changes while a live node of the app is silent', { timeout: timeou
 
   expect(await namesOf('shop')).not.toContain('A');
   expect(result).toMatchObject(exitsWith(1, 'slow has shop but did not send its key'));
+});
+
+test('a status without replies does not mean that the app has no release', {
+  timeout: timeoutMs,
+}, async () => {
+  await release('busy');
+
+  const result = await secret(`set busy A ${accept}`, { input: 'a' }, async (name, send) =>
+    name === 'status' ? { resources: [] } : send(),
+  );
+
+  expect(result).toMatchObject(exitsWith(0, 'Set A'));
+  expect(result.stdout).not.toContain('no release');
 });
 
 test('a removed app keeps its secrets until they are unset', { timeout: timeoutMs }, async () => {

@@ -120,7 +120,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
       store.prune(specs);
       await app().prune(specs.map(accepted));
     },
-    find: async () => undefined,
+    find: async (version) => (await app().find(version)) && {},
     isEmpty: () => app().isEmpty(),
     difference: (spec) => app().difference(accepted(spec)),
     isStale: async () =>
@@ -138,7 +138,7 @@ function appLoader(service: Service, agent: Agent, files: StateFiles) {
   const context: AppContext = {
     name,
     appsOnPort: () => [],
-    site: async () => undefined,
+    sites: async () => [],
     secrets: service.secrets.forApp(),
     preparations: new Map(),
     log: { debug: tell, info: tell, warn: tell, error: tell },

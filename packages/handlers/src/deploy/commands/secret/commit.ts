@@ -22,7 +22,7 @@ import { listNames, secretsResourceOf, valueLabel } from '../../secrets/names.js
 import { secretsProtocol } from '../../secrets/protocol.js';
 import { askConfirmedBase } from './confirmed-base.js';
 import { type ChangedNames, keptNames, nextManifest } from './next-manifest.js';
-import { askOverview, type Overview, refuseIfSilent } from './overview.js';
+import { askOverview, isKnownUnreleased, type Overview, refuseIfSilent } from './overview.js';
 import type { Values } from './read-values.js';
 import { confirmRecipients } from './recipients.js';
 import { allAtOnce, openSubmitter } from './submitter.js';
@@ -100,7 +100,10 @@ export async function commitChange(
   if (change.set.length > 0 && isInEffect(progress?.end?.result))
     for (const warning of await askOverridden(client, overview))
       printLine(io.stderr, showValue(`Warning: ${warning}`));
-  return progress === undefined ? 1 : resultOf(change, progress, overview);
+  if (progress === undefined) return 1;
+  // The first deploy may have been ahead in the queue, so this is asked last.
+  const isUnreleased = await isKnownUnreleased(client, app).catch(() => false);
+  return resultOf(change, progress, { isReleased: !isUnreleased, isStopped: overview.isStopped });
 }
 
 /** Never rejects, because the secrets have been set by now. */
@@ -143,7 +146,7 @@ async function encrypt({ app, unset, readValues }: SecretsChange, keys: readonly
 function resultOf(
   { app, set, unset }: ChangedNames,
   progress: Progress,
-  { isReleased, isStopped }: Overview,
+  { isReleased, isStopped }: { readonly isReleased: boolean; readonly isStopped: boolean },
 ): Result {
   const result = rolloutResult(progress);
   const names = [...set, ...unset];

@@ -4,6 +4,7 @@ import { didYouMean } from '@tserf/command/experimental';
 import { askNodeStatuses } from '@tserf/rollout/commands';
 import type { Status } from '@tserf/rollout/protocol';
 import { findAppNodes } from '../../app/find-nodes.js';
+import { isServiceOf } from '../../app/processes.js';
 import { kind } from '../../protocol.js';
 import { listNames, secretsResourceOf } from '../../secrets/names.js';
 import { type Base, type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
@@ -18,8 +19,6 @@ export interface Overview {
   /** The live nodes of the app that have not. */
   readonly silent: readonly string[];
   readonly offline: readonly string[];
-  /** Whether any live node has a release. */
-  readonly isReleased: boolean;
   readonly isStopped: boolean;
   readonly base: Base;
   /** Sorted by name. */
@@ -73,7 +72,22 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
     ),
   ];
   const isStopped = releases.length > 0 && releases.every(({ stop }) => stop !== undefined);
-  return { app, nodes, silent, offline, isReleased, isStopped, base, secrets, problems, warnings };
+  return { app, nodes, silent, offline, isStopped, base, secrets, problems, warnings };
+}
+
+/** Whether an app is known to have no release on any node. A silent node is no evidence of that. */
+export async function isKnownUnreleased(client: RpcClient, app: string): Promise<boolean> {
+  const [inventory, reports] = await Promise.all([
+    readInventory(client),
+    askNodeStatuses(client, kind, app),
+  ]);
+  const services = inventory
+    .flatMap((node) => node.services)
+    .filter(({ name }) => isServiceOf(app, name));
+  return (
+    services.every(({ condition }) => condition === 'empty') &&
+    reports.every(({ version, desired }) => (version ?? desired) === undefined)
+  );
 }
 
 /** Returns the newest version of an app's secrets, and its state on each node. */

@@ -1,0 +1,64 @@
+// Recognizes the common reasons why an app fails to build or start, and says what to do. The results
+// end up in alerts, so they quote nothing from the app's output but the name of a program.
+
+import { type CommandRemedy, timeoutRemedy } from '../../shared/command-remedies.js';
+
+/** What dash, bash and env print about a program that doesn't exist. */
+const missingProgram =
+  /: (?:line )?\d+: (?:exec: )?([a-z\d./_-]{1,60}): (?:command )?not found$|env: ['‘]?([a-z\d._-]{1,60})['’]?: No such file or directory$/;
+
+/** The last line of `failureOutput`, unless the exit status was 0. */
+const exitLine = /\n?^Main process exited.*$/m;
+
+export const overlapRemedy =
+  "it started beside the running release: if it cannot run twice, as with a lock file or a second port, set 'overlap: false'";
+
+/** A process that tserf runs, and that has not become healthy. */
+export interface FailedStart {
+  readonly output: string;
+  readonly keepsExiting: boolean;
+  /** Whether it has started beside the running release. */
+  readonly isSpare: boolean;
+  /** The port that its check requests, if any. */
+  readonly port: number | undefined;
+  /** The ports on which the app's user listens. */
+  readonly openPorts: readonly number[];
+}
+
+export function startRemedy(start: FailedStart): string | undefined {
+  const { output, keepsExiting, isSpare, port, openPorts } = start;
+  const missing = missingProgramRemedy(output.replace(exitLine, ''));
+  if (missing !== undefined) return missing;
+  if (/read-only file system/i.test(output))
+    return "if it writes to its release, which is read-only, list the directory in 'writable' or 'shared'";
+  if (/listen EACCES|\bbind\b.*permission denied/i.test(output))
+    return 'it may not use a port below 1024, so let it listen on $PORT';
+  const isDeaf = port !== undefined && !openPorts.includes(port);
+  if (isSpare) return keepsExiting || isDeaf ? overlapRemedy : undefined;
+  if (keepsExiting && !exitLine.test(output))
+    return "its exit status is 0, but the command in 'run' must stay in the foreground";
+  if (isDeaf && openPorts.length > 0)
+    return `it listens on port ${openPorts[0]}, but must listen on $PORT`;
+  return undefined;
+}
+
+/** For `install`, `build` and `migrate` in an app's sandbox. */
+export const buildRemedy: CommandRemedy = (failure) =>
+  timeoutRemedy(failure) ?? missingProgramRemedy(failure.output);
+
+export const dockerRemedy: CommandRemedy = (failure) => {
+  if (/\bdocker: (command )?not found/.test(failure.output)) return 'install Docker on this node';
+  if (/permission denied while trying to connect to the docker/i.test(failure.output))
+    return "add the agent's user to the group docker, which is equivalent to root, and restart the agent";
+  return timeoutRemedy(failure);
+};
+
+/** Only the last line counts, because a script may go on without a program. */
+function missingProgramRemedy(output: string): string | undefined {
+  const [, command, interpreter] = missingProgram.exec(output.trimEnd()) ?? [];
+  const program = command ?? interpreter;
+  if (program === undefined) return undefined;
+  if (/^[^/].*\//.test(program))
+    return `${program} or its interpreter was not found: check .tserfignore and 'build'`;
+  return `${program} was not found: install it on this node, outside /home and /root`;
+}

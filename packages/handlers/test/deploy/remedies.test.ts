@@ -1,0 +1,57 @@
+import { runCommand } from '@tserf/agent/plugin';
+import { expect, test } from 'vitest';
+import {
+  buildRemedy,
+  dockerRemedy,
+  type FailedStart,
+  startRemedy,
+} from '../../src/deploy/app/remedies.js';
+import { hookRemedy } from '../../src/shared/command-remedies.js';
+
+const { signal } = new AbortController();
+
+const exited = (output: string): Partial<FailedStart> => ({
+  output: `${output}\nMain process exited, code=exited, status=1/FAILURE`,
+  keepsExiting: true,
+});
+
+function remedyFor(start: Partial<FailedStart>): string | undefined {
+  const slow = { output: '', keepsExiting: false, isSpare: false, port: 23_000, openPorts: [] };
+  return startRemedy({ ...slow, ...start });
+}
+
+test.for<[string, Partial<FailedStart>]>([
+  ['java was not found: install it', exited('/bin/sh: 1: exec: java: not found')],
+  ['java was not found: install it', exited('./start: line 3: java: command not found')],
+  ['node was not found: install it', exited('/usr/bin/env: ‘node’: No such file or directory')],
+  ['check .tserfignore', exited('/bin/sh: 1: bin/start: not found')],
+  ["'writable' or 'shared'", exited("EROFS: read-only file system, open 'app.db'")],
+  ['below 1024', exited('Error: listen EACCES: permission denied 0.0.0.0:80')],
+  ['must stay in the foreground', { keepsExiting: true }],
+  ['it listens on port 3000, but must listen on $PORT', { openPorts: [3_000] }],
+  ["set 'overlap: false'", { ...exited('app.lock exists'), isSpare: true }],
+  ["set 'overlap: false'", { isSpare: true, openPorts: [23_500] }],
+])('a failed start gets the remedy "%s"', ([remedy, start]) => {
+  expect(remedyFor(start)).toContain(remedy);
+});
+
+test.for<[string, Partial<FailedStart>]>([
+  ['is slow', {}],
+  ['answers with an error', { isSpare: true, openPorts: [23_000, 23_500] }],
+  ['went on without a program', exited('sh: 1: git: not found\nno database')],
+])('an app that %s gets no remedy', ([, start]) => {
+  expect(remedyFor(start)).toBeUndefined();
+});
+
+test.for([
+  ['no-such-tool', buildRemedy, '(exit status 127; no-such-tool was not found: install it'],
+  ['PATH=/none; docker ps', dockerRemedy, 'install Docker'],
+  [
+    'echo permission denied while trying to connect to the Docker daemon socket; false',
+    dockerRemedy,
+    'the group docker',
+  ],
+  ['echo Failed to restart a.service: Access denied; false', hookRemedy, '"tserf unit"'],
+] as const)('the failure of %j says what to do', async ([command, remedy, text]) => {
+  await expect(runCommand(command, { signal, timeoutMs: 60_000, remedy })).rejects.toThrow(text);
+});
