@@ -45,6 +45,38 @@ test('of three faults, only the outage is red, and it comes first', async () => 
   await expectTab(page).toEqual(['postgres is down · Overview · tserf', 'icon-critical.svg']);
 });
 
+test('a service links to its sites, and says where one is down', async () => {
+  const pool = {
+    name: 'caddy',
+    service: 'shop',
+    state: 'up',
+    unused: [],
+    isTruncated: false,
+  } as const;
+  const sites = [
+    { url: 'https://shop.example.com', state: 'up' },
+    { url: 'http://old.example.com:8080', state: 'down', reason: 'status 502' },
+  ] as const;
+  const { page } = await open(
+    'overview',
+    clusterWith({}, [], { 'lb-1': { pools: [{ ...pool, sites }] } }),
+  );
+  const hrefs = () =>
+    page.locator('a.site').evaluateAll((links) => links.map((link) => link.getAttribute('href')));
+
+  expect(await hrefs()).toEqual(['https://shop.example.com']);
+  // This fails if the link that covers the row is in the way.
+  await page.locator('a.site').click({ trial: true });
+  await page.screenshot({ path: '/work/t/o.png' });
+  await page.locator('.services').getByRole('link', { name: 'shop', exact: true }).click();
+
+  await expectText(page.locator('main')).toContain(
+    'old.example.com:8080 is down on lb-1: Status 502.',
+  );
+  expect(await hrefs()).toEqual(sites.map(({ url }) => url));
+  await page.screenshot({ path: '/work/t/s.png' });
+});
+
 test('a dead machine is red only if it was the last one running a service', async () => {
   const dead = { status: 'failed', since: minutesAgo(4) } as const;
   const { page, agent } = await open('overview', clusterWith({ 'lb-2': dead }));

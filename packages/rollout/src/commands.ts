@@ -7,7 +7,9 @@
 
 export { defineRolloutCommand } from './commands/define-command.js';
 export type {
+  NodeDetails,
   RolloutCommandDefinition,
+  StatusDetails,
   Update,
   UpdateContext,
   UpdateSession,

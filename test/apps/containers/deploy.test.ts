@@ -152,6 +152,9 @@ test('a stopped app cannot start at boot, and keeps its output until its next st
   await change(resource, spec);
   expect(await resource.isEmpty()).toBe(false);
   expect(containers()).toBe('running');
+  const [usage] = await resource.usage(signal);
+  expect(usage).toMatchObject({ name: 'container', isRunning: true, restarts: 0 });
+  expect(usage?.memoryBytes).toBeGreaterThan(100_000);
 });
 
 test('a container is replaced by the next version, and restored if that fails', async () => {

@@ -11,7 +11,7 @@ const { sh, deploy, pidOf, container } = useAppServer();
 const idle = (text: string) => `/bin/echo ${text}; sleep infinity`;
 const run = { web: idle('serving'), 'mail-queue': idle('mailing') };
 
-test('each process is restarted by itself', async () => {
+test('each process is restarted by itself, and the status shows that', async () => {
   await deploy({ run: { ...run, old: idle('old') } });
   const web = await pidOf('web');
   const worker = await pidOf('mail-queue');
@@ -23,6 +23,9 @@ test('each process is restarted by itself', async () => {
     soon,
   );
   expect(await pidOf('web')).toBe(web);
+  expect(await sh('tserf deploy status shop || true')).toMatch(
+    /\n {4}web +[\d.]+ [kM]B +0 restarts\n {4}mail-queue +[\d.]+ [kM]B +1 restart\n/,
+  );
 });
 
 test('the logs name the process, and can be limited to one', async () => {

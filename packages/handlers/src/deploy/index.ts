@@ -1,11 +1,11 @@
-import { reasonOf } from '@tserf/agent/experimental';
+import { reasonOf, withSignal } from '@tserf/agent/experimental';
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
 import type { AppContext } from './app/app.js';
-import { inspectionProtocol } from './app/inspection.js';
+import { inspectionProtocol, usageLimitMs } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema } from './app/names.js';
 import { kindOf, optionsSchema } from './app/options.js';
@@ -102,6 +102,7 @@ export default defineRolloutPlugin({
           const entry = apps.has(app) ? context.options.apps[app] : undefined;
           return entry !== undefined && kindOf(entry) === 'run' && entry.run === undefined;
         },
+        processes: ({ app }) => usageOf(context, apps, app),
         jobs: ({ app }) => jobs.reportsOf(app),
         overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
@@ -215,6 +216,24 @@ async function warnOfLostSecrets(
     }
   }
   services.warn('lost-secrets', problems.join('; ') || undefined);
+}
+
+async function usageOf(
+  { log, signal }: RolloutContext,
+  apps: ReadonlyMap<string, App>,
+  only: string | undefined,
+) {
+  const selected = [...apps].filter(([name]) => (only ?? name) === name);
+  const reports = selected.map(async ([name, app]) => {
+    try {
+      const processes = await withSignal([signal], usageLimitMs, (limited) => app.usage(limited));
+      return { app: name, processes };
+    } catch (error) {
+      log.warn(`${name}: cannot measure its processes: ${reasonOf(error)}`);
+      return [];
+    }
+  });
+  return (await Promise.all(reports)).flat();
 }
 
 async function sitesOf({ inventory }: RolloutContext, app: string): Promise<string[]> {

@@ -25,7 +25,7 @@ function all(guard: Guard, names: string): Record<string, Guard> {
 const rolloutGuards = {
   ...all(
     'signature',
-    `request.start request.dryRun request.control request.forget request.renew query.admit
+    `request.start request.dryRun request.control request.declare request.renew query.admit
      query.commit query.preview query.promote query.cancel query.unlock`,
   ),
   ...all('rollout', 'query.step query.halt query.migrated query.abort'),
@@ -76,7 +76,7 @@ export const guards: Readonly<Record<string, Readonly<Record<string, Guard>>>> =
     ...all(
       'read-only',
       `request.secrets query.inspectApp query.overridden query.jobs query.isForHooks
-       query.canStop query.confirmSecrets query.fileKey`,
+       query.canStop query.needsDefinition query.processes query.confirmSecrets query.fileKey`,
     ),
     'query.lookUpTag': { unsignedEffect: 'pulls a tag of an image, without running it' },
   },

@@ -216,8 +216,10 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
 function statusCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} status [options] [${kind.noun}]`,
-    description:
+    description: [
       'Shows the actual and desired version on each node. Exits with 1 if they differ on any node. Works with any agent that has the plugin.',
+      ...(definition.statusDetails ? [definition.statusDetails.description] : []),
+    ],
     flags: {
       verify: bool('First verify the files on each node against what was rolled out.', false),
     },
@@ -228,7 +230,11 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
       if (flags.verify) await verifyAll(requestsVia(client, kind), resource, io);
       const status = await askStatus(client, kind, resource);
       if (resource !== undefined) await requireKnown(client, kind, resource, status);
-      return statusResult(status, resource, await askPauses(client, kind, status));
+      const [pauses, details] = await Promise.all([
+        askPauses(client, kind, status),
+        definition.statusDetails?.ask(status, client),
+      ]);
+      return statusResult(status, resource, pauses, details);
     },
   });
 }

@@ -1,9 +1,10 @@
-import type { AgentContext, FlagTable, RpcClient } from '@tserf/command';
+import type { AgentContext, FlagTable, JsonValue, RpcClient } from '@tserf/command';
 import type { ArgumentKind, CommandEntry, CommandText } from '@tserf/command/experimental';
 import type { ProgressBar } from '@tserf/command/terminal';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content } from '../protocol/kind.js';
 import type { Progress } from '../protocol/progress.js';
+import type { Status } from '../protocol/status.js';
 import type { FileSet } from '../source/file-set.js';
 import type { updateFlags } from './flags.js';
 
@@ -52,6 +53,17 @@ export interface UpdateSession {
   readonly progress: ProgressBar;
 }
 
+/** What a kind adds to a node's entry in the output of `status`. */
+export interface NodeDetails {
+  /** Shown below the node's row. */
+  readonly lines: readonly string[];
+  /** Added to the node's object. */
+  readonly json: { readonly [key: string]: JsonValue };
+}
+
+/** Looks up the details of a resource on a node. */
+export type StatusDetails = (resource: string, node: string) => NodeDetails;
+
 /**
  * Customizes the command of a rollout kind. All fields are optional. The default is `tserf COMMAND
  * RESOURCE VERSION` with empty content.
@@ -94,6 +106,11 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
    * then has to confirm.
    */
   forgetWarning?(resource: string): string | undefined;
+  /** Adds to the output of `status`. The `description` is a paragraph for its help. */
+  readonly statusDetails?: {
+    readonly description: string;
+    ask(status: Status, client: RpcClient): Promise<StatusDetails>;
+  };
   /** Returns the resource's name. Default: the first argument. */
   resource?(context: UpdateContext<Flags>): string | Promise<string>;
   /**

@@ -5,6 +5,7 @@ import { isoTime } from '@tserf/command/experimental';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Status } from '../protocol/status.js';
+import type { StatusDetails } from './definition.js';
 
 /** Converts a finished rollout to JSON. `ok` matches the exit code. */
 export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
@@ -33,7 +34,7 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
   };
 }
 
-export function statusJson(status: Status): JsonValue {
+export function statusJson(status: Status, details?: StatusDetails): JsonValue {
   return status.map(({ resource, nodes }) => ({
     resource,
     nodes: nodes.map((node) => ({
@@ -51,6 +52,7 @@ export function statusJson(status: Status): JsonValue {
       problem: node.problem ?? null,
       warning: node.warning ?? null,
       output: node.output ?? null,
+      ...details?.(resource, node.name).json,
     })),
   }));
 }

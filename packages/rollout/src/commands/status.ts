@@ -16,6 +16,7 @@ import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
+import type { StatusDetails } from './definition.js';
 import { statusJson } from './json.js';
 import { outputLines, pauseText, shortId, stopText } from './progress-text.js';
 import { requestsVia, type Submitter } from './submit.js';
@@ -152,6 +153,7 @@ export function statusResult(
   all: Status,
   resource: string | undefined,
   pauses: ReadonlyMap<string, string>,
+  details?: StatusDetails,
 ): Result {
   const status = all
     .map((each) => ({ ...each, nodes: each.nodes.filter(isInvolved) }))
@@ -161,8 +163,10 @@ export function statusResult(
       ? 'Nothing has been rolled out to the live nodes yet'
       : `No node has ${showValue(resource)}`;
   return {
-    text: status.map((each) => resourceText(each, pauses.get(each.resource))).join('\n\n') || none,
-    json: statusJson(status),
+    text:
+      status.map((each) => resourceText(each, pauses.get(each.resource), details)).join('\n\n') ||
+      none,
+    json: statusJson(status, details),
     exitCode: status.every(({ nodes }) =>
       nodes.every((node) => node.isInMaintenance || isInSync(node)),
     )
@@ -171,7 +175,11 @@ export function statusResult(
   };
 }
 
-function resourceText({ resource, nodes }: Status[number], pause: string | undefined): string {
+function resourceText(
+  { resource, nodes }: Status[number],
+  pause: string | undefined,
+  details: StatusDetails | undefined,
+): string {
   const rollout = rolloutOf(nodes);
   const noun =
     nodes.find(({ action }) => action === 'restart' || action === 'start')?.action ?? 'rollout';
@@ -179,10 +187,12 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
     rollout === undefined
       ? syncText(nodes)
       : `${rollout.coordinator} is coordinating ${noun} ${shortId(rollout.rollout)}`;
-  const rows = nodes.map(rowOf);
-  const lines = alignColumns(rows)
-    .split('\n')
-    .flatMap((line, index) => [line, ...outputLines(nodes[index]?.output)]);
+  const rows = alignColumns(nodes.map(rowOf)).split('\n');
+  const lines = nodes.flatMap(({ name, output }, index) => [
+    rows[index],
+    ...outputLines(output),
+    ...(details?.(resource, name).lines ?? []).map((line) => `    ${showValue(line)}`),
+  ]);
   return [showValue(`${resource}: ${state}`), ...lines, ...(pause ? [pause] : [])]
     .join('\n')
     .replace(/ +$/gm, '');

@@ -10,6 +10,7 @@ import { Marked } from '../parts/marks.js';
 import { Minutes } from '../parts/minutes.js';
 import { Section } from '../parts/text.js';
 import { Causes } from '../service/causes.js';
+import { SiteLink } from '../service/sites.js';
 
 /** More rows would push the alerts and nodes off the screen. */
 const limits = { phone: 5, desktop: 10 };
@@ -51,11 +52,15 @@ export function ServiceList() {
 function Row({ service }: { service: Service }) {
   const { name, state, serving, total, checks } = service;
   const { mark, word, color } = serviceLooks[state];
+  const site = service.sites?.[0];
   return (
     <li class={state === 'outage' ? 'outage' : ''}>
       <p class="service">
         <Marked mark={mark}>
-          <a href={linkToService(name)}>{name}</a>
+          <a class="name" href={linkToService(name)}>
+            {name}
+          </a>
+          {site && <SiteLink url={site.url} />}
         </Marked>
       </p>
       <p class={`state ${color}`}>{capitalize(word)}</p>

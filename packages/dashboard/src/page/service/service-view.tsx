@@ -20,6 +20,7 @@ import { Latest } from '../timeline/entries.js';
 import { Downtime, failureOn, OtherCauses } from './causes.js';
 import { Remedies } from './remedies.js';
 import { ServiceNodes } from './service-nodes.js';
+import { Sites } from './sites.js';
 
 /** Maximum number of distinct outputs or warnings to show. The rest are on the node pages. */
 const reportLimit = 5;
@@ -41,6 +42,7 @@ export function ServiceView({ name }: { name: string }) {
               <FailingChecks service={service} />
               <Warnings service={service} />
               <div class="later">
+                <Sites service={service} />
                 <Figures service={service} />
                 <Section title="Nodes">
                   <ServiceNodes service={service} checks={last?.checks ?? []} />

@@ -1,5 +1,9 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { appNameSchema } from './names.js';
+import { processUsageSchema } from './process-usage.js';
+
+/** How long a node waits for systemd or Docker to report on its processes. */
+export const usageLimitMs = 5_000;
 
 export const inspectionProtocol = defineProtocol({
   plugin: 'deploy',
@@ -20,6 +24,14 @@ export const inspectionProtocol = defineProtocol({
       permission: 'read',
       input: z.object({ app: appNameSchema }),
       output: z.boolean(),
+    },
+    /** The processes of one resource, or of all apps. An app that can't be measured is left out. */
+    processes: {
+      permission: 'read',
+      input: z.object({ app: z.string().max(200).optional() }),
+      output: z
+        .array(z.object({ app: appNameSchema, processes: z.array(processUsageSchema).max(100) }))
+        .max(1_000),
     },
     /** Describes the app's variables and secrets that have no effect on this node, if any. */
     overridden: {

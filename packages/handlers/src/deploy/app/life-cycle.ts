@@ -29,6 +29,7 @@ import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
 import { AppOverlap } from './overlap.js';
 import { assertPortIsFree } from './port-conflicts.js';
+import type { ProcessUsage } from './process-usage.js';
 import { companionsOf, mainServiceOf, separatedData } from './processes.js';
 import {
   definedOptionsOf,
@@ -427,6 +428,13 @@ export class App implements Resource {
         : change,
     );
     return { ...preview, changes };
+  }
+
+  /** Reports on the app's processes. Empty if it is stopped, or tserf doesn't run it. */
+  async usage(signal: AbortSignal): Promise<ProcessUsage[]> {
+    const { active } = this.#settings;
+    if (active === undefined || (await this.isEmpty())) return [];
+    return (await this.#state.runtime.usage?.(active, signal)) ?? [];
   }
 
   /** Yields the app's output on this node, oldest first, with secrets masked. */

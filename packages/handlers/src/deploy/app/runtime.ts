@@ -4,6 +4,7 @@ import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
 import type { AppConsole } from './console.js';
 import type { Masking } from './masking.js';
 import type { AppOptions, Job } from './options.js';
+import type { ProcessUsage } from './process-usage.js';
 import type { Current, Release } from './release.js';
 import type { Settings } from './settings.js';
 
@@ -99,6 +100,8 @@ export interface Runtime {
    * and all its processes are gone. Absent if the runtime cannot confine a command to the app.
    */
   runConsole?(io: AppConsole, settings: Settings): Promise<number>;
+  /** Reports on the processes of what is selected. Absent if tserf doesn't run the app. */
+  usage?(settings: Settings, signal: AbortSignal): Promise<ProcessUsage[]>;
   logs(options: LogOptions, running: RunningSettings): AsyncIterable<LogLine>;
 
   /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */

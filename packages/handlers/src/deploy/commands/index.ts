@@ -7,6 +7,7 @@ import { kind } from '../protocol.js';
 import { appOf, secretsResourceOf } from '../secrets/names.js';
 import { definitionContent, schemaCommand } from './definition.js';
 import { versionFromGit } from './git-version.js';
+import { askProcessDetails } from './process-details.js';
 import { refuseProcfile } from './procfile.js';
 import { readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
@@ -51,6 +52,11 @@ export const command = defineRolloutCommand(kind, {
     return flags['keep-top-dir'] && source === undefined
       ? '-keep-top-dir needs an archive'
       : undefined;
+  },
+  statusDetails: {
+    description:
+      'Lists each process with its memory, and how often systemd or Docker has restarted it since the last deploy, restart or boot.',
+    ask: askProcessDetails,
   },
   canMigrate: true,
   exampleResource: 'shop',

@@ -5,6 +5,7 @@ import { listenersOn } from '../../shared/listeners.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import type { AppConsole } from '../app/console.js';
 import { defaultDrainMs } from '../app/options.js';
+import type { ProcessUsage } from '../app/process-usage.js';
 import type { Current, Release } from '../app/release.js';
 import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
@@ -12,6 +13,7 @@ import { appLabel, isVolumeOf, portVariable } from './arguments.js';
 import { discardConsoleContainers, runConsoleContainer } from './console.js';
 import { containerHealth } from './container-health.js';
 import { containerLogs } from './container-logs.js';
+import { containerUsage } from './container-usage.js';
 import { createContainer, expandWords } from './create.js';
 import { Docker, noSignal } from './docker.js';
 import { type ImageRecords, Images, referenceOf } from './images.js';
@@ -101,6 +103,10 @@ export class ContainerRuntime implements Runtime {
     if (image === undefined) return `the container ${this.#name} is missing`;
     if (image === '') return `the container ${this.#name} was not created by a deploy`;
     return image === referenceOf(release) ? undefined : `it is running ${image}`;
+  }
+
+  async usage(_: Settings, signal: AbortSignal): Promise<ProcessUsage[]> {
+    return [await containerUsage(this.#docker, this.#name, signal)];
   }
 
   async portHolder(port: number): Promise<string | undefined> {

@@ -13,6 +13,7 @@ import type { AppConsole } from '../app/console.js';
 import { changesSince } from '../app/file-release.js';
 import { mainProcessOf, versionProblem, webProcess } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
+import type { ProcessUsage } from '../app/process-usage.js';
 import type { Current, Release } from '../app/release.js';
 import { buildRemedy } from '../app/remedies.js';
 import type {
@@ -30,6 +31,7 @@ import { readJournal } from './journal.js';
 import { ProcessHealth, withListener } from './process-health.js';
 import { AppProcesses, instanceOf } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
+import { usageIn } from './unit-usage.js';
 import { AppUnits, buildSlot, commandScript, type ScriptOptions, type Slot } from './units.js';
 
 /** Exceeds the time that `tserf.service` has to stop. */
@@ -100,6 +102,12 @@ export class SystemdRuntime implements Runtime {
     return (await this.has(release))
       ? this.#dependencies.loss(release.version)
       : this.#missing(release);
+  }
+
+  async usage(settings: Settings, signal: AbortSignal): Promise<ProcessUsage[]> {
+    const names = Object.keys(settings.run ?? {});
+    const instances = names.map((name) => instanceOf(name, settings));
+    return usageIn(await this.#units.request('show', instances, signal), names);
   }
 
   async preview(_: Settings, running: Release | undefined, step: StepContext): Promise<Preview> {
