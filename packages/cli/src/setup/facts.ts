@@ -45,7 +45,7 @@ export interface Unit {
   readonly state: 'enabled' | 'disabled' | 'masked' | 'absent';
 }
 
-export interface CaddyFacts {
+interface CaddyFacts {
   readonly version: string | undefined;
   /** The global options of its Caddyfile. */
   readonly httpPort: number;
