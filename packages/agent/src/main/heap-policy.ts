@@ -2,8 +2,8 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * The young generation doubles until it holds this much, so it ends at 4 MiB. At V8's minimum of
- * 1 MiB, an event takes more CPU time.
+ * The young generation doubles until it holds this much, so it ends with two halves of 4 MiB each.
+ * At V8's minimum of 1 MiB, an event takes more CPU time.
  */
 const youngThresholdBytes = 3 * 2 ** 20;
 
