@@ -140,7 +140,9 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const revert = nextRollback('revert', limits, nodes);
   if (revert.type !== 'wait') return revert;
   const outage = limits.allowDowntime ? undefined : unavoidableOutage(nodes);
-  if (outage !== undefined) return { type: 'fail', ...outage };
+  // The step of a node that has died in it is about to fail, which may be the real cause.
+  const isDying = inState(nodes, 'applying').some((node) => isIn(node, 'gone'));
+  if (outage !== undefined) return isDying ? wait : { type: 'fail', ...outage };
 
   // Don't change any node until all nodes have accepted the content, except that nodes that are
   // unresponsive or busy with an earlier change don't hold up the others.
