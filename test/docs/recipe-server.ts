@@ -1,6 +1,7 @@
 import { cpSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { newestNodePath } from '../../tools/test/components.mjs';
 import { install } from '../harness/debian-servers.ts';
 import {
   type Answer,
@@ -15,6 +16,9 @@ import { blocksOf, root } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
 const page = 'docs/guides/recipes.md';
+
+/** The server has no Go, so this block runs on this machine, as it would on a laptop. */
+const goBuild = stepsOf(page, 'A single binary')[0]?.commands ?? 'false';
 
 const superuser: readonly Answer[] = [
   [/Username/, 'ada'],
@@ -48,7 +52,7 @@ export class RecipeServer {
   /** Creates the app that a reader already has, and its database, and then follows its recipe. */
   async follow(heading: string, app: string): Promise<void> {
     const [packages, ...blocks] = blocksOf(page).filter((block) => block.heading === heading);
-    await this.run(packages?.text ?? 'false');
+    if (packages?.text !== goBuild) await this.run(packages?.text ?? 'false');
     await this.run(`mkdir ${app}; cd ${app}
       [ ! -e /opt/fixtures/${app}/create.sh ] || sh /opt/fixtures/${app}/create.sh
       cp -r /opt/fixtures/${app}/. .; rm -f create.sh
@@ -56,9 +60,7 @@ export class RecipeServer {
         runuser -l postgres -c psql`);
 
     for (const { language, text } of blocks) {
-      // A file's first line is a comment with its name.
-      const commands =
-        language === 'sh' ? text : `cat >> ${text.split(/\s/)[1]} <<'END'\n${text}END`;
+      const commands = language === 'sh' ? text : commandsToSave(text);
       await this.run(`cd ${app}\n${commands}`, answersTo(commands));
     }
   }
@@ -84,7 +86,13 @@ export async function recipePlatform(): Promise<Platform> {
   rmSync(fixtures, { recursive: true, force: true });
   cpSync(join(root, 'test/docs/fixtures/recipes'), fixtures, { recursive: true });
   downloadWheels(join(fixtures, 'shop/requirements.txt'), '3.13');
-  for (const app of ['api', 'crm', 'store']) {
+  const built = await run('sh', [
+    '-ec',
+    `cd "$0"; ${goBuild.replace('amd64', process.arch.replace('x64', 'amd64'))}`,
+    join(fixtures, 'links'),
+  ]);
+  expect(built.code, built.stderr).toBe(0);
+  for (const app of ['api', 'chat', 'crm', 'store']) {
     const { code, stderr } = await run('npm', [
       'install',
       `--prefix=${realpathSync(join(fixtures, app))}`,
@@ -96,16 +104,28 @@ export async function recipePlatform(): Promise<Platform> {
       '--omit-lockfile-registry-resolved=false',
     ]);
     expect(code, stderr).toBe(0);
-    rmSync(join(fixtures, app, 'node_modules'), { recursive: true });
+    rmSync(join(fixtures, app, 'node_modules'), { recursive: true, force: true });
   }
+  // With the newest Node.js, this makes up an archive like those of nodejs.org.
+  const npm = await run('npm', ['install', `--prefix=${fixtures}/npm`, '--no-audit', 'npm@11']);
+  expect(npm.code, npm.stderr).toBe(0);
   return {
     image: buildRecipeImage(),
     volumes: [
       `${fixtures}:/opt/fixtures`,
       `${cache}:/opt/npm`,
+      `${realpathSync(newestNodePath)}:/opt/newest-node`,
       `${fixtures}/redis.conf:/etc/systemd/system/redis-server.service.d/test.conf`,
     ],
   };
+}
+
+/** A file's first line is a comment with its name. The app's files are added to, not replaced. */
+function commandsToSave(text: string): string {
+  const path = text.split(/\s/)[1] ?? '';
+  return path.startsWith('/etc/tserf/')
+    ? `cat > ${path} <<'END'\n${text}END\ntserf reload`
+    : `cat >> ${path} <<'END'\n${text}END`;
 }
 
 function answersTo(commands: string): readonly Answer[] {

@@ -1,7 +1,9 @@
 // @module-tag weekly
 // @module-tag needs/debian-servers
+// @module-tag needs/go
+// @module-tag needs/newest-node
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { buildRelease } from '../harness/debian-servers.ts';
+import { buildRelease, caddyCa } from '../harness/debian-servers.ts';
 import { RecipeServer, recipePlatform } from './recipe-server.ts';
 
 /*
@@ -11,6 +13,7 @@ import { RecipeServer, recipePlatform } from './recipe-server.ts';
  * The frameworks are real, and so are PostgreSQL and Redis. Django comes from PyPI, and Next.js,
  * Vite and Express from npm. Rails and Laravel are Debian's packages, so two things are imitated:
  * Bundler and Composer run but have nothing to download, and Laravel's project skeleton is our own.
+ * The jar is a small server of our own with Spring Boot's settings, and curl stands in for the CDN.
  *
  * Release N of an app shows "code-N" from its source, and "setting-N" from its tserf.yaml.
  */
@@ -24,7 +27,11 @@ beforeAll(async () => {
     .set('env: { ', 'env: { SETTING: setting-1, ')
     .set('0 3 * * *', '* * * * *')
     // Deployment mode would ignore the system's gems.
-    .set('BUNDLE_DEPLOYMENT', 'BUNDLE_FROZEN');
+    .set('BUNDLE_DEPLOYMENT', 'BUNDLE_FROZEN')
+    .set('https://nodejs.org/dist/v26.15.1/node-v26.15.1-linux-x64', 'file:///root/node')
+    .set('example.com: landing', 'example.com: { service: landing, directives: tls internal }')
+    // The CDN's range.
+    .set('198.51.100.', '127.0.100.');
   await server.start();
 }, 1_800_000);
 afterAll(() => server.site.remove());
@@ -162,6 +169,127 @@ describe('Node.js', () => {
   testGracefulStop('api');
   testBrokenRelease('api', `echo ')' >> server.js`, /SyntaxError/);
 });
+
+describe('A newer runtime', () => {
+  test('is used by every command of the app', async () => {
+    await server.run(`mkdir -p node/bin node/lib
+      cp /opt/newest-node node/bin/node
+      cp -r /opt/fixtures/npm/node_modules node/lib
+      ln -s ../lib/node_modules/npm/bin/npm-cli.js node/bin/npm
+      tar -c node | gzip -1 > node.tar.gz`);
+    const version = await server.run('/opt/newest-node --version');
+    expect(await server.run('node --version')).not.toBe(version);
+
+    await server.follow('A newer runtime', 'chat');
+    await server.run('tserf run chat -job=version');
+
+    expect(await server.request('chat')).toBe(version);
+    expect(await server.run('tserf run chat -- node --version')).toContain(version);
+    for (const name of ['install', 'build', 'migrate', 'data/job'])
+      expect(await server.run(`cat /var/lib/tserf-apps/chat/releases/1/${name}.txt`), name).toBe(
+        version,
+      );
+  });
+});
+
+describe('A static site', () => {
+  const visit = (path: string, options = '') =>
+    server.run(`curl -sS --include --path-as-is --cacert ${caddyCa} ${options} \\
+      --resolve landing.example.com:443:127.0.0.1 https://landing.example.com${path}`);
+
+  beforeAll(freePort80);
+
+  test('is served over HTTPS, with its index for any route', async () => {
+    await server.follow('A static site', 'landing');
+
+    await soon(async () => expect(await visit('/')).toContain('code-1.js'));
+    expect(await visit('/users/7')).toMatch(/^HTTP\/2 200.*code-1.js/s);
+  });
+
+  test('lets browsers keep only the assets that exist', async () => {
+    expect(await visit('/')).toContain('cache-control: no-cache');
+    expect(await visit('/assets/code-1.js')).toMatch(/immutable.*start\(\);/s);
+    const missing = await visit('/assets/code-2.js');
+    expect(missing).toContain('HTTP/2 404');
+    expect(missing).not.toContain('immutable');
+  });
+
+  test('publishes nothing outside dist', async () => {
+    for (const path of ['/tserf.yaml', '/Caddyfile', '/.env', '/../Caddyfile'])
+      expect(await visit(path), path).toContain('code-1.js');
+  });
+
+  test('serves a new release, and still the assets of the old one', async () => {
+    const etag = /etag: (\S+)/.exec(await visit('/'))?.[1] ?? expect.fail('no ETag');
+
+    await server.run(`cd landing
+      mv dist/assets/code-1.js dist/assets/code-2.js
+      sed -i s/code-1/code-2/ dist/index.html
+      tserf deploy landing 2 ./`);
+
+    expect(await visit('/', `-H 'If-None-Match: ${etag}'`)).toContain('code-2.js');
+    expect(await visit('/assets/code-1.js')).toContain('start();');
+  });
+
+  test("cannot publish the server's TLS keys through a link", async () => {
+    const key = caddyCa.replace('.crt', '.key');
+    expect(await server.run(`runuser -u caddy -- cat ${key}`)).toContain('PRIVATE KEY');
+
+    await server.run(`cd landing
+      ln -s /var/lib/caddy dist/caddy
+      ln -s /etc/os-release dist/public
+      tserf deploy landing 3 ./`);
+
+    expect(await visit('/public')).toContain('Debian');
+    expect(await visit(key.replace('/var/lib', ''))).not.toContain('PRIVATE KEY');
+  });
+});
+
+describe('A single binary', () => {
+  test('is served, without its source', async () => {
+    await server.follow('A single binary', 'links');
+
+    expect(await server.request('links')).toBe('a binary');
+    expect(await server.run('ls /var/lib/tserf-apps/links/releases/1')).toBe('server\ntserf.yaml');
+  });
+});
+
+describe('A jar', () => {
+  test('is served, with a limited heap', async () => {
+    await server.follow('A jar', 'billing');
+
+    // Some garbage collectors don't count their spare space.
+    expect(Number(await server.request('billing'))).toBeCloseTo(512, -2);
+  });
+});
+
+describe('Behind a CDN', () => {
+  const visitFrom = (address: string) =>
+    server.run(`curl -sS --include --interface ${address} \\
+      -H 'Host: news.example.com' -H 'X-Forwarded-Proto: https' http://127.0.0.1/`);
+
+  beforeAll(freePort80);
+
+  test('the app believes the CDN that a request was HTTPS, and nobody else', async () => {
+    await server.follow('Behind a CDN', 'news');
+
+    await soon(async () => expect(await visitFrom('198.51.100.7')).toContain('the news'));
+    expect(await visitFrom('127.0.200.7')).toContain('Location: https://news.example.com/');
+  });
+
+  test('a deploy whose health check lacks the header says so', async () => {
+    await server.run(`sed -i 's|^health:.*|health: /up\\nhealth_timeout: 5s|' news/tserf.yaml`);
+
+    await expect(server.run('tserf deploy news 2 ./news')).rejects.toThrow(
+      'the app needs X-Forwarded-Proto: https',
+    );
+  });
+});
+
+/** The PHP-FPM recipe leaves nginx on the port that Caddy needs. */
+async function freePort80(): Promise<void> {
+  await server.run('! systemctl is-active nginx || systemctl stop nginx');
+}
 
 type Feature = 'install' | 'assets' | 'uploads' | 'worker';
 

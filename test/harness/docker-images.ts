@@ -86,8 +86,9 @@ export function buildRecipeImage(): string {
   const downloaded = [
     'python3-venv ruby-bundler ruby-dev build-essential libpq-dev libyaml-dev',
     'composer nginx php-fpm libapache2-mod-php php-curl php-mbstring php-pgsql php-xml unzip',
+    'caddy default-jre-headless',
   ];
-  return bootstrapDebian('tserf-test/debian-recipes:1', 'trixie', [
+  return bootstrapDebian('tserf-test/debian-recipes:2', 'trixie', [
     `--include=${installed.join(',')}`,
     ...downloadOptions(downloaded.join(' ')),
   ]);

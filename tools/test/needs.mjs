@@ -61,6 +61,7 @@ export const needs = {
       serf: 'serf',
       tcpdump: 'tcpdump',
     }) ?? dockerEngine(),
+  go: () => programs({ go: 'golang-go' }),
   haproxy: () => programs({ haproxy: 'haproxy' }),
   kubernetes: () =>
     files([join(kubernetesDir, 'kubelet'), '/usr/lib/cni/bridge'], 'run .ci/install weekly'),

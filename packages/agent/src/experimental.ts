@@ -143,6 +143,7 @@ export {
   byCodePoint,
   createMutex,
   distanceNanoseconds,
+  docsLink,
   errorCode,
   errorText,
   expandHome,

@@ -54,7 +54,11 @@ test("a site that serves files from outside an app's sandbox gets a note", async
 
   const { notes } = await configure(files);
 
-  expect(notes).toEqual([expect.stringMatching(/^shop.example.com has 'file_server'.*TLS keys/)]);
+  expect(notes).toEqual([
+    expect.stringMatching(
+      /^shop.example.com has 'file_server'.*TLS keys.*recipes.md#a-static-site$/,
+    ),
+  ]);
   expect((await run(['config', 'check', directory(files)])).stderr).toContain(`note: ${notes[0]}`);
 });
 

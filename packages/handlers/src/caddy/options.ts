@@ -1,4 +1,4 @@
-import { serviceNamePattern } from '@tserf/agent/experimental';
+import { docsLink, serviceNamePattern } from '@tserf/agent/experimental';
 import { localPath, z } from '@tserf/agent/plugin';
 import { backEndOptions } from '../shared/pool/back-ends.js';
 
@@ -92,7 +92,7 @@ export function fileServerNotes(options: CaddyOptions): string[] {
     .filter(({ directives = '' }) => /^\s*file_server\b/m.test(directives))
     .map(
       ({ url }) =>
-        `${url.hostname} has 'file_server', which follows symbolic links as Caddy's user. If it serves an app's files, that app can let visitors download the TLS keys of all sites. Let the app serve its own files instead`,
+        `${url.hostname} has 'file_server', which follows symbolic links as Caddy's user. If it serves an app's files, that app can let visitors download the TLS keys of all sites. Let the app serve its own files instead: see ${docsLink('guides/recipes.md#a-static-site')}`,
     );
 }
 
