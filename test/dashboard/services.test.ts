@@ -67,14 +67,12 @@ test('a service links to its sites, and says where one is down', async () => {
   expect(await hrefs()).toEqual(['https://shop.example.com']);
   // This fails if the link that covers the row is in the way.
   await page.locator('a.site').click({ trial: true });
-  await page.screenshot({ path: '/work/t/o.png' });
   await page.locator('.services').getByRole('link', { name: 'shop', exact: true }).click();
 
   await expectText(page.locator('main')).toContain(
     'old.example.com:8080 is down on lb-1: Status 502.',
   );
   expect(await hrefs()).toEqual(sites.map(({ url }) => url));
-  await page.screenshot({ path: '/work/t/s.png' });
 });
 
 test('a dead machine is red only if it was the last one running a service', async () => {

@@ -5,9 +5,13 @@ import type { PublishedPool } from '../health/pools/pool.js';
 import { isRunning, type PlacedPool, troubleOf } from './pool-verdicts.js';
 import type { InventoryNode, ServiceSummary } from './protocol.js';
 
-/** Lists the sites of a service's pools. What a silent balancer last said proves nothing. */
+/**
+ * Lists the sites of a service's pools in their configured order, which starts with the main one.
+ * What a silent balancer last said proves nothing.
+ */
 export function sitesOf(pools: readonly PlacedPool[]): NonNullable<ServiceSummary['sites']> {
-  const sites = pools.flatMap((pool) =>
+  const ordered = pools.toSorted((a, b) => byCodePoint(a.balancer, b.balancer));
+  const sites = ordered.flatMap((pool) =>
     (pool.sites ?? []).map((site) => {
       const { balancer, isAbsent, state } = pool;
       if (isRunning(pool)) return { ...site, balancer };
@@ -15,7 +19,8 @@ export function sitesOf(pools: readonly PlacedPool[]): NonNullable<ServiceSummar
       return { url: site.url, balancer, state: isAbsent ? 'unknown' : state, reason } as const;
     }),
   );
-  return sites.sort((a, b) => byCodePoint(a.url, b.url) || byCodePoint(a.balancer, b.balancer));
+  const urls = new Set(sites.map(({ url }) => url));
+  return [...urls].flatMap((url) => sites.filter((site) => site.url === url));
 }
 
 export function inventorySites(pools: readonly PublishedPool[]): Pick<InventoryNode, 'sites'> {

@@ -79,12 +79,12 @@ test('asks Docker about its container at most twice a minute', async () => {
 
 test('asks Docker only once whether an app without secrets has had any', async () => {
   const resource = open(appContext({ unrecorded: 'values' }));
+  expect(await resource.lostSecrets()).toBeUndefined();
   vi.mocked(runCommand).mockClear();
 
   expect(await resource.lostSecrets()).toBeUndefined();
-  expect(await resource.lostSecrets()).toBeUndefined();
 
-  expect(runCommand).toHaveBeenCalledOnce();
+  expect(runCommand).not.toHaveBeenCalled();
 });
 
 test('while Docker is down, only an app that has never run has nothing to serve', async () => {
