@@ -200,8 +200,7 @@ export class Executors {
   async whyBehind(executor: Executor): Promise<string | undefined> {
     const { name, actual, desired, condition } = executor;
     const stopProblem = await this.#stopProblem(executor);
-    if ((stopProblem ?? executor.stop) !== undefined)
-      return stopProblem && `${name}: ${stopProblem}`;
+    if (stopProblem !== undefined) return `${name}: ${stopProblem}`;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const lag = lagOf(executor, this.#store.of(name));
@@ -246,7 +245,7 @@ export class Executors {
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const { stateProblem, stop } = executor;
-    if (isForgotten && (holder ?? missed ?? stateProblem) === undefined) return undefined;
+    if (isForgotten && (holder ?? missed ?? stateProblem ?? stop) === undefined) return undefined;
     const stopProblem = await this.#stopProblem(executor);
     const obstacle = stateProblem ?? stopProblem ?? (missed && this.#expiredText(missed));
     const isReached = stop ? executor.hasStopped : desired === undefined || executor.has(desired);

@@ -28,6 +28,11 @@ async function cluster(...options: Parameters<typeof runningCluster>) {
   };
 }
 
+function validUntil({ line }: TestOperator, atMs: number): string {
+  const time = new Date(atMs).toISOString().replace(/[-:T]|\.\d+/g, '');
+  return line.replace(' ', ` valid-before="${time}",`);
+}
+
 describe('a stop', () => {
   test('outlasts reboots, and reaches nodes that were offline or are new', async () => {
     const { clock, web, stop, stopped, starts, versions, warnings, status } = await cluster(3);
@@ -107,6 +112,36 @@ describe('a stop', () => {
     expect(stopped()).toEqual([true, true, true]);
   });
 
+  test('is confirmed by the nodes that have had no version since the app was forgotten', async () => {
+    const { world, client, deploy, stop } = await cluster(2);
+    await world.finish(client.operator.forget('shop'));
+    await deploy('2', { to: { zone: 'a' } });
+
+    await stop();
+
+    const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
+    const confirmed = { stop: { by: 'ada' }, isCurrent: true };
+    expect(resources[0]?.nodes).toMatchObject([confirmed, confirmed]);
+  });
+
+  test('is a warning on a node that cannot accept the deploy that has ended it', async () => {
+    const { world, clock, web, ops, stop, stopped, warnings } = await cluster(2);
+    const bob = new TestOperator('bob');
+    world.trust = parseTrust({
+      operators: `${ada.line}\n${validUntil(bob, ops.clockMs() + 3 * minute)}`,
+    });
+    await stop();
+    web[1].crash(5 * minute);
+    await clock.run(minute);
+    const client = Object.assign(new Client(ops), { signer: bob });
+    await world.finish(client.follow(client.update('shop', '2')));
+
+    await clock.run(5 * minute);
+
+    expect(stopped()).toEqual([false, true]);
+    expect(warnings()).toEqual([expect.stringContaining('shop: 2 must be signed again')]);
+  });
+
   test('is skipped by a node that has missed the start too', async () => {
     const { clock, web, stop, start } = await cluster(2);
     web[1].crash(3 * minute);
@@ -126,8 +161,7 @@ describe('a stop', () => {
   ])('whose signer %s still keeps a new node from starting the app', async ([how, reason]) => {
     const { world, clock, web, ops, stop, start, versions, status } = await cluster(2);
     const bob = new TestOperator('bob');
-    const time = new Date(ops.clockMs() + minute).toISOString().replace(/[-:T]|\.\d+/g, '');
-    const expiring = bob.line.replace(' ', ` valid-before="${time}",`);
+    const expiring = validUntil(bob, ops.clockMs() + minute);
     world.trust = parseTrust({ operators: `${ada.line}\n${expiring}` });
     await stop(Object.assign(new Client(ops), { signer: bob }));
     if (how === 'was removed') world.trust = parseTrust({ operators: ada.line });
