@@ -41,6 +41,10 @@ describe('a file', () => {
     ],
     ['env: { DB: $HOME/db }', "1:8: 'env.DB' must not contain $HOME, which is not expanded"],
     [`env: { A: a, B: "\${A}" }`, "1:14: 'env.B' must not contain $A, which is not expanded"],
+    [
+      'env: { URLS: "http://*:$PORT" }',
+      "1:8: 'env.URLS' must not contain $PORT, which is not expanded: export URLS in the command",
+    ],
     ['- run', '1:1: the file must be an object'],
     ['jobs:\n  nightly: { cron: "0 3 * * *" }', "2:3: 'jobs.nightly.run' is missing"],
     ['shared: [media, ../up]', "1:17: 'shared.1' must be the path of a directory"],
