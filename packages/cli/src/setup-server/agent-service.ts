@@ -22,7 +22,7 @@ const target = {
 
 const startLimitMs = 20_000;
 
-const unservedStates = ['outage', 'undeployed'];
+const unservedStates = ['outage', 'stopped', 'undeployed'];
 
 /** A node leaves before these change, or the others would report its old identity as failed. */
 const identitySettings = ['node_name', 'bind', 'advertise', 'interface'];
