@@ -14,9 +14,12 @@ const { sh, deploy, address, container, pidOf } = useAppServer([
   { use: '@tserf/handlers/load-balancer', with: { service: 'shop', haproxy } },
 ]);
 
-/** It dies at SIGTERM, and fails its check while the file `sick-VERSION` exists. */
+/**
+ * It dies at SIGTERM, and fails its check while the file `sick-VERSION` exists. It keeps idle
+ * connections open, because HAProxy loses a request that it sends just as the server closes one.
+ */
 const server = `const { DEPLOY_VERSION, HOME, PORT, WORD = '' } = process.env;
-require('http').createServer((request, response) => {
+require('http').createServer({ keepAliveTimeout: 0 }, (request, response) => {
   const isSick = require('fs').existsSync(HOME + '/sick-' + DEPLOY_VERSION);
   if (request.url === '/up' && isSick) response.statusCode = 500;
   setTimeout(() => response.end(DEPLOY_VERSION + WORD), 100);

@@ -23,8 +23,11 @@ test('each process is restarted by itself, and the status shows that', async () 
     soon,
   );
   expect(await pidOf('web')).toBe(web);
+  // Whether systemd can measure memory in a container depends on the host.
+  const isMeasured = /^\d+$/.test(await sh('systemctl show -P MemoryCurrent tserf'));
+  const memory = isMeasured ? '[\\d.]+ [kM]B' : 'running';
   expect(await sh('tserf deploy status shop || true')).toMatch(
-    /\n {4}web +[\d.]+ [kM]B +0 restarts\n {4}mail-queue +[\d.]+ [kM]B +1 restart\n/,
+    new RegExp(`\\n {4}web +${memory} +0 restarts\\n {4}mail-queue +${memory} +1 restart\\n`),
   );
 });
 
