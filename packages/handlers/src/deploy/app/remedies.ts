@@ -60,5 +60,7 @@ function missingProgramRemedy(output: string): string | undefined {
   if (program === undefined) return undefined;
   if (/^[^/].*\//.test(program))
     return `${program} or its interpreter was not found: check .tserfignore and 'build'`;
-  return `${program} was not found: install it on this node, outside /home and /root`;
+  const install = `${program} was not found: install it on this node, outside /home and /root`;
+  if (program.startsWith('/') || command === undefined) return install;
+  return `${install}, or write its path if it is in the release, such as ./${program} or venv/bin/${program}`;
 }
