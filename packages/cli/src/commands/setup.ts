@@ -6,9 +6,14 @@ import { grantsOf, grantText } from '../init/grants.js';
 import { checkSetup, type Setup } from '../setup/check.js';
 import { rememberCluster, rememberNewServer } from '../setup/connection.js';
 import { type SetupContext, setupFlags, systemPackagesOf } from '../setup/flags.js';
-import { changesText, grantsText, notesText, portsText } from '../setup/plan-text.js';
+import {
+  changesText,
+  grantsText,
+  notesText,
+  portsText,
+  type SetUpServer,
+} from '../setup/plan-text.js';
 import { Session } from '../setup/session.js';
-import type { Report } from '../setup-server/protocol.js';
 
 /** A leading dash would be an option, and a trailing one makes apt remove the package. */
 const packageName = /^\w[\w.+:-]*(?<!-)$/;
@@ -68,7 +73,7 @@ function printPlan(session: Session, { name, invitation, plans }: Setup): void {
 async function execute(context: SetupContext, session: Session, setup: Setup): Promise<void> {
   const { name, address, plans } = setup;
   let { invitation } = setup;
-  const reports: Report[] = [];
+  const reports: SetUpServer[] = [];
   for (const [index, plan] of plans.entries()) {
     const { server, membership } = plan;
     session.print('', `${server.address} (${index + 1} of ${plans.length})`);
@@ -88,7 +93,8 @@ async function execute(context: SetupContext, session: Session, setup: Setup): P
     const { node, members, warnings } = report;
     session.print(`  ${node} is healthy, in a cluster of ${plural(members.length, 'member')}`);
     session.print(...warnings.map((warning) => `  Warning: ${warning}`));
-    reports.push(report);
+    const { httpPort, httpsPort } = server.facts.caddy;
+    reports.push({ ...report, httpPort, httpsPort });
     if (membership === 'create' && invitation !== undefined)
       invitation = {
         ...invitation,

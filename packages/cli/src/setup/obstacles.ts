@@ -50,7 +50,7 @@ function caddyPorts({ server: { facts, configuration }, usesCaddy }: ServerPlan)
     port,
     unit: 'caddy.service',
     name: 'Caddy',
-    setting: `'${option}' in /etc/caddy/Caddyfile and in the caddy plugin`,
+    setting: `'${option}', both in the caddy plugin and as a global option in the server's /etc/caddy/Caddyfile, which you can create before Caddy is installed`,
   });
   const entries = configuration?.caddyEntries ?? [];
   // Without any known sites, a Caddy that runs has the ports that it needs.

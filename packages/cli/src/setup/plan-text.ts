@@ -2,7 +2,7 @@ import { shellWord, shortList } from '@tserf/core/internal';
 import semver from 'semver';
 import type { Report } from '../setup-server/protocol.js';
 import { caddyPlugin } from './configuration.js';
-import type { Unit } from './facts.js';
+import type { Facts, Unit } from './facts.js';
 import type { ServerPlan } from './plan.js';
 
 const listLimit = 12;
@@ -47,18 +47,26 @@ export function notesText(plans: readonly ServerPlan[]): string[] {
   return [...new Set(notes)].map((note) => `Note: ${note}`);
 }
 
+/** A server's report, with the ports that its Caddyfile gives Caddy. */
+export type SetUpServer = Report & Pick<Facts['caddy'], 'httpPort' | 'httpsPort'>;
+
 /** Says which ports the servers need. */
-export function portsText(reports: readonly Report[]): string[] {
+export function portsText(reports: readonly SetUpServer[]): string[] {
   const members = reports.at(-1)?.members ?? [];
-  const nodesWith = (plugin: string) =>
+  const nodesWith = (plugin: string, among = reports) =>
     shortList(
-      reports.filter(({ plugins }) => plugins.includes(plugin)).map(({ node }) => node),
+      among.filter(({ plugins }) => plugins.includes(plugin)).map(({ node }) => node),
       listLimit,
     );
+  const webPortsOf = ({ httpPort, httpsPort }: SetUpServer) => `${httpPort} and ${httpsPort}`;
   const gossip = [...new Set(members.map(({ port }) => port))].join(', ');
   const addresses = shortList(members.map(({ address }) => address).sort(), listLimit);
   const lines = ['Open these ports in your firewall, besides SSH:'];
-  if (nodesWith('caddy')) lines.push(`  80 and 443 TCP on ${nodesWith('caddy')}, to everyone`);
+  for (const ports of new Set(reports.map(webPortsOf))) {
+    const withPorts = reports.filter((each) => webPortsOf(each) === ports);
+    const proxies = nodesWith('caddy', withPorts);
+    if (proxies) lines.push(`  ${ports} TCP on ${proxies}, to everyone`);
+  }
   const peers = members.length > 1 ? `: ${addresses}` : ', once there are several';
   lines.push(`  ${gossip} TCP and UDP, only between the servers${peers}`);
   if (nodesWith('deploy'))

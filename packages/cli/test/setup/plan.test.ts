@@ -205,6 +205,11 @@ describe('what else is on a server', () => {
       ['caddy'],
     ],
     [
+      'which you can create before Caddy is installed',
+      fresh('b', { missing: 'caddy', ...nginx('00000000:0050') }),
+      ['caddy'],
+    ],
+    [
       'port 443',
       withEntry(member('a', { unit: 'caddy active enabled', ...nginx(`${anyIpv6}:01BB`) })),
     ],
@@ -307,13 +312,21 @@ describe('the summary', () => {
   const reports = [
     { node: 'web-5', members, plugins: ['caddy', 'deploy'], lacksSecrets: [], warnings: [] },
     { node: 'web-6', members, plugins: ['deploy'], lacksSecrets: ['shop'], warnings: [] },
-  ];
+  ].map((report) => ({ ...report, httpPort: 80, httpsPort: 443 }));
 
   test('opens only the proxy to everyone', () => {
     expect(portsText(reports).slice(1)).toEqual([
       '  80 and 443 TCP on web-5, to everyone',
       '  7946 TCP and UDP, only between the servers: 10.0.0.5, 10.0.0.6',
       '  23000-23999 TCP (apps) on web-5, web-6, only to a proxy on another server',
+    ]);
+  });
+
+  test("names the ports of each server's Caddyfile", () => {
+    const moved = reports.map((each) => ({ ...each, node: `${each.node}b`, httpsPort: 8_443 }));
+    expect(portsText([...reports, ...moved]).slice(1, 3)).toEqual([
+      '  80 and 443 TCP on web-5, to everyone',
+      '  80 and 8443 TCP on web-5b, to everyone',
     ]);
   });
 
