@@ -4,6 +4,7 @@ import {
   buildRemedy,
   dockerRemedy,
   type FailedStart,
+  longOutputRemedy,
   startRemedy,
 } from '../../src/deploy/app/remedies.js';
 import { hookRemedy } from '../../src/shared/command-remedies.js';
@@ -55,4 +56,12 @@ test.for([
   ['echo Failed to restart a.service: Access denied; false', hookRemedy, '"tserf unit"'],
 ] as const)('the failure of %j says what to do', async ([command, remedy, text]) => {
   await expect(runCommand(command, { signal, timeoutMs: 60_000, remedy })).rejects.toThrow(text);
+});
+
+test('a failure points to the logs only if it leaves out part of the output', () => {
+  const usage = 'npm ERR! usage\n'.repeat(20);
+  expect(longOutputRemedy('shop', 'install', usage)).toBeUndefined();
+  expect(longOutputRemedy('shop', 'install', `no lock file\n${usage}`)).toContain(
+    '"tserf logs shop -process=install"',
+  );
 });

@@ -1,6 +1,7 @@
 // Recognizes the common reasons why an app fails to build or start, and says what to do. The results
 // end up in alerts, so they quote nothing from the app's output but the name of a program.
 
+import { lastLines } from '@tserf/rollout';
 import { type CommandRemedy, timeoutRemedy } from '../../shared/command-remedies.js';
 
 /** What dash, bash and env print about a program that doesn't exist. */
@@ -45,6 +46,12 @@ export function startRemedy(start: FailedStart): string | undefined {
 /** For `install`, `build` and `migrate` in an app's sandbox. */
 export const buildRemedy: CommandRemedy = (failure) =>
   timeoutRemedy(failure) ?? missingProgramRemedy(failure.output);
+
+/** A failure shows only the end of the output, but npm and compilers print the cause before that. */
+export function longOutputRemedy(app: string, label: string, output: string): string | undefined {
+  if (lastLines(output) === output.trimEnd()) return undefined;
+  return `for more of its output, run "tserf logs ${app} -process=${label}"`;
+}
 
 export const dockerRemedy: CommandRemedy = (failure) => {
   if (/\bdocker: (command )?not found/.test(failure.output)) return 'install Docker on this node';

@@ -12,6 +12,7 @@ import { replaceFile, ShellCommandError, shellWord } from '@tserf/agent/plugin';
 import type { CommandRemedy } from '../../shared/command-remedies.js';
 import { appUserPrefix, userNames } from '../../shared/listeners.js';
 import { unlessMissing } from '../../shared/unless-missing.js';
+import { longOutputRemedy } from '../app/remedies.js';
 import { countOomKills, failureOf } from './unit-result.js';
 
 /** An empty file among the scripts, which outlasts the loss of the agent's state. */
@@ -284,7 +285,7 @@ export class AppUnits {
   }
 
   async #run(script: string, options: ScriptOptions): Promise<string> {
-    const { name, slot, signal, timeoutMs = 0 } = options;
+    const { name, slot, label, signal, timeoutMs = 0 } = options;
     signal.throwIfAborted();
     const oomKills = await countOomKills();
     try {
@@ -293,7 +294,9 @@ export class AppUnits {
       const output = lines.join('\n');
       const failure = failureOf(result, timeoutMs, (await countOomKills()) > oomKills);
       if (failure === undefined) return output;
-      const advice = options.remedy?.({ hasTimedOut: failure.hasTimedOut ?? false, output });
+      const advice =
+        options.remedy?.({ hasTimedOut: failure.hasTimedOut ?? false, output }) ??
+        (label === undefined ? undefined : longOutputRemedy(this.#app, label, output));
       const text = advice === undefined ? failure.text : `${failure.text}; ${advice}`;
       throw new ShellCommandError(name, text, output, failure);
     } finally {
