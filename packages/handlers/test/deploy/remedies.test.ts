@@ -25,7 +25,7 @@ test.for<[string, Partial<FailedStart>]>([
   ['java was not found: install it', exited('/bin/sh: 1: exec: java: not found')],
   ['java was not found: install it', exited('./start: line 3: java: command not found')],
   ['node was not found: install it', exited('/usr/bin/env: ‘node’: No such file or directory')],
-  ['its path if it is in the release, such as ./server', exited('/bin/sh: 1: server: not found')],
+  ['if it is in the release, write its path', exited('/bin/sh: 1: server: not found')],
   ['check .tserfignore', exited('/bin/sh: 1: bin/start: not found')],
   ["'writable' or 'shared'", exited("EROFS: read-only file system, open 'app.db'")],
   ['below 1024', exited('Error: listen EACCES: permission denied 0.0.0.0:80')],

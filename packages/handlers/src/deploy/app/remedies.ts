@@ -69,5 +69,5 @@ function missingProgramRemedy(output: string): string | undefined {
     return `${program} or its interpreter was not found: check .tserfignore and 'build'`;
   const install = `${program} was not found: install it on this node, outside /home and /root`;
   if (program.startsWith('/') || command === undefined) return install;
-  return `${install}, or write its path if it is in the release, such as ./${program} or venv/bin/${program}`;
+  return `${install}, or if it is in the release, write its path, starting with ./`;
 }
