@@ -23,15 +23,16 @@ const legendEntries: readonly (readonly [MarkName, string])[] = [
   ['hollow', 'removed'],
 ];
 
+/** Agents set these themselves, so they would regroup the nodes with every fault or deploy. */
+const agentTags = ['down', 'drain', 'maintenance', 'hung', 'ports'];
+
 /** Shows all nodes both as a compact grid and as a table, with a shared filter. */
 export function NodeList() {
   const all = members.value;
   const filter = parameter('q');
   const shown = all.filter(filterOf(filter, memberHas)).sort(urgentFirst);
   const keys = tagKeys.value;
-  // Skip the tags that agents set themselves, which would regroup the nodes whenever something goes
-  // wrong.
-  const firstKey = keys.find((key) => !['down', 'drain', 'maintenance', 'hung'].includes(key));
+  const firstKey = keys.find((key) => !agentTags.includes(key));
   const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
   );
