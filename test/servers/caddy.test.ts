@@ -89,6 +89,18 @@ test('another app that takes the port of a stopped one loses its visitors', asyn
   await until('tserf status', 'up on web-1');
 });
 
+test('the site of a stopped app shows a page, and is no problem', async () => {
+  await sh('tserf deploy stop shop');
+
+  expect(await sh(`${visit} 2>&1 || true`)).toContain('503');
+  await until('tserf status', new RegExp(`^https://${domain} +shop +stopped`, 'm'));
+
+  await sh('tserf deploy start shop');
+
+  expect(await sh(visit)).toBe('release 1');
+  await until('tserf status', 'up on web-1');
+});
+
 test('the only server counts as serving during its maintenance, as visitors see it', async () => {
   await sh('tserf maintenance web-1 -allow-downtime');
 

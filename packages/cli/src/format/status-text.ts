@@ -129,11 +129,16 @@ function serviceRow(service: ServiceSummary, hasVersions: boolean, nowMs: number
   };
 }
 
-function siteRows({ name, sites = [] }: ServiceSummary): Row[] {
-  return sites.map(({ url, balancer, state, reason, hint }) => ({
-    cells: [url, name, `${state} on ${balancer}`, [reason, hint].filter(Boolean).join('; ')],
-    color: siteColors[state],
-  }));
+function siteRows({ name, stop, sites = [] }: ServiceSummary): Row[] {
+  return sites.map(({ url, balancer, state, reason, hint }) => {
+    // Without a server, a site gets no verdict unless its certificate or its balancer is at fault.
+    const isStopped = stop !== undefined && state === 'unknown';
+    const notes = (isStopped ? [hint] : [reason, hint]).filter(Boolean).join('; ');
+    return {
+      cells: [url, name, isStopped ? 'stopped' : `${state} on ${balancer}`, notes],
+      color: siteColors[state],
+    };
+  });
 }
 
 /** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */

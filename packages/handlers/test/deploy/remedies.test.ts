@@ -29,6 +29,7 @@ test.for<[string, Partial<FailedStart>]>([
   ['check .tserfignore', exited('/bin/sh: 1: bin/start: not found')],
   ["'writable' or 'shared'", exited("EROFS: read-only file system, open 'app.db'")],
   ['below 1024', exited('Error: listen EACCES: permission denied 0.0.0.0:80')],
+  ['is taken, so let it listen on $PORT', { output: 'BindException: Address already in use' }],
   ['must stay in the foreground', { keepsExiting: true }],
   ['it listens on port 3000, but must listen on $PORT', { openPorts: [3_000] }],
   ["set 'overlap: false'", { ...exited('app.lock exists'), isSpare: true }],

@@ -36,6 +36,8 @@ export function startRemedy(start: FailedStart): string | undefined {
     return 'it may not use a port below 1024, so let it listen on $PORT';
   const isDeaf = port !== undefined && !openPorts.includes(port);
   if (isSpare) return keepsExiting || isDeaf ? overlapRemedy : undefined;
+  if (/address already in use/i.test(output))
+    return 'a port that it wants is taken, so let it listen on $PORT';
   if (keepsExiting && !exitLine.test(output))
     return "its exit status is 0, but the command in 'run' must stay in the foreground";
   if (isDeaf && openPorts.length > 0)
