@@ -280,7 +280,10 @@ test('a busy package manager is waited for, whichever lock it holds', async () =
     exec /usr/bin/apt-get "$@"' > /usr/local/bin/apt-get`,
   );
   for (const [name, path] of Object.entries(locks))
-    await startPerl(name, `open(F, ">>", "${path}") and fcntl(F, F_SETLK, pack("sx30", F_WRLCK))`);
+    await startPerl(
+      name,
+      `open(F, ">>", "${path}") and fcntl(F, F_SETLK, $_ = pack("sx30", F_WRLCK))`,
+    );
   expect(await tserf(`${withSite} -timeout=1s`, 1)).toMatch(/still busy.*lists\/lock.*-timeout/);
 
   const running = laptop.start(`tserf ${withSite}`);
