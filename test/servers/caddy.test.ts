@@ -11,7 +11,8 @@ import { blocksOf } from '../harness/pages.ts';
 
 /** Caddy uses its own CA for this name. */
 const domain = 'shop.localhost';
-const visit = `curl -fsS --cacert ${caddyCa} -d order https://${domain}/`;
+/** With HTTP/2, this curl fails if the response is complete before it has sent its body. */
+const visit = `curl -fsS --http1.1 --cacert ${caddyCa} -d order https://${domain}/`;
 
 const dropIn = '/etc/systemd/system/caddy.service.d/10-tserf.conf';
 

@@ -246,7 +246,8 @@ const writeSite = (directives: string) =>
         with: { sites: { "http://shop.localhost": { service: shop, directives: ${directives} } } }`,
   );
 
-const visit = () => on('demo-1', 'curl -fsS http://shop.localhost/hello');
+/** A redirect works although no app is deployed. */
+const visit = () => on('demo-1', 'curl -fsSI http://shop.localhost/hello');
 
 /** Runs a Perl program as a service, until the file /run/NAME shows that it has got that far. */
 async function startPerl(name: string, program: string): Promise<void> {
@@ -258,7 +259,7 @@ async function startPerl(name: string, program: string): Promise<void> {
 }
 
 test("a program on Caddy's port is named before anything changes", async () => {
-  writeSite('respond /hello hello');
+  writeSite('redir /hello /world');
   await startPerl('web', 'our @s = IO::Socket::INET->new(Listen => 1, LocalPort => 80)');
   const before = stateOf('demo-1');
 
@@ -293,16 +294,16 @@ test('a busy package manager is waited for, whichever lock it holds', async () =
   }
 
   await outputOf(running);
-  expect(visit()).toBe('hello');
+  expect(visit()).toContain('Location: /world');
 });
 
 test('sites that Caddy refuses are undone', async () => {
   writeSite('nonsense');
   const output = await tserf(withSite, 1);
-  writeSite('respond /hello hello');
+  writeSite('redir /hello /world');
 
   expect(output).toMatch(/closes all its WebSockets.*unrecognized directive.*keeps its previous/s);
-  expect(visit()).toBe('hello');
+  expect(visit()).toContain('Location: /world');
 });
 
 test('repeating it starts what has stopped, and restores what was deleted', async () => {
@@ -325,7 +326,7 @@ test('repeating it starts what has stopped, and restores what was deleted', asyn
 
   on('demo-1', `ls ${files}`);
   expect(on('demo-1', 'systemctl is-enabled tserf caddy')).toBe('enabled\nenabled');
-  expect(visit()).toBe('hello');
+  expect(visit()).toContain('Location: /world');
   expect(await tserf(line)).toContain('no changes');
 });
 
