@@ -118,6 +118,17 @@ test("Caddy's reason for refusing a site is shown", async () => {
   await until('tserf status', 'up on web-1');
 });
 
+test('a Caddyfile whose only site has no braces is named as the cause of a refusal', async () => {
+  await sh(`mv /etc/caddy/Caddyfile /etc/caddy/Caddyfile.good
+    printf ':8080\\nrespond hello\\n' > /etc/caddy/Caddyfile
+    sed -i.good 's/: shop }/: { service: shop, directives: encode gzip } }/' /etc/tserf/apps.yaml
+    tserf reload`);
+  await until('tserf status || true', 'needs braces');
+  await sh(`mv /etc/caddy/Caddyfile.good /etc/caddy/Caddyfile
+    mv /etc/tserf/apps.yaml.good /etc/tserf/apps.yaml; tserf reload`);
+  await until('tserf status', 'up on web-1');
+});
+
 test('a second port of an app can have its own site', async () => {
   await sh(`systemd-run --uid=tserf-app-shop /usr/lib/tserf/node \\
       -e "http.createServer((_, page) => page.end('admin')).listen(9000)"

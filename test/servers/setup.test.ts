@@ -315,7 +315,7 @@ test('repeating it starts what has stopped, and restores what was deleted', asyn
   on(
     'demo-1',
     `systemctl disable --now tserf caddy; rm ${files}; systemctl daemon-reload
-    echo nonsense >> /etc/caddy/Caddyfile`,
+    echo import missing >> /etc/caddy/Caddyfile`,
   );
 
   expect(await tserf(line, 1)).toMatch(

@@ -13,7 +13,7 @@ import { LocalPorts, localHost } from './local-ports.js';
 import { keepOnlyMarkers, rereadMs } from './markers.js';
 import { type CaddyOptions, fileServerNotes, optionsSchema, sitesOf } from './options.js';
 import { watchSite } from './site-watch.js';
-import { type SitesFile, sitesFile } from './sites-file.js';
+import { explainRefusal, type SitesFile, sitesFile } from './sites-file.js';
 
 type Context = HandlerContext<CaddyOptions>;
 
@@ -127,7 +127,7 @@ function keepLoaded(context: Context, caddy: Caddy, pools: readonly CaddyPool[])
     silentSinceMs = silence === undefined ? undefined : (silentSinceMs ?? nowMs);
     const hasLasted = silentSinceMs !== undefined && nowMs - silentSinceMs >= lastingMs;
     context.problem(hasLasted ? silence : undefined);
-    context.services.warn('sites', refusal && `cannot configure Caddy: ${refusal}`);
+    context.services.warn('sites', refusal && `cannot configure Caddy: ${explainRefusal(refusal)}`);
     caddy.hasOutcome ||= (loaded ?? silence ?? refusal) !== undefined;
   }
 

@@ -53,6 +53,12 @@ export function sitesFile(sites: readonly RoutedSite[]): SitesFile {
   return { digest, text: `${[comment, status, ...blocks].join('\n\n')}\n` };
 }
 
+/** Adds the cause to an error that Caddy finds in the first line of this file, but that precedes it. */
+export function explainRefusal(reason: string): string {
+  if (!reason.includes(`unrecognized directive: http://${statusHost}`)) return reason;
+  return `${reason} (the site in your Caddyfile needs braces around its directives)`;
+}
+
 function siteBlock({ url, markers, directives, proxy_directives }: RoutedSite): string {
   const slots = Array.from({ length: markers.capacity }, (_, index) => index + 1);
   return block(`${url.protocol}//${url.hostname}`, [
