@@ -129,8 +129,8 @@ export class MemoryRuntime implements Runtime {
   async *logs() {}
 
   async delete({ version }: Release): Promise<void> {
-    const { machine, releases, active, spare } = this.#service;
-    const isRunning = spare?.version === version || active.version === version;
+    const { machine, releases, active, spare, isStopped } = this.#service;
+    const isRunning = spare?.version === version || (!isStopped && active.version === version);
     if (isRunning) machine.world.violate('a running release is deleted', machine.name);
     releases.delete(version);
   }

@@ -142,7 +142,8 @@ export class Service {
   /** Since when a fault has kept the service unhealthy or its agent down, if one does. */
   get failingSinceMs(): number | undefined {
     if (this.machine.agent === undefined) return this.disturbedMs;
-    return this.#sickness && this.installed.deploy ? this.#sickenedMs : undefined;
+    const shouldRun = this.installed.deploy !== undefined && !this.isStopped;
+    return this.#sickness && shouldRun ? this.#sickenedMs : undefined;
   }
 
   get hasBadVersion(): boolean {
