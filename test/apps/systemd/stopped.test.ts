@@ -70,6 +70,12 @@ test('a start that fails leaves the app stopped, and one that works applies the 
   );
 });
 
+test('a stop ends an app whose cache directory was deleted', async () => {
+  await sh(`rm -r ${shop}/cache; tserf deploy stop shop`);
+
+  expect(await processes()).toBe('');
+});
+
 test('a deploy starts a stopped app, and says so', async () => {
   await sh('tserf deploy stop shop');
 

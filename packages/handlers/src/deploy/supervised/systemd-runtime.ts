@@ -215,7 +215,9 @@ export class SystemdRuntime implements Runtime {
   }
 
   async stop(): Promise<void> {
-    if (!(await this.#units.hasUser())) return;
+    // An app whose cache directory was deleted seems to have no user, although it still runs.
+    const isRunning = (await this.#processes.running()).length > 0;
+    if (!isRunning && !(await this.#units.hasUser())) return;
     const jobs = await this.#units.slots(['job']);
     await Promise.all([this.#processes.stop(), ...jobs.map((job) => this.#units.cancel(job))]);
   }
