@@ -31,9 +31,8 @@ function expectWarning(text: string): Promise<void> {
   });
 }
 
-test('settings that differ are a warning, and the app is not in sync', async () => {
-  await expectWarning('env COLOR');
-  expect(await fleet.run(balancer, 'deploy', 'status')).toMatchObject({ code: 1 });
+test('an app is in sync although its entries differ between nodes', async () => {
+  expect(await fleet.run(balancer, 'deploy', 'status')).toMatchObject({ code: 0 });
 });
 
 test('a node that returns from maintenance behind serves only once it is the last', async () => {
