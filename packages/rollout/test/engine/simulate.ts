@@ -135,6 +135,7 @@ class Simulation {
     for (const service of this.#services) {
       const { store } = world.machine('ops').engine().parts;
       if (!store.allOf(service).some(({ isStop }) => isStop)) continue;
+      await this.#replaceLostFile(service);
       const { end } = await world.finish(client.follow(client.start(service)));
       if (end?.result !== 'succeeded')
         world.violate('a start without faults fails', `${end?.reason}`);

@@ -212,10 +212,13 @@ export class Faults {
       },
       'troubled pool': {
         everyMs: minute,
-        inject({ services }, later) {
+        inject(machine, later) {
+          const { services, disk } = machine;
           const pools = [...services.values()].flatMap(({ pool }) => pool ?? []);
           for (const pool of pools) pool.become(clock.pick(['silent', 'stuck'] as const));
           later(() => {
+            // If the machine has been recreated, these pools' processes no longer exist.
+            if (machine.disk !== disk) return;
             for (const pool of pools) pool.become('following');
           });
         },
