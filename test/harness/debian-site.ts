@@ -27,6 +27,9 @@ const hosts = {
   'web-4': 14,
 };
 
+/** A console first loads its app, which is slow while several sites share two cores. */
+const promptLimitMs = 300_000;
+
 export type Machine = keyof typeof hosts;
 
 /** A shell block of a page. */
@@ -132,7 +135,7 @@ export class Site {
         : ['--interactive', this.container(machine), 'script', '-qec', script, '/dev/null'];
     const running = new Running('docker', ['exec', ...shell], {}, 'pipe');
     for (const [question, text] of answers) {
-      await running.printed(question);
+      await running.printed(question, promptLimitMs);
       running.child.stdin?.write(`${this.#replace(text)}\n`);
     }
     const code = await running.exited;
