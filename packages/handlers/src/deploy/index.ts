@@ -230,10 +230,10 @@ async function usageOf(
       return { app: name, processes };
     } catch (error) {
       log.warn(`${name}: cannot measure its processes: ${reasonOf(error)}`);
-      return [];
+      return { app: name, processes: null };
     }
   });
-  return (await Promise.all(reports)).flat();
+  return Promise.all(reports);
 }
 
 async function sitesOf({ inventory }: RolloutContext, app: string): Promise<string[]> {

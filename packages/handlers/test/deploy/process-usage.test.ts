@@ -27,3 +27,10 @@ test("the status shows each process's memory and restarts, as systemd reports th
 test('a node that has not reported its processes is not said to have none', () => {
   expect(processDetails(undefined)).toEqual({ lines: [], json: { processes: null } });
 });
+
+test('the status says so if a node cannot measure its processes', () => {
+  expect(processDetails(null)).toEqual({
+    lines: ["cannot measure its processes: see the agent's log"],
+    json: { processes: null },
+  });
+});

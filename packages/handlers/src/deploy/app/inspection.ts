@@ -25,12 +25,17 @@ export const inspectionProtocol = defineProtocol({
       input: z.object({ app: appNameSchema }),
       output: z.boolean(),
     },
-    /** The processes of one resource, or of all apps. An app that can't be measured is left out. */
+    /** The processes of one resource, or of all apps. They are null if they can't be measured. */
     processes: {
       permission: 'read',
       input: z.object({ app: z.string().max(200).optional() }),
       output: z
-        .array(z.object({ app: appNameSchema, processes: z.array(processUsageSchema).max(100) }))
+        .array(
+          z.object({
+            app: appNameSchema,
+            processes: z.array(processUsageSchema).max(100).nullable(),
+          }),
+        )
         .max(1_000),
     },
     /** Describes the app's variables and secrets that have no effect on this node, if any. */

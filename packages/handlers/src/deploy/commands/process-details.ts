@@ -23,10 +23,12 @@ export async function askProcessDetails(status: Status, client: RpcClient): Prom
 }
 
 /**
- * @param processes Undefined if they are unknown.
+ * @param processes Undefined if the node has not reported them, and null if it cannot measure them.
  * @public Exported for its test.
  */
-export function processDetails(processes: readonly ProcessUsage[] | undefined): NodeDetails {
+export function processDetails(processes: readonly ProcessUsage[] | null | undefined): NodeDetails {
+  if (processes === null)
+    return { lines: ["cannot measure its processes: see the agent's log"], json: { processes } };
   const rows = (processes ?? []).map(({ name, isRunning, memoryBytes, restarts }) => {
     const running = memoryBytes === undefined ? 'running' : showBytes(memoryBytes);
     return [name, isRunning ? running : 'not running', restartsText(restarts)];
