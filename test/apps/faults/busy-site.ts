@@ -207,6 +207,8 @@ export class BusySite extends Site {
         problem: null,
         warning: null,
         output: null,
+        stop: null,
+        processes: [],
       }));
       expect({ code, nodes: result[0].nodes }, this.report()).toEqual({ code: 0, nodes });
       const members = await this.agent(balancer).members();
