@@ -106,7 +106,8 @@ function lacks(service: Service, plugin: PluginName): boolean {
   if (desired === undefined) return false;
   const isUnstarted =
     service.unstarted.has(plugin) && !service.machine.world.monitor.isChanging(service, plugin);
-  return desired.version !== service.installed[plugin] || isUnstarted;
+  const isStillStopped = plugin === 'deploy' && service.isStopped && !shouldBeStopped(service);
+  return desired.version !== service.installed[plugin] || isUnstarted || isStillStopped;
 }
 
 function executorOf({ machine, name }: Service, plugin: PluginName) {

@@ -85,8 +85,8 @@ export class Monitor {
   /** The version that each app was last asked to go back to, until it next goes forward. */
   readonly #returns = new WeakMap<Service, string | undefined>();
   /**
-   * Files and secrets that were sent to a node whose app had no release. They may be committed
-   * without any health check.
+   * Files and secrets that were sent to a node whose app had no release, or was stopped. They may
+   * be committed without any health check.
    */
   readonly #unchecked = new Set<string | undefined>();
   readonly #fetched = new WeakMap<Service, Set<string>>();
@@ -107,6 +107,11 @@ export class Monitor {
   /** Whether a version is bad, and a health check could have kept it from being committed. */
   isHarmful(version: string | undefined): boolean {
     return isBad(version) && !this.#unchecked.has(version);
+  }
+
+  /** Called when a file is in place while its app doesn't run. */
+  leftUnchecked(version: string | undefined): void {
+    this.#unchecked.add(version);
   }
 
   storedSecrets(service: Service, version: string | undefined): void {

@@ -226,8 +226,7 @@ export class Service {
   install(plugin: PluginName, version: string | undefined): void {
     this.installed[plugin] = version;
     this.unstarted.add(plugin);
-    if (this.installed.deploy === undefined || this.isStopped)
-      this.#uncheckedFile = this.installed.files;
+    if (this.installed.deploy === undefined || this.isStopped) this.#leaveFileUnchecked();
     this.isChangedByHand = false;
   }
 
@@ -251,6 +250,7 @@ export class Service {
     this.unstarted.delete('deploy');
     this.worker = undefined;
     this.spare = undefined;
+    if (this.machine.world.monitor.isChanging(this, 'files')) this.#leaveFileUnchecked();
     this.disturb();
   }
 
@@ -325,6 +325,12 @@ export class Service {
     const { world, hasPower } = this.machine;
     const isUp = world.clock.nowMs >= healthyFromMs && world.clock.nowMs < healthyUntilMs;
     return isUp && hasPower && this.#sickness !== 'lasting';
+  }
+
+  #leaveFileUnchecked(): void {
+    const { monitor } = this.machine.world;
+    this.#uncheckedFile = this.installed.files;
+    if (monitor.isChanging(this, 'files')) monitor.leftUnchecked(this.installed.files);
   }
 
   #restart(startMs: number): void {
