@@ -25,6 +25,8 @@ beforeAll(async () => {
   server = new RecipeServer(await recipePlatform());
   server.site.replacements
     .set('env: { ', 'env: { SETTING: setting-1, ')
+    // Django's recipe has no `env`.
+    .set('shared: [media]', 'shared: [media]\nenv: { SETTING: setting-1 }')
     .set('0 3 * * *', '* * * * *')
     // Deployment mode would ignore the system's gems.
     .set('BUNDLE_DEPLOYMENT', 'BUNDLE_FROZEN')
