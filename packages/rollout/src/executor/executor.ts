@@ -266,14 +266,9 @@ export class Executor {
     return isEmpty && this.isRunning && !isEmptying && !isGoingBack && stop === undefined;
   }
 
-  /** Describes `lastError` for the operator, with the remedy if retrying may never help. */
+  /** Describes `lastError` for the operator. */
   get failureText(): string | undefined {
-    const { kind } = this.#host;
-    const error = this.lastError;
-    // Auxiliary resources have their own commands.
-    const isAuxiliary = ownerOf(kind, this.name) !== undefined;
-    if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error?.message;
-    return `${error.message}; unless a member that has it comes back, send it again with "tserf ${kind.command}"`;
+    return this.#withRemedy(this.lastError)?.message;
   }
 
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
@@ -544,10 +539,22 @@ export class Executor {
     }
     if (step === undefined || admission === undefined) return;
     const waiting = error === undefined ? stepOf(task) : undefined;
-    const outcome = outcomeOf(error, await this.#aftermath(admission.spec, step, waiting));
+    const aftermath = await this.#aftermath(admission.spec, step, waiting);
+    const outcome = outcomeOf(this.#withRemedy(error), aftermath);
     // A later admission has taken over the file.
     if (this.#admission === admission)
       await admission.record(step, { ...outcome, remark: task.remark });
+  }
+
+  /** Adds the remedy to an error that retrying may never cure. */
+  #withRemedy<Failure>(error: Failure): Failure | ContentUnavailableError {
+    const { kind } = this.#host;
+    // Auxiliary resources have their own commands.
+    const isAuxiliary = ownerOf(kind, this.name) !== undefined;
+    if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error;
+    return new ContentUnavailableError(
+      `${error.message}; unless a member that has it comes back, send it again with "tserf ${kind.command}"`,
+    );
   }
 
   /** Never rejects, because the step must get its outcome. */

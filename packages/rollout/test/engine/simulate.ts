@@ -137,7 +137,10 @@ class Simulation {
       if (!store.allOf(service).some(({ isStop }) => isStop)) continue;
       await this.#replaceLostFile(service);
       const { end } = await world.finish(client.follow(client.start(service)));
-      if (end?.result !== 'succeeded')
+      // A machine that is new since the stop has no copy of the release.
+      if (end?.reason?.includes('send it again with "tserf deploy"'))
+        await this.#deployWithoutFaults([service]);
+      else if (end?.result !== 'succeeded')
         world.violate('a start without faults fails', `${end?.reason}`);
     }
     await this.#settle();

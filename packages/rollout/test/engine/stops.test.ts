@@ -55,6 +55,22 @@ describe('a stop', () => {
     });
   });
 
+  test('that has outlasted every copy of the release is ended by a deploy, as the start says', async () => {
+    const { world, clock, web, ops, begin, stop, start, versions } = await cluster(2);
+    await stop();
+    for (const machine of web) machine.recreate(second);
+    ops.disk.content.delete('deploy 1');
+    await clock.run(2 * minute);
+
+    expect((await start()).end).toMatchObject({
+      result: 'failed',
+      reason: expect.stringMatching(/has the content; .* send it again with "tserf deploy"$/),
+    });
+    await world.finish(begin('shop', '1'));
+
+    expect(versions()).toEqual(['1', '1']);
+  });
+
   test('is not ended by a restart, new secrets, new settings or a pushed file', async () => {
     const { world, clock, web, client, begin, restart, stop, start, stopped, warnings } =
       await cluster(2);
