@@ -283,7 +283,7 @@ export class Monitor {
     if (direction === 'back') world.count('undo');
     else if (plugin === 'deploy') this.onSwitching(service);
     if (rollout.restartsOwner) world.count('restart for secrets');
-    const endsEmpty = spec === undefined || (direction === 'back' && shouldBeStopped(service));
+    const endsEmpty = spec === undefined;
     if (!rollout.plan.allowDowntime && !(plugin === 'deploy' && endsEmpty))
       this.#checkAvailability(
         change,
@@ -304,7 +304,7 @@ export class Monitor {
     sinceMs: number,
     direction: Activation['direction'],
   ): void {
-    if (!outage?.wasServing) return;
+    if (!outage?.wasServing || shouldBeStopped(service)) return;
     this.#world.count('serving node taken out');
     if (!outage.isLast) return;
     const all = this.#world.machines.flatMap(({ services }) => services.get(service.name) ?? []);

@@ -75,6 +75,7 @@ export class Network {
     try {
       const text = encode(input, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
+      this.#world.wiretap.received(agent, query);
       const reply = await handler(decode(schemas.input, text), { from: from.name });
       this.#world.wiretap.replied(agent, query, reply?.status);
       if (to.agent === agent) checkReply(query, reply);

@@ -43,11 +43,15 @@ export class Wiretap {
   /** When each agent last got a query from each machine. */
   readonly #heardMs = new WeakMap<Agent, Map<Machine, number>>();
 
-  /** Called when an agent has replied to a query. */
-  replied(agent: Agent, query: Query, status: unknown): void {
-    const { from, name, input } = query;
+  /** Called when a query reaches an agent. The reply to a poll comes later. */
+  received(agent: Agent, { from }: Query): void {
     const heardMs = this.#heardMs.get(agent) ?? new Map<Machine, number>();
     this.#heardMs.set(agent, heardMs.set(from, agent.clock.nowMs));
+  }
+
+  /** Called when an agent has replied to a query. */
+  replied(agent: Agent, query: Query, status: unknown): void {
+    const { name, input } = query;
     if (query.plugin === 'agent') this.#noteLease(agent, query, status);
     else if (status === 'admitted' || status === 'verifying') this.#noteAdmission(query);
     else if (name === 'step' && status === 'started') this.#noteStep(query);
