@@ -210,6 +210,7 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
 
     expect(names.filter((name) => servers.get(name)?.listening)).toHaveLength(2);
     for (const _ of names) expect(await statusOf('/')).toBe(200);
+    for (const _ of names) expect(names).toContain(await shop());
     for (const member of members) await member.updateTags({ set: { drain: 'shop' } });
   });
 

@@ -27,6 +27,19 @@ const unavailablePage = block('handle_errors', [
   ].join('')}\` 503`,
 ]);
 
+/**
+ * Caddy 2.6 closes a request's body when it cannot connect, so its attempt at the next server fails
+ * too. For that version, the script `tserf-caddy` sets the variable to a placeholder that reads the
+ * body into memory. That takes a limit: 100 kB, and protocols that enforce the declared length.
+ */
+const keepSmallBody = [
+  block('@tserf_small_body', [
+    'header_regexp Content-Length ^[1-9][0-9]{0,4}$',
+    'vars {http.request.proto} HTTP/1.1 HTTP/2.0',
+  ]),
+  'vars @tserf_small_body tserf_body "{$TSERF_READ_BODY}"',
+];
+
 export interface SitesFile {
   readonly text: string;
   readonly digest: string;
@@ -70,6 +83,7 @@ function siteBlock({ url, markers, directives, proxy_directives }: RoutedSite): 
         'try_files * *',
       ]),
     ),
+    ...keepSmallBody,
     'vars tserf_last none',
     readSlots(slots),
     '@tserf_empty vars tserf_last none',
