@@ -167,6 +167,7 @@ export class Monitor {
       trace.switched.set(service, this.#world.clock.nowMs);
       this.onSwitched(service);
     }
+    if (plugin === 'files' && !isChanging && shouldBeStopped(service)) service.leaveFileUnchecked();
     const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
     const isJudged = !service.machine.agent?.isStarted;
     const { wiretap, switches, clock } = this.#world;
@@ -268,7 +269,7 @@ export class Monitor {
       world.violate('a failed version returns', `${spec?.version} on ${service}`);
     if (isOwn) {
       world.count('reconciliation');
-      this.#checkAvailability(change, change.beganMs - blindMs, direction);
+      this.#checkAvailability(change, service.machine, change.beganMs - blindMs, direction);
     } else if (order !== undefined) this.#checkStep(change, activation, order);
     else world.violate('a change that no coordinator has asked for', `${service}`);
   }
@@ -287,6 +288,7 @@ export class Monitor {
     if (!rollout.plan.allowDowntime && !(plugin === 'deploy' && endsEmpty))
       this.#checkAvailability(
         change,
+        order.rollout.coordinator,
         order.sentMs - blindMs,
         order.step === 'apply' ? 'forward' : 'back',
       );
@@ -301,6 +303,7 @@ export class Monitor {
 
   #checkAvailability(
     { service, plugin, outage }: Change,
+    decider: Machine,
     sinceMs: number,
     direction: Activation['direction'],
   ): void {
@@ -311,9 +314,7 @@ export class Monitor {
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
     if (plugin === 'deploy' && direction === 'forward' && service.couldOverlap)
       this.#world.violate('a slow balancer causes downtime', `${service}`);
-    const others = all.filter(
-      (other) => other !== service && this.#isKnownServer(other, service.machine),
-    );
+    const others = all.filter((other) => other !== service && this.#isKnownServer(other, decider));
     if (others.length > 0) this.#world.violate('the last serving node is taken', `${service}`);
   }
 

@@ -226,7 +226,7 @@ export class Service {
   install(plugin: PluginName, version: string | undefined): void {
     this.installed[plugin] = version;
     this.unstarted.add(plugin);
-    if (this.installed.deploy === undefined || this.isStopped) this.#leaveFileUnchecked();
+    if (this.installed.deploy === undefined || this.isStopped) this.leaveFileUnchecked();
     this.isChangedByHand = false;
   }
 
@@ -250,7 +250,7 @@ export class Service {
     this.unstarted.delete('deploy');
     this.worker = undefined;
     this.spare = undefined;
-    if (this.machine.world.monitor.isChanging(this, 'files')) this.#leaveFileUnchecked();
+    if (this.machine.world.monitor.isChanging(this, 'files')) this.leaveFileUnchecked();
     this.disturb();
   }
 
@@ -327,7 +327,7 @@ export class Service {
     return isUp && hasPower && this.#sickness !== 'lasting';
   }
 
-  #leaveFileUnchecked(): void {
+  leaveFileUnchecked(): void {
     const { monitor } = this.machine.world;
     this.#uncheckedFile = this.installed.files;
     if (monitor.isChanging(this, 'files')) monitor.leftUnchecked(this.installed.files);
