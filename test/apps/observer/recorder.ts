@@ -68,16 +68,22 @@ export class Recorder implements Timeline {
 
   async #visitEntrance(): Promise<void> {
     const visit = await post(this.#site.entrance, '/order');
-    this.visits.push({ ...visit, to: entrance });
+    this.#record(entrance, visit);
     const node = (visit.answer ?? visit.failedIn)?.node;
-    if (node !== undefined) this.visits.push({ ...visit, to: node });
+    if (node !== undefined) this.#record(node, visit);
   }
 
   /** While a server runs two instances, only its visitors can tell which one counts. */
   async #visitServer(node: string): Promise<void> {
     const tried = await Promise.all(this.#site.addressesOf(node).map((each) => post(each, '/')));
     const [visit = tried[0], second] = tried.filter(({ error }) => error !== 'ECONNREFUSED');
-    if (visit !== undefined && second === undefined) this.visits.push({ ...visit, to: node });
+    if (visit !== undefined && second === undefined) this.#record(node, visit);
+  }
+
+  #record(to: string, visit: Omit<Visit, 'to'>): void {
+    const index = this.visits.findLastIndex(({ atMs }) => atMs <= visit.atMs) + 1;
+    // With the spread first, the checks are several times slower on Node.js 20.
+    this.visits.splice(index, 0, { to, ...visit });
   }
 
   async #sampleStatus(): Promise<void> {

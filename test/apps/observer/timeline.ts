@@ -7,6 +7,7 @@ export interface Timeline {
   /** The node that runs the load balancer. It may be one of the servers. */
   readonly balancer: string;
   readonly episodes: readonly PlayedEpisode[];
+  /** In the order in which they were sent. */
   readonly visits: readonly Visit[];
   readonly statuses: readonly StatusSample[];
 }
@@ -71,13 +72,27 @@ export interface StatusSample extends Span {
   readonly isRollingOut: boolean;
 }
 
-/** Returns the visits to a node, in the order in which they were sent. */
+/**
+ * Returns the visits to a node. The checks call this for every episode, and nothing is recorded
+ * while they run, so it must not read all visits of a long run.
+ */
 export function visitsTo({ visits }: Timeline, node: string, span?: Span): Visit[] {
-  return visits
-    .filter(
-      ({ to, atMs }) => to === node && (!span || (atMs >= span.startMs && atMs <= span.endMs)),
-    )
-    .sort((a, b) => a.atMs - b.atMs);
+  const { startMs = 0, endMs = Infinity } = span ?? {};
+  const first = countWhile(visits, ({ atMs }) => atMs < startMs);
+  const end = countWhile(visits, ({ atMs }) => atMs <= endMs);
+  return visits.slice(first, end).filter(({ to }) => to === node);
+}
+
+/** Finds how many visits are early enough, by binary search. */
+function countWhile(visits: readonly Visit[], isEarly: (visit: Visit) => boolean): number {
+  let [low, high] = [0, visits.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    const visit = visits[middle];
+    if (visit !== undefined && isEarly(visit)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** Returns the spans in which all of these visits failed. */
