@@ -85,7 +85,8 @@ export function visitsTo({ visits }: Timeline, node: string, span?: Span): Visit
 
 /** Finds how many visits are early enough, by binary search. */
 function countWhile(visits: readonly Visit[], isEarly: (visit: Visit) => boolean): number {
-  let [low, high] = [0, visits.length];
+  let low = 0;
+  let high = visits.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     const visit = visits[middle];
