@@ -1,5 +1,5 @@
 // @module-tag ci
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { Client } from '@tserf/client';
@@ -321,10 +321,9 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
     const agent = new RunningAgent({ ...local('a'), [flag]: `127.0.0.1:${taken.port}` });
 
     expect(await agent.exitCode).toBe(1);
-    const holder =
-      process.platform === 'linux'
-        ? `the process ${process.pid}, .* of the user .*`
-        : 'another process';
+    const holder = existsSync('/proc/net/tcp')
+      ? `the process ${process.pid}, .* of the user .*`
+      : 'another process';
     expect(agent.stdout).toMatch(
       new RegExp(
         `:${taken.port}: (bind: )?address already in use \\(${holder} has this port: stop it, or choose another port with .*-${flag}\\)\n$`,

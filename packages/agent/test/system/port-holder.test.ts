@@ -1,9 +1,10 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { portRemedy } from '../../src/system/port-holder.js';
 
-test.runIf(process.platform === 'linux')(
+test.runIf(existsSync('/proc/net/udp'))(
   'the holder of a UDP port is named, but only for its own address',
   async () => {
     const socket = createSocket('udp4').bind(0, '127.0.0.2');

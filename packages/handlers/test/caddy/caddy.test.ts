@@ -127,7 +127,7 @@ test('a requested reading looks at the markers themselves', async () => {
   expect((await handler.pools())['caddy-shop']).toMatchObject({ servers: [{ state: 'checking' }] });
 });
 
-test.runIf(process.platform === 'linux')(
+test.runIf(existsSync('/proc/net/tcp'))(
   'an only, local server is left alone until it stops listening',
   async () => {
     const { handler, requests, untilPool } = await start();
