@@ -52,9 +52,11 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
 
 /**
  * `status` must count no node as serving, and fail. Maintenance doesn't affect the exit code, so the
- * count is enough while it covers all servers.
+ * count is enough while it covers all servers. A node doesn't check the old release while a new one
+ * is starting, so during a rollout the failure is enough.
  */
 function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
+  if (sample.isRollingOut && sample.exitCode !== 0) return true;
   return sample.serving === 0 && (sample.exitCode !== 0 || areAllInMaintenance(timeline, sample));
 }
 
