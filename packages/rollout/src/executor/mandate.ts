@@ -17,7 +17,9 @@ export function mandateOf({ id }: RolloutRef, { spec }: Change, records: Records
   // A repeated command, or its commit, takes over a change to the same new version.
   const adopts = (other: Spec | undefined) =>
     other?.id === id || (spec?.id === id && !isSame(spec, actual) && isSame(spec, other));
-  if (adopts(desired) || latest?.id === id) return 'granted';
+  if (desired?.id === id || latest?.id === id) return 'granted';
+  // Only a rollout may end a stop, even with the desired version.
+  if (adopts(desired) && !latest?.isStop) return 'granted';
   return admission !== undefined && adopts(admission.spec) ? admission.mandate : 'revoked';
 }
 

@@ -273,6 +273,30 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
     expect(versions()).toEqual(['1', '1']);
   });
 
+  test('gets no visitors from an interrupted deploy of the version that a node has missed', async () => {
+    const { world, clock, web, ops, begin, stop, stopped, versions } = await cluster(2, options);
+    web[0].crash(2 * minute);
+    await clock.run(30 * second);
+    await world.finish(begin('shop', '2', { plan: { allowDowntime: true } }));
+    await stop();
+    await clock.run(3 * minute);
+    expect([versions(), stopped()]).toEqual([
+      ['1', '2'],
+      [true, true],
+    ]);
+    void begin('shop', '2', { to: { name: 'web-1' } }).catch(() => undefined);
+    await world.until(() => !web[0].service().isStopped);
+
+    ops.crash();
+    web[0].cutPower(10 * second);
+
+    for (let seconds = 0; seconds < 120; seconds += 1) {
+      await clock.run(second);
+      expect(web[0].service().isServing).toBe(false);
+    }
+    expect(stopped()).toEqual([true, true]);
+  });
+
   test('is stopped again if the coordinator of its start dies', async () => {
     const { world, clock, web, ops, client, stop, stopped } = await cluster(2, options);
     await stop();
