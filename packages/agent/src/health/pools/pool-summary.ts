@@ -58,7 +58,7 @@ export class PoolSummary {
     const isDecided = candidates.every(({ node }) => listed.has(node));
     if (candidates.length > 0)
       this.#hasJudged ||= isDecided || candidates.some(({ state }) => state === 'used');
-    const kept = offered.length === 0 ? keptNodes(reading, surroundings) : [];
+    const kept = offered.length === 0 ? this.#keptAmong(reading, surroundings) : [];
     // An empty list would say that all is well, just when someone checks whether a restart helped.
     if (this.#hasJudged || isDecided) this.#publish(reading, unused, kept);
     else this.#publish({ ...reading, state: 'unknown', reason: 'it uses no server yet' }, []);
@@ -101,6 +101,17 @@ export class PoolSummary {
     return [...unused, ...others];
   }
 
+  #keptAmong(
+    { service, servers }: Extract<PoolReading, { state: 'up' }>,
+    { drained }: PoolSurroundings,
+  ): string[] {
+    if (service === undefined) return [];
+    // A server that moves to another port may be `checking` for a moment, and gets requests meanwhile.
+    const isUsed = ({ node, state }: PoolServer) =>
+      state === 'used' || (state === 'checking' && this.published?.kept?.includes(node));
+    return servers.filter((each) => isUsed(each) && drained.has(each.node)).map(({ node }) => node);
+  }
+
   #lasting(unused: readonly Unused[], nowMs: number): Unused[] {
     const sinceMs = (node: string) => this.#unusedSinceMs.get(node) ?? nowMs;
     this.#unusedSinceMs = new Map(unused.map(({ node }) => [node, sinceMs(node)]));
@@ -115,16 +126,6 @@ export class PoolSummary {
 }
 
 const notAdded = 'it has not been added';
-
-function keptNodes(
-  { service, servers }: Extract<PoolReading, { state: 'up' }>,
-  { drained }: PoolSurroundings,
-): string[] {
-  if (service === undefined) return [];
-  return servers
-    .filter(({ node, state }) => state === 'used' && drained.has(node))
-    .map(({ node }) => node);
-}
 
 function isNamed(name: string) {
   return ({ node }: { readonly node: string }) => node === name;

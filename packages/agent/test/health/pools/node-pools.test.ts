@@ -204,6 +204,19 @@ test.each([
 });
 
 test.each([
+  ['used', ['web-0']],
+  ['rejected', undefined],
+] as const)('while it checks a last server that was %s, a pool keeps %j', async (state, kept) => {
+  let read = playing(state);
+  const { pools } = await watch((...args) => read(...args), { drain: 'true' });
+
+  read = playing('checking');
+  await vi.advanceTimersByTimeAsync(7_000);
+
+  expect(pools.list()?.[0]?.kept).toEqual(kept);
+});
+
+test.each([
   ['used', 'true', ['web-0']],
   ['rejected', 'true', undefined],
   ['used', 'shop', ['web-0']],

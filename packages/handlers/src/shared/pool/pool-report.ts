@@ -68,10 +68,12 @@ export function poolServers(pool: RunningPool, facts: PoolFacts): PoolServer[] {
     const oldPort = usesPublished ? portsInUse(backEnd).find((each) => each !== port) : undefined;
     const address = { host, port: oldPort ?? port };
     const key = addressOf(address);
-    const missing: ServerUse =
-      whyFull && wanted.has(key) ? { state: 'rejected', reason: whyFull } : { state: 'removed' };
-    const { isRestorable, ...use } = servers.get(key) ?? missing;
     const isMoving = oldPort !== undefined;
+    // A reading that overlaps a move may miss the old port, although the server never left the pool.
+    const absent: ServerUse = { state: isMoving ? 'checking' : 'removed' };
+    const missing: ServerUse =
+      whyFull && wanted.has(key) ? { state: 'rejected', reason: whyFull } : absent;
+    const { isRestorable, ...use } = servers.get(key) ?? missing;
     const reason = usesPublished && use.state === 'used' && (isMoving ? facts.failure : whyFixed);
     return {
       node,

@@ -153,7 +153,7 @@ test('the way back is not confirmed while the move may yet take effect', async (
   const during = await reported(handler);
   await vi.advanceTimersByTimeAsync(1_000);
 
-  expect(during).toMatchObject([{ address: { port: 82 } }]);
+  expect(during).toMatchObject([{ state: 'checking', address: { port: 82 } }]);
   expect(await reported(handler)).toMatchObject([{ address: { port: 81 }, followsPort: true }]);
 });
 
