@@ -162,6 +162,27 @@ describe.each(Object.entries(caddyPaths))('the %s Caddy', (id, executable) => {
     await untilServedBy('started');
   });
 
+  test.each([
+    ['100 kB', { 'content-length': 100_000 }],
+    ['unknown length', {}],
+  ])('streams a body of %s to the app, instead of reading it into memory', async (_, headers) => {
+    const half = Buffer.alloc(50_000);
+    let receivedBytes = 0;
+    servers.get('chat')?.on('request', (request) => {
+      request.on('data', (chunk: Buffer) => {
+        receivedBytes += chunk.length;
+      });
+    });
+    const upload = caddy.request('chat.localhost', { method: 'POST', headers });
+
+    upload.write(half);
+    await until(() => expect(receivedBytes).toBeGreaterThan(0));
+    const [response] = await once(upload.end(half), 'response');
+
+    expect(await text(response)).toBe('chat');
+    expect(receivedBytes).toBe(2 * half.length);
+  });
+
   test('follows an app to other ports', () =>
     undisturbed(async () => {
       for (const version of [2, 3, 4]) {

@@ -30,7 +30,8 @@ const unavailablePage = block('handle_errors', [
 /**
  * Caddy 2.6 closes a request's body when it cannot connect, so its attempt at the next server fails
  * too. For that version, the script `tserf-caddy` sets the variable to a placeholder that reads the
- * body into memory. That takes a limit: 100 kB, and protocols that enforce the declared length.
+ * body into memory. To bound that memory, the body must declare a length below 100 kB, in a protocol
+ * that is known to enforce it.
  */
 const keepSmallBody = [
   block('@tserf_small_body', [
