@@ -165,6 +165,12 @@ describe('unreportedOutages', () => {
     expect(judge({ ...outage, status: { 5: { exitCode: 1, serving: 0 } } })).toEqual([]);
   });
 
+  test('lets a node count as serving during a rollout, if status fails', () => {
+    const rollingOut = { serving: 1, isRollingOut: true };
+    expect(judge({ ...outage, status: { 5: { ...rollingOut, exitCode: 1 } } })).toEqual([]);
+    expect(judge({ ...outage, status: { 5: { ...rollingOut, exitCode: 0 } } })).toHaveLength(1);
+  });
+
   test('accepts exit code 0 only while all servers are in maintenance, and none counts as serving', () => {
     const excused = { ...outage, status: { 5: { exitCode: 0, serving: 0 } } };
     const end: Sketch = { command: { type: 'end-maintenance', node: 'b' } };
@@ -243,6 +249,8 @@ test('lateSwitches reports a version that gets its first visitor after it has fa
 /** By second: a new process, given by its version or by how it differs from `v0`, or errors. */
 type Changes = Readonly<Record<number, string | Partial<Instance> | typeof error>>;
 
+type Status = typeof up & { readonly isRollingOut?: boolean };
+
 /** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and its fault ends at 45 s. */
 interface Sketch {
   readonly command?: Command;
@@ -252,7 +260,7 @@ interface Sketch {
   /** These three hold what changes, by second. */
   readonly a?: Changes;
   readonly b?: Changes;
-  readonly status?: Readonly<Record<number, typeof up>>;
+  readonly status?: Readonly<Record<number, Status>>;
 }
 
 const up = { exitCode: 0, serving: 2 };
@@ -267,7 +275,7 @@ function timelineOf(later: readonly Sketch[]): Timeline {
   const visits: Visit[] = [];
   const statuses: StatusSample[] = [];
   const outcomes = new Map<string, Omit<Visit, 'atMs' | 'to'>>();
-  let status = up;
+  let status: Status = up;
   for (const [index, sketch] of sketches.entries())
     for (let second = 0; second < 60; second += 1) {
       const atMs = (index * 60 + second) * 1_000;
@@ -286,13 +294,13 @@ function timelineOf(later: readonly Sketch[]): Timeline {
       }
       status = sketch.status?.[second] ?? status;
       statuses.push({
+        isRollingOut: false,
         ...status,
         startMs: atMs,
         endMs: atMs,
         via: 'a',
         headline: '',
         isDown: status.serving === 0,
-        isRollingOut: false,
       });
     }
   return { servers, balancer: 'balancer', episodes: sketches.map(episodeOf), visits, statuses };
