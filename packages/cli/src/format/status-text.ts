@@ -44,6 +44,9 @@ const serfNote =
 const noServicesNote =
   'No services: deploy an app, or add "checks" to the handler "@tserf/handlers/uptime".';
 
+/** A change pauses the node's checks, which keeps an unproven version out of the pools. */
+const repairNote = 'a node that it repairs counts as down until its change has finished';
+
 type Color = 'red' | 'yellow' | 'green' | 'cyan' | 'dim';
 
 interface Row {
@@ -106,7 +109,7 @@ export function statusLines(
     ],
     warningLines(status).flatMap((line) => paragraph(line, 'yellow')),
     mixedVersionLines(status).flatMap((line) => paragraph(line, 'cyan')),
-    rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
+    rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status), 'cyan')),
     silent.length > 0 ? paragraph(silenceNote, 'dim') : [],
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
     !isSerfAgent && status.services.length === 0 ? paragraph(noServicesNote, 'dim') : [],
@@ -246,10 +249,16 @@ function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: numb
   };
 }
 
-function rolloutText(rollout: RunningRollout, nowMs: number): string {
+function rolloutText(rollout: RunningRollout, { services, atMs }: ClusterStatus): string {
   const { description, coordinator, sinceMs, isPaused, cancel } = rollout;
-  if (!isPaused || cancel === undefined)
-    return `Running: ${description}, for ${showDuration(nowMs - sinceMs)}, from ${coordinator}`;
+  if (!isPaused || cancel === undefined) {
+    const hasDownNode = services.some(
+      ({ name, nodes }) =>
+        rollout.services.includes(name) && nodes.some(({ state }) => state === 'down'),
+    );
+    const note = hasDownNode ? `; ${repairNote}` : '';
+    return `Running: ${description}, for ${showDuration(atMs - sinceMs)}, from ${coordinator}${note}`;
+  }
   const run = (verb: string) => command(`${cancel.command} ${verb}`, cancel.resource);
   return `Paused: ${description}; to go on: ${run('promote')}; to undo it: ${run('cancel')}`;
 }

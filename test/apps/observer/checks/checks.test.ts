@@ -231,6 +231,16 @@ test('falseAlarms reports a site that is said to be down for maintenance, but an
   expect(judge({ ...down, a: { 6: error }, b: { 6: error } })).toEqual([]);
 });
 
+test('falseAlarms lets status lag behind a repair only while its rollout is running', () => {
+  const down = { exitCode: 2, serving: 0 };
+  const repair = { command: v1, a: { 0: error, 5: 'v1' } };
+  const lagging = { 0: { ...down, isRollingOut: true }, 30: up };
+  const judge = (sketch: Sketch) => falseAlarms(timelineOf([sketch]));
+  expect(judge({ ...repair, status: lagging })).toEqual([]);
+  expect(judge({ ...repair, status: { ...lagging, 30: down, 35: up } })).toHaveLength(1);
+  expect(judge({ command: v1, status: lagging })).toHaveLength(1);
+});
+
 test('slowReturns reports lasting errors only if the old process was still running', () => {
   const judge = (back: Changes) =>
     slowReturns(timelineOf([{ command: late, a: { 5: 'v1', 6: error, ...back } }]));

@@ -28,7 +28,8 @@ export function falseAlarms(timeline: Timeline): string[] {
   const failed = visits.filter(({ answer }) => !answer);
   const recordedMs = timeline.episodes.at(-1)?.endMs ?? 0;
   const wrong = timeline.statuses.find((sample) => {
-    const span = { startMs: sample.startMs - statusDelayMs, endMs: sample.endMs + recoveryMs };
+    const startMs = lastCheckedMs(timeline, sample) - statusDelayMs;
+    const span = { startMs, endMs: sample.endMs + recoveryMs };
     if (!sample.isDown || span.endMs > recordedMs || lacksAnAgent(timeline, span)) return false;
     return !failed.some(({ atMs }) => atMs >= span.startMs && atMs <= span.endMs);
   });
@@ -58,6 +59,12 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
 function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
   if (sample.isRollingOut && sample.exitCode !== 0) return true;
   return sample.serving === 0 && (sample.exitCode !== 0 || areAllInMaintenance(timeline, sample));
+}
+
+/** A node that was down when a rollout began counts as down until its change has finished. */
+function lastCheckedMs({ episodes }: Timeline, sample: StatusSample): number {
+  if (!sample.isRollingOut) return sample.startMs;
+  return episodes.findLast(({ startMs }) => startMs <= sample.startMs)?.startMs ?? sample.startMs;
 }
 
 /** A maintenance includes the episodes that start and end it. */
