@@ -229,6 +229,9 @@ test('falseAlarms reports a site that is said to be down for maintenance, but an
   const judge = (sketch: Sketch) => falseAlarms(timelineOf([maintain('a'), sketch]));
   expect(judge(down)).toHaveLength(1);
   expect(judge({ ...down, a: { 6: error }, b: { 6: error } })).toEqual([]);
+  expect(judge({ ...down, status: { ...down.status, 34: up } })).toEqual([]);
+  expect(judge({ ...down, status: { ...down.status, 35: up } })).toHaveLength(1);
+  expect(judge({ ...down, status: { 5: { exitCode: 2, serving: 0 }, 6: up } })).toHaveLength(1);
 });
 
 test('falseAlarms lets status lag behind a repair only while its rollout is running', () => {

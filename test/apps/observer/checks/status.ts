@@ -31,6 +31,7 @@ export function falseAlarms(timeline: Timeline): string[] {
     const startMs = lastCheckedMs(timeline, sample) - statusDelayMs;
     const span = { startMs, endMs: sample.endMs + recoveryMs };
     if (!sample.isDown || span.endMs > recordedMs || lacksAnAgent(timeline, span)) return false;
+    if (sample.exitCode === 0 && isEnteringMaintenance(timeline, sample)) return false;
     return !failed.some(({ atMs }) => atMs >= span.startMs && atMs <= span.endMs);
   });
   return wrong ? [`no request failed, but status on ${wrong.via} said "${wrong.headline}"`] : [];
@@ -65,6 +66,17 @@ function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
 function lastCheckedMs({ episodes }: Timeline, sample: StatusSample): number {
   if (!sample.isRollingOut) return sample.startMs;
   return episodes.findLast(({ startMs }) => startMs <= sample.startMs)?.startMs ?? sample.startMs;
+}
+
+/** A pool publishes that it keeps its last server about a second after that server's drain. */
+function isEnteringMaintenance({ episodes }: Timeline, { startMs }: Span): boolean {
+  return episodes.some(
+    ({ command, output }) =>
+      command?.type === 'maintenance' &&
+      output !== undefined &&
+      startMs >= output.startMs &&
+      startMs <= output.endMs + recoveryMs,
+  );
 }
 
 /** A maintenance includes the episodes that start and end it. */
