@@ -14,17 +14,19 @@ const idle = 'echo "$DEPLOY_VERSION $TOKEN" >> data/starts; [ ! -e data/broken ]
 const definition = {
   run: { web: idle, worker: 'sleep infinity' },
   jobs: {
-    report: { cron: '* * * * *', run: 'touch data/ran; [ -e data/quick ] || sleep infinity' },
+    report: { cron: '* * * * *', run: '[ -e data/quick ] || sleep infinity' },
   },
   shared: ['data'],
 };
 const data = `${shop}/shared/data`;
 const processes = () => sh("stat -c %U /proc/[0-9]* 2>&1 | grep '^tserf-app-shop' || true");
 const output = (command: string) => sh(`${command} 2>&1`);
+const untilJobRuns = () =>
+  eventually(() => sh('test -d /run/tserf-apps/shop/job.report'), { ...soon, withinMs: 120_000 });
 
 test('a stop ends the processes and a running job, and the status says who asked for it', async () => {
   await deploy(definition);
-  await eventually(() => sh(`test -e ${data}/ran`), { ...soon, withinMs: 120_000 });
+  await untilJobRuns();
 
   expect(await output('tserf deploy stop shop')).toContain('shop has stopped on 1 node');
 
@@ -70,10 +72,14 @@ test('a start that fails leaves the app stopped, and one that works applies the 
   );
 });
 
-test('a stop ends an app whose cache directory was deleted', async () => {
-  await sh(`rm -r ${shop}/cache; tserf deploy stop shop`);
+test('a stop ends a job and disables a dead process, although the cache directory was deleted', async () => {
+  await sh(`rm ${data}/quick`);
+  await untilJobRuns();
+
+  await sh(`systemctl stop 'tserf-app-run-*'; rm -r ${shop}/cache; tserf deploy stop shop`);
 
   expect(await processes()).toBe('');
+  expect(await sh('ls /etc/systemd/system/multi-user.target.wants')).not.toContain('shop');
 });
 
 test('a deploy starts a stopped app, and says so', async () => {
@@ -82,4 +88,12 @@ test('a deploy starts a stopped app, and says so', async () => {
   expect(await output('tserf deploy shop 1')).toMatch(/shop was stopped by .* This starts it/);
 
   expect(await processes()).not.toBe('');
+});
+
+test('a stop ends processes and a job whose scripts were deleted', async () => {
+  await untilJobRuns();
+
+  await sh(`rm ${shop}/control/run.* ${shop}/control/job.*; tserf deploy stop shop`);
+
+  expect(await processes()).toBe('');
 });

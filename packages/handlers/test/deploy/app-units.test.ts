@@ -99,7 +99,7 @@ test('restored files have neither a user nor a unit until root has created them'
   await new AppProcesses(units).define('1', new Map([['web', 'exec ./shop']]), 1_000);
   fs.mkdirSync(units.cacheDir);
   const uid = String(fs.statSync(units.cacheDir).uid);
-  const has = async () => [await units.hasUser(), await units.hasUnit()];
+  const has = async () => [await units.isOwnedByUser(), await units.hasUnit()];
 
   users.set(uid, 'stranger');
   fs.writeFileSync(join(unitsDir, 'tserf-app-run-web@blog.service'), '');
@@ -108,6 +108,29 @@ test('restored files have neither a user nor a unit until root has created them'
   users.set(uid, 'tserf-app-shop');
   fs.writeFileSync(join(unitsDir, 'tserf-app-run-web@shop.service'), '');
   expect(await has()).toEqual([true, true]);
+});
+
+test('an app has its user whether or not its cache directory exists', async () => {
+  const { units, users } = await open();
+  users.set('998', 'tserf-app-blog');
+  expect(await units.hasUser()).toBe(false);
+
+  users.set('999', 'tserf-app-shop');
+  expect(await units.hasUser()).toBe(true);
+});
+
+test('processes and jobs are listed once, whether they have a script, are running, or both', async () => {
+  const { units } = await open();
+  for (const file of ['run.dead', 'run.web', 'job.ended', 'job.report'])
+    await units.writeScript(file, '');
+  for (const name of ['web', 'worker', 'job.report', 'job.backup', 'task.check'])
+    fs.mkdirSync(join(units.runtimeDir, name), { recursive: true });
+
+  const processes = await new AppProcesses(units).names();
+  const jobs = await units.slots(['job']);
+
+  expect(processes.sort()).toEqual(['dead', 'web', 'worker']);
+  expect(jobs.map(({ name }) => name).sort()).toEqual(['backup', 'ended', 'report']);
 });
 
 test.runIf(process.getuid?.() === 0)('restored scripts of another group are deleted', async () => {

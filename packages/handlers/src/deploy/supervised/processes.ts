@@ -1,4 +1,4 @@
-import { lstat, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { lstat, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { abortable, syncDir, withReservedSpace } from '@tserf/agent/experimental';
 import { shellWord } from '@tserf/agent/plugin';
@@ -45,16 +45,14 @@ export class AppProcesses {
     return target && basename(target);
   }
 
-  /** Includes the processes of an earlier release until they have been stopped. */
-  names(): Promise<string[]> {
-    return this.#units.scriptNames('run');
+  /** The processes that have a script or are running, including those of an earlier release. */
+  async names(): Promise<string[]> {
+    return [...new Set([...(await this.#units.scriptNames('run')), ...(await this.running())])];
   }
 
   /** The processes whose units are running, even if their scripts have been deleted. */
   async running(): Promise<string[]> {
-    const names = (await unlessMissing(readdir(this.#units.runtimeDir))) ?? [];
-    // Those of jobs and other scripts have a dot.
-    return names.filter((name) => !name.includes('.'));
+    return (await this.#units.running()).filter((name) => !name.includes('.'));
   }
 
   /** Sets the scripts that start the processes, by name. */

@@ -66,7 +66,7 @@ export class SystemdRuntime implements Runtime {
     const current = await this.#processes.current();
     if (current === undefined || !(await this.#units.hasRelease(current))) return true;
     // Files that were restored from another machine are not enough to run the app.
-    return !((await this.#units.hasUser()) && (await this.#units.hasUnit()));
+    return !((await this.#units.isOwnedByUser()) && (await this.#units.hasUnit()));
   }
 
   async hasOnlyData(): Promise<boolean> {
@@ -215,9 +215,7 @@ export class SystemdRuntime implements Runtime {
   }
 
   async stop(): Promise<void> {
-    // An app whose cache directory was deleted seems to have no user, although it still runs.
-    const isRunning = (await this.#processes.running()).length > 0;
-    if (!isRunning && !(await this.#units.hasUser())) return;
+    if (!(await this.#units.hasUser())) return;
     const jobs = await this.#units.slots(['job']);
     await Promise.all([this.#processes.stop(), ...jobs.map((job) => this.#units.cancel(job))]);
   }
@@ -302,7 +300,7 @@ export class SystemdRuntime implements Runtime {
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
     if (!(await this.#units.exists())) return {};
-    if (!(await this.#units.hasUser())) await this.#units.request('add');
+    if (!(await this.#units.isOwnedByUser())) await this.#units.request('add');
     if (deletesData) {
       await this.#units.destroy();
       return {};

@@ -160,8 +160,13 @@ export class AppUnits {
     if (!(await this.hadSecrets())) await this.writeScript(secretsNote, '');
   }
 
-  /** Whether the app's user exists and owns its directories, unlike after a restore. */
+  /** Without the user, nothing of the app can run, and the root script only accepts `add`. */
   async hasUser(): Promise<boolean> {
+    return [...(await this.#system.userNames()).values()].includes(appUserPrefix + this.#app);
+  }
+
+  /** Whether the app's user exists and owns its directories, unlike after a restore. */
+  async isOwnedByUser(): Promise<boolean> {
     const cache = await unlessMissing(lstat(this.cacheDir));
     const owner = cache && (await this.#system.userNames()).get(String(cache.uid));
     return owner === appUserPrefix + this.#app;
@@ -227,12 +232,15 @@ export class AppUnits {
     await this.request('cancel', [slot.kind, slot.name]);
   }
 
-  /** The slots that have a script. It may have ended while the agent was down. */
+  /** The slots that are running, or have a script, which may have ended while the agent was down. */
   async slots(kinds: readonly Slot['kind'][]): Promise<Slot[]> {
-    const slots: Slot[] = [];
-    for (const kind of kinds)
-      for (const name of await this.scriptNames(kind)) slots.push({ kind, name });
-    return slots;
+    const files = [...new Set([...(await this.controlFiles()), ...(await this.running())])];
+    return kinds.flatMap((kind) => namesOf(kind, files).map((name) => ({ kind, name })));
+  }
+
+  /** What is running, even if its script has been deleted: `NAME` for a process, `KIND.NAME` for a slot. */
+  async running(): Promise<string[]> {
+    return (await unlessMissing(readdir(this.runtimeDir))) ?? [];
   }
 
   /** The jobs and tasks that are using a release. */
@@ -253,9 +261,7 @@ export class AppUnits {
 
   /** Lists the names of the scripts `KIND.NAME`. */
   async scriptNames(kind: Slot['kind'] | 'run'): Promise<string[]> {
-    const files = await this.controlFiles();
-    const pattern = new RegExp(`^${kind}\\.([\\w-]+)$`);
-    return files.flatMap((file) => pattern.exec(file)?.[1] ?? []);
+    return namesOf(kind, await this.controlFiles());
   }
 
   async writeScript(file: string, script: string, { usesReserve = true } = {}): Promise<void> {
@@ -363,6 +369,11 @@ export function commandScript(
 
 function fileOf({ kind, name }: Slot): string {
   return `${kind}.${name}`;
+}
+
+function namesOf(kind: Slot['kind'] | 'run', files: readonly string[]): string[] {
+  const pattern = new RegExp(`^${kind}\\.([\\w-]+)$`);
+  return files.flatMap((file) => pattern.exec(file)?.[1] ?? []);
 }
 
 function headerOf(version: string): string {
