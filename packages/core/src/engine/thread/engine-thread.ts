@@ -1,11 +1,18 @@
-import { parentPort } from 'node:worker_threads';
+import { type MessagePort, parentPort } from 'node:worker_threads';
 import { largeBuffer } from '../../wire/free-bytes.js';
 import type { EngineCommand, EngineNotice } from '../protocol.js';
 import { EngineServer } from './serve.js';
 
-// Entry point of the engine thread. Connects the thread's port to an `EngineServer`.
-const port = parentPort;
-if (port === null) throw new Error('engine-thread.js must run in a worker thread');
+// Entry point of the engine thread. Connects the port that the host sends to an `EngineServer`.
+if (parentPort === null) throw new Error('engine-thread.js must run in a worker thread');
+
+parentPort.once('message', (port: MessagePort) => {
+  const server = new EngineServer({
+    post: (batch) => port.postMessage(batch, batch.flatMap(movedBytes)),
+    close: () => port.close(),
+  });
+  port.on('message', (commands: readonly EngineCommand[]) => server.receive(commands));
+});
 
 /**
  * Large query responses are transferred instead of copied, since this thread no longer needs them.
@@ -13,9 +20,3 @@ if (port === null) throw new Error('engine-thread.js must run in a worker thread
 function movedBytes(notice: EngineNotice): ArrayBuffer[] {
   return notice.type === 'queryResponse' ? largeBuffer(notice.payload) : [];
 }
-
-const server = new EngineServer({
-  post: (batch) => port.postMessage(batch, batch.flatMap(movedBytes)),
-  close: () => port.close(),
-});
-port.on('message', (commands: readonly EngineCommand[]) => server.receive(commands));

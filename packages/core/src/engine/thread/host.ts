@@ -1,3 +1,4 @@
+import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import { largeBuffer } from '../../wire/free-bytes.js';
 import type { EngineCommand, EngineNotice } from '../protocol.js';
 import { openThread } from './open-thread.js';
@@ -27,9 +28,16 @@ const batchesPerAck = 4;
  */
 export function workerHost(listener: HostListener): EngineHost {
   const worker = openThread();
+  // The worker's own port isn't private. Under `node --watch`, Node.js reports imports through it.
+  const { port1: port, port2: enginePort } = new MessageChannel();
+  worker.postMessage(enginePort, [enginePort]);
   let cause: Error | undefined;
   const ended = new Promise<void>((resolve) => {
     worker.once('exit', (code) => {
+      // The thread's last notices may still be in the channel.
+      for (let last = receiveMessageOnPort(port); last; last = receiveMessageOnPort(port))
+        listener.notices(last.message);
+      port.close();
       resolve();
       listener.ended(cause ?? (code === 0 ? undefined : new Error(`its thread exited (${code})`)));
     });
@@ -37,25 +45,22 @@ export function workerHost(listener: HostListener): EngineHost {
   worker.on('error', (error) => {
     cause = error;
   });
-  worker.on('messageerror', (error) => {
+  port.on('messageerror', (error) => {
     cause = error;
     void worker.terminate();
   });
   let batches = 0;
-  worker.on('message', (batch: readonly EngineNotice[]) => {
+  port.on('message', (batch: readonly EngineNotice[]) => {
     listener.notices(batch);
     batches += 1;
     if (batches < batchesPerAck) return;
-    worker.postMessage([{ type: 'received', batches }] satisfies EngineCommand[]);
+    port.postMessage([{ type: 'received', batches }] satisfies EngineCommand[]);
     batches = 0;
   });
 
   return {
     send: (command) =>
-      worker.postMessage(
-        [command],
-        command?.type === 'respond' ? largeBuffer(command.payload) : [],
-      ),
+      port.postMessage([command], command?.type === 'respond' ? largeBuffer(command.payload) : []),
     stop: async () => {
       await worker.terminate();
       await ended;
