@@ -1,4 +1,4 @@
-import type { MessagePort } from 'node:worker_threads';
+import { MessagePort } from 'node:worker_threads';
 import { type Query, type QueryEvent, RequestError, type RequestResponder } from '@tserf/core';
 import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
 import { type BirpcReturn, createBirpc } from 'birpc';
@@ -108,7 +108,10 @@ export class PluginThreads {
   private constructor(context: HandlerContext<ThreadedOptions>, pool: Piscina) {
     this.#context = context;
     this.#pool = pool;
-    pool.on('message', (port: MessagePort) => this.#connect(port));
+    pool.on('message', (message: unknown) => {
+      // Under `node --watch`, Node.js posts messages of its own from each thread.
+      if (message instanceof MessagePort) this.#connect(message);
+    });
     pool.on('error', (error) => this.#end(endReason(error)));
     // This is the only sign of an idle thread that exits without an error. If there is an error, the
     // pool reports it right after this event.

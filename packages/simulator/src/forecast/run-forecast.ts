@@ -52,7 +52,8 @@ export function runForecast(plan: Plan, onPhase: (phase: Phase) => void): Promis
   return new Promise((resolve, reject) => {
     worker.on('message', (message: ThreadMessage) => {
       if (message.type === 'phaseStarted') onPhase(message.phase);
-      else resolve(message.result);
+      // Under `node --watch`, Node.js posts messages of its own from each thread.
+      else if (message.type === 'done') resolve(message.result);
     });
     worker.once('error', (error: NodeJS.ErrnoException) => {
       const isFull = error.code === 'ERR_WORKER_OUT_OF_MEMORY';
