@@ -46,7 +46,13 @@ export class MsgpackReader {
 
   /** Reads all remaining bytes and returns them as a view. */
   rest(): Uint8Array {
-    return this.#view(this.#take(this.remaining), this.#end);
+    return this.raw(this.remaining);
+  }
+
+  /** Reads `length` bytes that aren't a msgpack value, and returns them as a view. */
+  raw(length: number): Uint8Array {
+    const start = this.#take(length);
+    return this.#view(start, start + length);
   }
 
   /** Consumes the next value if it is nil, and returns whether it was. */

@@ -3,6 +3,7 @@ import { MsgpackReader } from './msgpack-reader.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 import {
   conflictResponse,
+  crashReport,
   joinIntent,
   keyRequest,
   keyResponse,
@@ -72,6 +73,9 @@ export function encodeSerfMessage(message: SerfMessage): Uint8Array {
     case 'keyResponse':
       keyResponse.write(writer, message);
       break;
+    case 'crashReport':
+      crashReport.write(writer, message);
+      break;
     case 'relay':
       relayHeader.write(writer, { to: message, node: message.node });
       writer.raw(message.inner);
@@ -112,6 +116,8 @@ export function decodeSerfMessage(body: Uint8Array): SerfMessage {
       return keyResponse.read(reader);
     case serfMessageType.relay:
       return readRelay(reader);
+    case serfMessageType.crashReport:
+      return crashReport.read(reader);
     default:
       throw new DecodeError('UNKNOWN_TYPE', `unknown Serf message type ${type}`);
   }

@@ -31,6 +31,8 @@ export const serfMessageType = {
   keyRequest: 7,
   keyResponse: 8,
   relay: 9,
+  /** Only sent to tserf members (protocol/serf §26.2). */
+  crashReport: 64,
 } as const;
 
 /**
@@ -48,6 +50,13 @@ const lamportTime = uint(maxLamportTime);
 export const joinIntent = messageStruct('join', {
   ltime: ['LTime', lamportTime],
   node: ['Node', text],
+});
+
+/** The watcher `from` has found that this incarnation of `node` seems to have crashed. */
+export const crashReport = messageStruct('crashReport', {
+  node: ['Node', text],
+  incarnation: ['Incarnation', u32],
+  from: ['From', text],
 });
 
 /** Announces that `node` is leaving. Any member can send this on behalf of any other. */
@@ -159,6 +168,7 @@ export type UserEventMessage = ValueOf<typeof userEvent>;
 export type QueryMessage = ValueOf<typeof query>;
 export type QueryResponse = ValueOf<typeof queryResponse>;
 export type ConflictMember = ValueOf<typeof conflictMember>;
+export type CrashReport = ValueOf<typeof crashReport>;
 export type KeyResponse = ValueOf<typeof keyResponse>;
 
 export interface EventGroup {
@@ -202,4 +212,5 @@ export type SerfMessage =
   | { readonly type: 'conflictResponse'; readonly member: ConflictMember | undefined }
   | ValueOf<typeof keyRequest>
   | KeyResponse
-  | Relay;
+  | Relay
+  | CrashReport;

@@ -9,6 +9,7 @@ import {
 } from './messages.js';
 import { MsgpackReader } from './msgpack-reader.js';
 import type { ObjectScanner } from './object-scanner.js';
+import { type Hello, hello } from './pipeline-messages.js';
 import {
   decodePushPull,
   decodePushPullHeader,
@@ -16,19 +17,15 @@ import {
   type PushPullHeader,
 } from './push-pull.js';
 import { maxStreamPayloadBytes } from './stream-frame.js';
-import { lossyText, struct, u32, uint, type ValueOf } from './struct-codec.js';
+import { lossyText, optional, struct, uint, type ValueOf } from './struct-codec.js';
 
 /** A message in one direction of a stream. */
 export type StreamMessage =
   | { readonly type: 'pushPull'; readonly state: PushPullState }
   | { readonly type: 'ping'; readonly ping: Ping }
   | { readonly type: 'ack'; readonly ack: Ack }
-  | {
-      readonly type: 'user';
-      readonly body: Uint8Array;
-      /** Set if the sender wants an ack with this number, and the stream kept open. */
-      readonly receipt?: number;
-    }
+  | { readonly type: 'user'; readonly body: Uint8Array }
+  | { readonly type: 'hello'; readonly hello: Hello }
   | { readonly type: 'error'; readonly error: string };
 
 export type StreamRole = 'accepting' | 'dialing';
@@ -40,7 +37,7 @@ export type ReadBody = (input: ObjectScanner) => StreamMessage | undefined;
 
 const userHeader = struct({
   length: ['UserMsgLen', uint(maxStreamPayloadBytes)],
-  receipt: ['Receipt', u32],
+  hello: ['Pipeline', optional(hello)],
 });
 const errorReply = struct({ error: ['Error', lossyText] });
 
@@ -121,8 +118,8 @@ function userBody(): ReadBody {
       if (object === undefined) return undefined;
       header = userHeader.read(new MsgpackReader(object));
     }
-    const { length, receipt } = header;
-    const body = input.take(length);
-    return body && { type: 'user', body, ...(receipt > 0 && { receipt }) };
+    if (header.hello !== undefined) return { type: 'hello', hello: header.hello };
+    const body = input.take(header.length);
+    return body && { type: 'user', body };
   };
 }

@@ -41,6 +41,7 @@ export class StreamDecoder {
   #decompressed = false;
   #frameBytes = 0;
   #readBody: ReadBody | undefined;
+  #trailing: Uint8Array = new Uint8Array();
   #outcome: 'complete' | 'empty' | 'truncated' = 'empty';
 
   /** Only the accepting side of a stream receives a label. */
@@ -55,16 +56,19 @@ export class StreamDecoder {
     return this.#input.missingBytes;
   }
 
-  /**
-   * Consumes a chunk and returns the message once it is complete. As in Serf, trailing bytes are
-   * ignored. Throws a StreamDecodeError.
-   */
+  /** The bytes that followed the message in its last chunk. Only a pipeline uses them. */
+  get trailing(): Uint8Array {
+    return this.#trailing;
+  }
+
+  /** Consumes a chunk and returns the message once it is complete. Throws a StreamDecodeError. */
   push(chunk: Uint8Array): StreamMessage | undefined {
     if (chunk.length === 0 || this.#stage === 'ended') return undefined;
     this.#outcome = 'truncated';
     this.#input.push(chunk);
     const message = this.#advance();
     if (message !== undefined) {
+      this.#keepTrailing();
       this.#stop();
       this.#outcome = 'complete';
     }
@@ -172,11 +176,16 @@ export class StreamDecoder {
 
   #unwrapTo(content: Uint8Array): void {
     if (content.length === 0) throw new DecodeError('EMPTY', 'empty message');
+    this.#keepTrailing();
     this.#input.free();
     this.#input = new ObjectScanner(maxDecompressedBytes);
     this.#input.push(content);
     this.#whole = true;
     this.#stage = 'type';
+  }
+
+  #keepTrailing(): void {
+    if (!this.#whole) this.#trailing = this.#input.peek().slice();
   }
 
   #failure(cause: DecodeError, replyDue: boolean): StreamDecodeError {

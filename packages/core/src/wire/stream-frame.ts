@@ -1,5 +1,5 @@
 import { DecodeError } from './decode-error.js';
-import { lengthOf, openSealed, sealedPieces, sealOverheadBytes } from './encryption.js';
+import { lengthOf, openSealed, sealedPieces, sealInto, sealOverheadBytes } from './encryption.js';
 import type { Keyring } from './keyring.js';
 import { labelBytes } from './label.js';
 import { messageType } from './messages.js';
@@ -12,7 +12,7 @@ export const maxStreamPayloadBytes = 20 * 1024 * 1024;
 
 /** The length of a frame follows its type byte. */
 export const frameLengthBytes = 4;
-const headerBytes = 1 + frameLengthBytes;
+export const frameHeaderBytes = 1 + frameLengthBytes;
 
 /**
  * Encrypts the parts of a message and yields the pieces of a frame (protocol/wire §8.4). The label
@@ -31,8 +31,25 @@ export function* framePieces(
     );
   }
   const aad = authenticated(payloadBytes, label);
-  yield aad.subarray(0, headerBytes);
+  yield aad.subarray(0, frameHeaderBytes);
   yield* sealedPieces(parts, keyring, aad);
+}
+
+/** Like `framePieces`, but returns one buffer, which is faster for a small message. */
+export function sealedFrame(content: Uint8Array, keyring: Keyring, label: string): Uint8Array {
+  const payloadBytes = content.length + sealOverheadBytes;
+  const frame = frameHeader(messageType.encrypted, payloadBytes, payloadBytes);
+  sealInto(frame, frameHeaderBytes, content, keyring, authenticated(payloadBytes, label));
+  return frame;
+}
+
+/** Returns the type and the length of a frame, followed by room for `spareBytes`. */
+export function frameHeader(type: number, length: number, spareBytes: number): Uint8Array {
+  const bytes = new Uint8Array(frameHeaderBytes + spareBytes);
+  bytes[0] = type;
+  for (let index = 0; index < frameLengthBytes; index += 1)
+    bytes[frameLengthBytes - index] = length >>> (8 * index);
+  return bytes;
 }
 
 /** Reads the declared length of a frame. Throws TOO_LARGE. */
@@ -53,9 +70,7 @@ export function openFrame(payload: Uint8Array, keyring: Keyring, label: string):
 /** Builds the additional authenticated data, which is the frame header followed by the label. */
 function authenticated(payloadBytes: number, label: string): Uint8Array {
   const name = labelBytes(label);
-  const bytes = new Uint8Array(headerBytes + name.length);
-  bytes[0] = messageType.encrypted;
-  new DataView(bytes.buffer).setUint32(1, payloadBytes);
-  bytes.set(name, headerBytes);
+  const bytes = frameHeader(messageType.encrypted, payloadBytes, name.length);
+  bytes.set(name, frameHeaderBytes);
   return bytes;
 }

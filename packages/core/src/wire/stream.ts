@@ -4,6 +4,7 @@ import { labelHeader } from './label.js';
 import { messageType } from './messages.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 import { isSealing, type PacketSeal } from './packet.js';
+import { type Hello, hello } from './pipeline-messages.js';
 import { framePieces, maxStreamPayloadBytes } from './stream-frame.js';
 
 export type { StreamMessage } from './stream-body.js';
@@ -47,31 +48,35 @@ export function encodeErrorReply(text: string): Uint8Array {
 }
 
 /**
- * Encodes a Serf message for a stream. `body` excludes memberlist's type byte. With `receipt`, a
- * tserf member confirms the message and keeps the stream open (protocol/wire §10.5).
+ * Encodes a Serf message for a stream. `body` excludes memberlist's type byte.
  *
  * @throws {RangeError} If the message exceeds Serf's size limit.
  */
-export function encodeStreamUser(body: Uint8Array, receipt?: number): Uint8Array {
-  return joined(streamUserParts(body, receipt));
+export function encodeStreamUser(body: Uint8Array): Uint8Array {
+  return joined(streamUserParts(body));
 }
 
 /** Like `encodeStreamUser`, but returns the header and `body` separately to avoid a copy. */
-export function streamUserParts(body: Uint8Array, receipt?: number): readonly Uint8Array[] {
+export function streamUserParts(body: Uint8Array): readonly Uint8Array[] {
   if (body.length > maxStreamPayloadBytes) {
     throw new RangeError(
       `user message too large: ${body.length} bytes, more than ${maxStreamPayloadBytes}`,
     );
   }
   writer.reset();
-  writer.byte(messageType.user);
-  if (receipt === undefined) writer.mapHeader(1);
-  else writer.mapHeader(2).key('Receipt').uint(receipt);
-  writer.key('UserMsgLen').int(body.length);
+  writer.byte(messageType.user).mapHeader(1).key('UserMsgLen').int(body.length);
   return [writer.finish(), body];
 }
 
-function joined(parts: readonly Uint8Array[]): Uint8Array {
+/** Encodes and seals the message that opens a pipeline (protocol/wire §10.5). */
+export function sealHello(fields: Hello, seal: PacketSeal): Uint8Array {
+  writer.reset();
+  hello.write(writer.byte(messageType.user).mapHeader(2).key('Pipeline'), fields);
+  writer.key('UserMsgLen').int(0);
+  return joined([...streamPieces([writer.finish()], seal, 'dialed')]);
+}
+
+export function joined(parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(lengthOf(parts));
   let at = 0;
   for (const part of parts) {

@@ -131,6 +131,8 @@ function describeSerf(message: SerfMessage): Described {
       };
     case 'conflictResponse':
       return { type: 'conflictResponse', fields: describeConflict(message.member) };
+    case 'crashReport':
+      throw new Error('Serf sends no crash reports');
     case 'keyRequest':
       return { type: 'keyRequest', fields: { Key: toHex(message.key) } };
     case 'keyResponse':

@@ -64,6 +64,8 @@ function describeStream(message: StreamMessage): unknown {
       return describeMessage(message.ack);
     case 'user':
       return describeMessage(message);
+    case 'hello':
+      throw new Error('Serf opens no pipelines');
     case 'error':
       return { type: 'err', fields: { Error: message.error } };
   }
@@ -84,6 +86,8 @@ function write(message: StreamMessage): Uint8Array {
       return encodeMessage(message.ack);
     case 'user':
       return encodeStreamUser(message.body);
+    case 'hello':
+      throw new Error('Serf opens no pipelines');
     case 'error':
       return encodeErrorReply(message.error);
   }
