@@ -33,7 +33,32 @@ export type TransportInput =
   | Tagged<{
       /** A message from a packet or a stream, and its sender. */
       message: { message: GossipMessage; from: Endpoint; via: 'packet' | 'stream' };
+      /** The member has accepted the stream of a `watch`. */
+      watchOpened: { watch: WatchId };
+      /** The stream of a `watch` has ended, or could not be opened. */
+      watchEnded: { watch: WatchId; end: WatchEnd };
+      /** The result of `checkPort`. */
+      portChecked: { watch: WatchId; port: PortState };
     }>;
+
+/** Identifies a watch stream, and the check that follows its end; never reused. */
+export type WatchId = number;
+
+export type WatchEnd =
+  /** The other side closed or reset the stream without a goodbye. */
+  | 'closed'
+  /** The member said goodbye. */
+  | 'goodbye'
+  /** Anything else, such as a timeout or a frame that can't be read. */
+  | 'failed';
+
+export type PortState =
+  /** A connection was accepted. */
+  | 'open'
+  /** A connection was refused, or wasn't accepted in time. */
+  | 'closed'
+  /** This node couldn't try, for example because it has no file descriptor left. */
+  | 'unknown';
 
 /** An operation on the members' encryption keys. */
 export type KeyOperation = 'install' | 'use' | 'remove' | 'list';

@@ -17,6 +17,8 @@ export interface MemberRecord {
    * or left.
    */
   readonly leaveTimeMs: number | undefined;
+  /** The incarnation with which the member last left or failed. */
+  readonly departedIncarnation: number;
   /**
    * When the member's last leave intent arrived, in monotonic milliseconds. Only set while it is
    * leaving.

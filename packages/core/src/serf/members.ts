@@ -115,6 +115,13 @@ export class Members {
     return this.#membersOf(this.#failed);
   }
 
+  /** Returns `undefined` unless the member's status is failed. */
+  failureOf(name: string): { member: SerfMember; incarnation: number } | undefined {
+    const record = this.#byName.get(name);
+    if (record?.member.status !== 'failed') return undefined;
+    return { member: record.member, incarnation: record.departedIncarnation };
+  }
+
   left(): SerfMember[] {
     return this.#membersOf(this.#left);
   }
@@ -149,8 +156,8 @@ export class Members {
     const { tombstoneTimeoutMs } = this.#options;
     const isPruned = nowMs - (record.prunedMs ?? Number.NEGATIVE_INFINITY) < tombstoneTimeoutMs;
     const hasLeft = status === 'leaving' || from.state === 'left' || isPruned;
-    const leaveTimeMs = nowMs;
-    const { member } = this.#setStatus(record, hasLeft ? 'left' : 'failed', { leaveTimeMs });
+    const changes = { leaveTimeMs: nowMs, departedIncarnation: from.incarnation };
+    const { member } = this.#setStatus(record, hasLeft ? 'left' : 'failed', changes);
     this.#emitEvent(hasLeft ? 'member-leave' : 'member-failed', member);
     if (isPruned) this.#remove(from.name);
   }
@@ -231,6 +238,7 @@ export class Members {
       member: describeMember(from, status),
       statusLTime: intent?.ltime ?? 0,
       leaveTimeMs: undefined,
+      departedIncarnation: 0,
       leavingSinceMs: status === 'leaving' ? nowMs : undefined,
       prunedMs: undefined,
     };

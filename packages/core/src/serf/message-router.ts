@@ -10,6 +10,7 @@ import type { ReceivedQueries } from './queries/received-queries.js';
 import type { Replies } from './queries/replies.js';
 import type { SentQueries } from './queries/sent-queries.js';
 import type { UserEvents } from './user-events.js';
+import type { CrashWatch } from './watching/crash-watch.js';
 
 export interface MessageRouterParts {
   readonly queues: BroadcastQueues;
@@ -18,6 +19,7 @@ export interface MessageRouterParts {
   readonly received: ReceivedQueries;
   readonly sent: SentQueries;
   readonly replies: Replies;
+  readonly crashWatch: CrashWatch;
 }
 
 /**
@@ -60,7 +62,7 @@ export class MessageRouter {
     }
     const message = this.#decode(body);
     if (message === undefined) return;
-    const { queues, intents, events, received, sent, replies } = this.#parts;
+    const { queues, intents, events, received, sent, replies, crashWatch } = this.#parts;
     switch (message.type) {
       case 'join':
         this.#report(message, message.node);
@@ -89,6 +91,9 @@ export class MessageRouter {
         break;
       case 'relay':
         replies.relay(message);
+        break;
+      case 'crashReport':
+        crashWatch.receive(message);
         break;
       case 'state':
       case 'conflictResponse':

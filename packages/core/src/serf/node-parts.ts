@@ -4,6 +4,7 @@ import { Keyring } from '../wire/keyring.js';
 import { BroadcastQueues } from './broadcast-queues.js';
 import { SerfContext } from './context.js';
 import { Healing } from './healing/healing.js';
+import { Returns } from './healing/returns.js';
 import { Intents } from './intents.js';
 import { Leaves } from './leaves.js';
 import { MemberCoordinates } from './member-coordinates.js';
@@ -22,6 +23,7 @@ import type { RestoredState } from './snapshot/restored-state.js';
 import { Spreader } from './spreading/spreader.js';
 import { StateExchange } from './state-exchange.js';
 import { UserEvents } from './user-events.js';
+import { CrashWatch } from './watching/crash-watch.js';
 
 export interface NodeSetup {
   /** The state restored from a snapshot. Events from before the restart aren't delivered again. */
@@ -52,6 +54,8 @@ export class NodeParts {
   readonly leaves: Leaves;
   readonly coordinates: MemberCoordinates;
   readonly healing: Healing;
+  readonly returns: Returns;
+  readonly crashWatch: CrashWatch;
   readonly router: MessageRouter;
   readonly exchange: StateExchange;
   readonly tags: OwnTags;
@@ -100,6 +104,8 @@ export class NodeParts {
     this.replies = replies;
     this.coordinates = new MemberCoordinates(context, restored?.coordinate);
     this.healing = new Healing(context, members);
+    this.returns = new Returns(context, members);
+    this.crashWatch = new CrashWatch(context);
     this.receivedKeyQueries = new ReceivedKeyQueries(context, {
       keyring: new Keyring(keys, keys[0]),
       persistsKeys,
@@ -121,7 +127,15 @@ export class NodeParts {
     this.sentQueries = sent;
     this.sentKeyQueries = new SentKeyQueries(context, sent);
     this.exchange = new StateExchange(context, { members, intents, events, queries: received });
-    const routes = { queues, intents, events, received, sent, replies };
+    const routes = {
+      queues,
+      intents,
+      events,
+      received,
+      sent,
+      replies,
+      crashWatch: this.crashWatch,
+    };
     this.router = new MessageRouter(context, routes);
     this.leaves = new Leaves(context, { members, intents, queue: queues.intents });
 

@@ -63,7 +63,7 @@ const swimRules: Rules<SwimProfile> = {
 /** The largest response that can be sent over a stream. Receivers reject anything longer. */
 const streamLimitBytes = 16 * 1_024 * 1_024;
 
-const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>> = {
+const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'crashWatch' | 'seeds'>> = {
   broadcastTimeoutMs: duration,
   leavePropagateDelayMs: duration,
   reapIntervalMs: duration,

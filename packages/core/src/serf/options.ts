@@ -13,6 +13,8 @@ export interface SerfOptions {
    * is sent.
    */
   readonly protocol: number;
+  /** Whether this node asks other members to watch it for a crash (protocol/serf §26.2). */
+  readonly crashWatch: boolean;
   /** How long a leave, a forced leave or a tag update waits for its message to be broadcast. */
   readonly broadcastTimeoutMs: number;
   /** How long a leaving node keeps running to answer probes until its leave has spread. */
@@ -78,7 +80,8 @@ export interface SerfOptions {
   readonly disableNameResolution: boolean;
   /**
    * If true, new messages wait for the next gossip interval, as in Serf, instead of being sent
-   * immediately.
+   * immediately. Other members then take this node for a Serf member, so it neither watches for
+   * crashes nor is watched.
    */
   readonly disableBursts: boolean;
 }
@@ -89,6 +92,7 @@ export interface SerfOptions {
 export const serfDefaults = {
   tags: {},
   protocol: 5,
+  crashWatch: true,
   broadcastTimeoutMs: 5_000,
   leavePropagateDelayMs: 1_000,
   reapIntervalMs: 15_000,

@@ -2,7 +2,7 @@ import type { Report, SwimEffect, SwimReport } from '../swim/output.js';
 import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { SerfEvent } from './event.js';
-import type { KeyringChangeId, RequestId } from './input.js';
+import type { KeyringChangeId, RequestId, WatchId } from './input.js';
 import type { MemberEvent, SerfMember } from './member.js';
 import type { SerfTimer } from './timer.js';
 
@@ -20,15 +20,18 @@ export type SerfEffect =
       contact: { to: Endpoint; replay: boolean };
       /**
        * Send a Serf message over a stream (protocol/serf §14.5). It can be dropped after its
-       * deadline. `request` is set if the message is a direct query from the application.
+       * deadline.
        */
-      streamUser: {
-        to: Endpoint;
-        node: string;
-        message: Uint8Array;
-        deadlineMs: number;
-        request?: RequestId | undefined;
-      };
+      streamUser: { to: Endpoint; node: string; message: Uint8Array; deadlineMs: number };
+      /**
+       * Hold a watch stream to a member. Feed `watchOpened` when the member has accepted it, and
+       * `watchEnded` when it ends.
+       */
+      watch: { watch: WatchId; node: string; to: Endpoint };
+      /** Close a watch stream. */
+      unwatch: { watch: WatchId };
+      /** Try to connect to `to`, and feed `portChecked`. */
+      checkPort: { watch: WatchId; to: Endpoint; timeoutMs: number };
       /**
        * Use these encryption keys from now on, primary first. A shell that writes them to a keyring
        * file then feeds `keyringSaved` with this `change`.
@@ -126,6 +129,10 @@ export type SerfReport =
       coordinateRejected: { node: string; reason: string };
       contactingSeed: { seed: string; address: string };
       peerFound: { node: string; address: string };
+      /** `confirmedBy` is the second watcher, unless there is no other tserf member. */
+      crashDetected: { node: string; confirmedBy: string | undefined };
+      /** A member that is listed as failed has sent a ping. */
+      failedMemberHeard: { node: string; address: string };
       reconnecting: { node: string; address: string };
       queueDepth: { queue: 'Intent' | 'Event' | 'Query'; depth: number; dropped: number };
       /**

@@ -2,9 +2,9 @@ import type { SwimNotice } from '../swim/output.js';
 import { changeTags, encodeTags, type TagChanges } from '../wire/tags.js';
 import type { SerfContext } from './context.js';
 import type { RequestId } from './input.js';
+import { withMarker } from './marker.js';
 import type { Tags } from './member.js';
 import { tagsProblem } from './options-problem.js';
-import { withMarker } from './spreading/marker.js';
 
 /** Holds this node's tags and announces changes to them (protocol/serf §5, §10.5). */
 export class OwnTags {
@@ -24,9 +24,9 @@ export class OwnTags {
 
   /** Encodes the tags as metadata for the membership layer. */
   meta(): Uint8Array {
-    const { protocol, disableBursts } = this.#context.options;
+    const { protocol, disableBursts, crashWatch } = this.#context.options;
     const meta = encodeTags(this.#tags, protocol);
-    return disableBursts ? meta : withMarker(meta);
+    return disableBursts ? meta : withMarker(meta, { crashWatch });
   }
 
   update(request: RequestId, changes: TagChanges): void {

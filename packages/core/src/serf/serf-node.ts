@@ -4,9 +4,10 @@ import type { NodeMetrics } from '../swim/node-metrics.js';
 import type { SwimNotice } from '../swim/output.js';
 import type { Random } from '../swim/random.js';
 import type { Swim } from '../swim/swim.js';
-import { type Endpoint, formatEndpoint } from '../wire/endpoint.js';
+import { type Endpoint, formatEndpoint, sameEndpoint } from '../wire/endpoint.js';
 import type { NodeState } from './context.js';
 import type { MemberLists, SerfInput } from './input.js';
+import { hasMarker } from './marker.js';
 import { endpointOfMember, type SerfMember } from './member.js';
 import type { Members } from './members.js';
 import { NodeParts } from './node-parts.js';
@@ -106,6 +107,12 @@ export class SerfNode {
     return this.#parts.members.get(name);
   }
 
+  /** Whether a member has this address, and has announced that it runs tserf. */
+  isTserf(name: string, at: Endpoint): boolean {
+    const member = this.#parts.context.swim.member(name);
+    return member !== undefined && sameEndpoint(member.endpoint, at) && hasMarker(member.meta);
+  }
+
   /** The member lists, to pass to another node's `adoptMembers` input. */
   get memberLists(): MemberLists {
     return { serf: this.#parts.members.records, swim: this.#parts.context.swim.memberList };
@@ -137,7 +144,7 @@ export class SerfNode {
   }
 
   #handleInput(input: SerfInput): void {
-    const { context, sentQueries, healing, leaves } = this.#parts;
+    const { context, sentQueries, healing, leaves, crashWatch } = this.#parts;
     switch (input.type) {
       case 'start':
         context.feedSwim(input);
@@ -149,6 +156,16 @@ export class SerfNode {
       case 'message':
         if (input.message.type === 'user') this.#receive(input.message.body, input.from);
         else context.feedSwim(input as SwimInput);
+        if (input.message.type === 'ping') this.#parts.returns.pingedBy(input.message);
+        break;
+      case 'watchOpened':
+        crashWatch.opened(input.watch);
+        break;
+      case 'watchEnded':
+        crashWatch.ended(input.watch, input.end);
+        break;
+      case 'portChecked':
+        crashWatch.portChecked(input.watch, input.port);
         break;
       case 'joinCompleted':
         if (input.contacted > 0) this.#parts.intents.announceJoin();
@@ -162,6 +179,7 @@ export class SerfNode {
       case 'adoptMembers':
         this.#parts.members.adopt(input.from.serf);
         context.feedSwim({ type: 'adoptMembers', list: input.from.swim });
+        crashWatch.adopted();
         break;
       case 'leave':
         leaves.leave(input.request);
@@ -204,7 +222,9 @@ export class SerfNode {
     switch (timer.type) {
       case 'swim':
         context.feedSwim({ type: 'timer', timer: timer.timer });
-        if (timer.timer.type === 'gossipTick') this.#parts.spreader.tick();
+        if (timer.timer.type !== 'gossipTick') break;
+        this.#parts.spreader.tick();
+        this.#parts.crashWatch.reconcile();
         break;
       case 'reapTick':
         members.reap(context.nowMs);
@@ -245,25 +265,31 @@ export class SerfNode {
       case 'reply':
         this.#parts.replies.due(timer.reply);
         break;
+      case 'crashCheck':
+        this.#parts.crashWatch.step(timer);
+        break;
       default:
         timer satisfies never;
     }
   }
 
   #handleNotice(notice: SwimNotice): void {
-    const { context, members, spreader, healing, conflicts } = this.#parts;
+    const { context, members, spreader, healing, conflicts, crashWatch } = this.#parts;
     switch (notice.type) {
       case 'joined':
         spreader.found(notice.member);
+        crashWatch.found(notice.member);
         members.joined(notice.member, context.nowMs);
         break;
       case 'departed':
         spreader.lost(notice.member);
+        crashWatch.lost(notice.member);
         members.departed(notice.member, context.nowMs);
         this.#parts.sentQueries.memberGone(notice.member.name);
         break;
       case 'updated':
         spreader.found(notice.member);
+        crashWatch.found(notice.member);
         members.updated(notice.member);
         break;
       case 'conflict':
@@ -279,7 +305,8 @@ export class SerfNode {
         this.#parts.coordinates.measured(notice);
         break;
       case 'pingResult':
-        if (!healing.pinged(notice)) conflicts.rivalPinged(notice.rttMs !== undefined);
+        if (crashWatch.pinged(notice) || healing.pinged(notice)) break;
+        conflicts.rivalPinged(notice.rttMs !== undefined);
         break;
       default:
         notice satisfies never;

@@ -20,4 +20,6 @@ export type SerfTimer = Tagged<{
   queryDeadline: { query: number };
   /** A delayed reply to a query is due. */
   reply: { reply: number };
+  /** The next step in checking a member whose watch stream has ended. */
+  crashCheck: { watch: number; pingsSent: number; dueMs: number };
 }>;

@@ -65,6 +65,12 @@ export type SwimInput = Tagged<{
    * arrives in time.
    */
   ping: { token: Token; node: string; to: Endpoint; stream?: boolean };
+  /** Pings a member once, directly and through other members at the same time. */
+  pingWithHelpers: { token: Token; node: string };
+  /** Declares a member dead without a suspicion, and tells the others immediately. */
+  declareCrashed: { node: string; incarnation: number };
+  /** Tells a node that it was declared dead, so that it can refute that. */
+  tellDead: { to: Endpoint; node: string; incarnation: number };
   /** Sends a Serf message to a node, best effort and without piggybacked gossip. */
   sendUser: { to: Endpoint; node: string; body: Uint8Array };
   /**

@@ -34,6 +34,10 @@ export const nodeMetrics = {
   'memberlist.pushPullNode': 'sample',
   /** Round-trip time of a direct probe, in milliseconds. Serf does not have this metric. */
   'tserf.rtt': 'sample',
+  /** Members that this node declared failed at once, because it saw their process end. */
+  detected_crashes: 'counter',
+  /** Times that this node learned that other members had declared it failed. */
+  declared_failed: 'counter',
   /** Membership messages dropped because the gossip queue was full. */
   dropped_broadcasts: 'counter',
   /** Messages that were rejected, by reason. */
@@ -138,11 +142,11 @@ export const nodeMetrics = {
   dropped_streams: 'counter',
   /** Push/pulls refused because too many were in progress. */
   dropped_push_pulls: 'counter',
-  /** Direct queries, their responses, and large responses sent over TCP. */
+  /** Requests, direct queries, their responses, and large responses sent over TCP. */
   sent_user_streams: 'counter',
-  /** Direct queries and responses that could not be sent over TCP. */
+  /** Requests, direct queries and responses that could not be sent over TCP. */
   failed_user_streams: 'counter',
-  /** Direct queries and responses over TCP that were dropped because a limit was reached. */
+  /** Requests, direct queries and responses that were dropped because too many were waiting. */
   dropped_user_streams: 'counter',
   /** Messages that could not be decrypted. */
   encryption_failures: 'counter',
@@ -169,11 +173,11 @@ export const nodeMetrics = {
   failed_keyring_writes: 'counter',
 
   // Delivery to the application
-  /** Events dropped because the main thread was too busy to receive them. */
+  /** Events and requests dropped because the main thread was too busy to receive them. */
   dropped_events: 'counter',
   /** Log lines dropped because the main thread was too busy to receive them. */
   dropped_log_lines: 'counter',
-  /** Query responses dropped because the main thread was too busy to receive them. */
+  /** Responses dropped because the main thread was too busy to receive them. */
   dropped_query_answers: 'counter',
   /** Events dropped because a reader of `cluster.events()` was too slow. */
   dropped_deliveries: 'counter',

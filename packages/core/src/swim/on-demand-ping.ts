@@ -1,23 +1,41 @@
 import { encodeMessage } from '../wire/message-codec.js';
 import type { Ping } from '../wire/messages.js';
+import { askHelpers } from './indirect-pings.js';
 import type { SwimInput } from './input.js';
 import type { OpenPing } from './open-pings.js';
 import type { SwimState } from './state.js';
 import { sendWithGossip } from './transmit.js';
 
+type PingInput = Extract<SwimInput, { type: 'ping' }>;
 type OnDemand = Extract<OpenPing, { type: 'onDemand' }>;
 
 /**
  * Pings a node for the Serf layer, which only learns whether it answered (protocol/membership
  * §11.6).
  */
-export function pingOnDemand(state: SwimState, input: Extract<SwimInput, { type: 'ping' }>): void {
+export function pingOnDemand(state: SwimState, input: PingInput): void {
+  sendPing(state, input);
+}
+
+/** Like `pingOnDemand`, but an ack that a helper forwards counts as well. */
+export function pingWithHelpers(
+  state: SwimState,
+  { token, node }: Extract<SwimInput, { type: 'pingWithHelpers' }>,
+): void {
+  const target = state.members.get(node);
+  if (target === undefined) throw new Error(`"${node}" cannot be pinged, because it is no member`);
+  const ping = sendPing(state, { type: 'ping', token, node, to: target.endpoint });
+  if (ping !== undefined) askHelpers(state, target, ping);
+}
+
+/** Returns the ping, unless too many are open. */
+function sendPing(state: SwimState, input: PingInput): Ping | undefined {
   const { openPings, self, options, nowMs } = state;
   const { token, node, to, stream = false } = input;
   if (!openPings.hasRoomFor('onDemand')) {
     state.refuse('pingLimit', node);
     state.emit({ type: 'pingResult', token, rttMs: undefined });
-    return;
+    return undefined;
   }
   const ping: Omit<Ping, 'sequence'> = {
     type: 'ping',
@@ -37,6 +55,7 @@ export function pingOnDemand(state: SwimState, input: Extract<SwimInput, { type:
   });
   sendWithGossip(state, to, encodeMessage({ ...ping, sequence }));
   state.schedule({ type: 'pingTimeout', sequence }, nowMs + options.probeTimeoutMs);
+  return { ...ping, sequence };
 }
 
 export function onDemandAcked(state: SwimState, sequence: number, ping: OnDemand): void {

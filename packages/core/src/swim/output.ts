@@ -77,6 +77,8 @@ export type SwimReport = Report<{
   suspecting: { node: string; reason: string };
   markedDead: { node: string; confirmations: number };
   refuting: { accusation: 'suspect' | 'dead' | 'alive'; from: string };
+  /** Another member has declared this node dead. */
+  declaredDead: object;
   conflict: { node: string; existing: string; other: string; state: string };
   streamProbeOnly: { node: string };
   wrongPing: { wanted: string; from: string };

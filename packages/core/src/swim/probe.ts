@@ -1,15 +1,14 @@
 import { encodeMessage } from '../wire/message-codec.js';
 import type { Ping } from '../wire/messages.js';
+import { askHelpers } from './indirect-pings.js';
 import { LoopClock } from './loop-clock.js';
 import type { Member } from './member.js';
 import { isPresent } from './member-list.js';
-import { choose } from './random.js';
 import type { SwimState } from './state.js';
 import { applySuspect, checkForStall } from './suspect-rule.js';
 import { sendWithGossip, speaksChecksum } from './transmit.js';
 
-/** The first protocol version in which members send nacks (protocol/wire §11). */
-const nackVersion = 4;
+/** The first protocol version in which members answer pings over TCP (protocol/wire §11). */
 const streamPingVersion = 3;
 
 /** One round of failure detection. */
@@ -209,24 +208,10 @@ export class Prober {
   }
 
   #probeIndirectly(round: Round): void {
-    const { members, self, options, random } = this.#state;
+    const { options } = this.#state;
     const { target, ping } = round;
     round.isIndirect = true;
-    const canHelp = (member: Member) =>
-      member.state === 'alive' && member !== self && member.name !== target.name;
-    const helpers = choose(options.indirectChecks, members.all, canHelp, random);
-    for (const member of helpers) {
-      const nack = member.versions.protocolMax >= nackVersion;
-      if (nack) round.nacksExpected += 1;
-      const request = encodeMessage({
-        ...ping,
-        type: 'indirectPing',
-        target: target.address,
-        port: target.port,
-        nack,
-      });
-      sendWithGossip(this.#state, member.endpoint, request);
-    }
+    round.nacksExpected = askHelpers(this.#state, target, ping);
     if (options.disableStreamProbes || target.versions.protocolMax < streamPingVersion) return;
     const { deadlineMs } = round;
     this.#state.emit({ type: 'streamProbe', to: target.endpoint, ping, deadlineMs });

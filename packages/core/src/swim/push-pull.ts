@@ -6,6 +6,7 @@ import { isIncarnation } from './incarnation.js';
 import type { ExchangeId, SwimInput } from './input.js';
 import { versionProblem } from './message-checks.js';
 import { choose } from './random.js';
+import { noteDeclaredDead } from './refute.js';
 import { pushPullDelayMs } from './scaling.js';
 import type { SwimState } from './state.js';
 import { StepQueue } from './step-queue.js';
@@ -132,7 +133,10 @@ export class PushPull {
  */
 function mergeNode(state: SwimState, node: PushPullNode) {
   const { name, incarnation } = node;
-  if (name === state.options.name) adoptOwnAddressForm(state, node);
+  if (name === state.options.name) {
+    adoptOwnAddressForm(state, node);
+    if (node.state === 'dead' && isIncarnation(incarnation)) noteDeclaredDead(state, incarnation);
+  }
   switch (node.state) {
     case 'alive': {
       const { address, port, meta, versions } = node;

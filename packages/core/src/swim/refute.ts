@@ -23,6 +23,17 @@ export function refute(
   state.broadcast(aliveMessage(refuting));
 }
 
+/**
+ * Records that another member lists this node as dead, even if this node has refuted that already.
+ * Many members may say so, so each incarnation counts once.
+ */
+export function noteDeclaredDead(state: SwimState, incarnation: number): void {
+  if (state.hasLeft || incarnation <= state.declaredDeadIncarnation) return;
+  state.declaredDeadIncarnation = incarnation;
+  state.metrics.add('declared_failed');
+  if (state.mayReport('declaredDead')) state.emit({ type: 'report', code: 'declaredDead' });
+}
+
 /** Builds an alive message for a member. */
 export function aliveMessage(member: Member): Alive {
   const { name, address, port, meta, incarnation, versions } = member;

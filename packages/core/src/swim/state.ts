@@ -65,6 +65,8 @@ export class SwimState {
   origin: Endpoint | undefined;
   /** Whether this node has left. It keeps running to gossip its departure. */
   hasLeft = false;
+  /** The latest of this node's incarnations that another member has declared dead, or 0. */
+  declaredDeadIncarnation = 0;
   packetOverheadBytes: number;
   #outputs: SwimOutput[] = [];
   readonly #waits = new Set<Token>();

@@ -3,7 +3,7 @@ import { type Alive, messageType } from '../wire/messages.js';
 import { isPublicAddress } from '../wire/networks.js';
 import { announceSelf, applyAlive } from './alive-rule.js';
 import type { Broadcast } from './broadcast-queue.js';
-import { applyDead } from './dead-rule.js';
+import { applyDead, declareCrashed, tellDead } from './dead-rule.js';
 import { Gossip } from './gossip.js';
 import type { SwimHooks } from './hooks.js';
 import type { SwimInput, Token } from './input.js';
@@ -16,6 +16,7 @@ import {
   onDemandStreamResult,
   onDemandTimedOut,
   pingOnDemand,
+  pingWithHelpers,
 } from './on-demand-ping.js';
 import type { SwimOptions } from './options.js';
 import type { SwimOutput } from './output.js';
@@ -184,6 +185,12 @@ export class Swim {
         return leave(state, input.token, input.timeoutMs);
       case 'ping':
         return pingOnDemand(state, input);
+      case 'pingWithHelpers':
+        return pingWithHelpers(state, input);
+      case 'declareCrashed':
+        return declareCrashed(state, input);
+      case 'tellDead':
+        return tellDead(state, input);
       case 'sendUser':
         return sendUser(state, input.to, input.node, input.body);
       case 'spread':

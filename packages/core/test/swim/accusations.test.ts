@@ -219,8 +219,20 @@ describe('a dead message', () => {
     (from) => {
       const engine = quietEngineWith(['b']);
 
-      expect(codesIn(engine.receive(deadOf('self', 50, from)))).toEqual(['refuting']);
+      expect(codesIn(engine.receive(deadOf('self', 50, from)))).toContain('refuting');
       expect(engine.swim.local).toMatchObject({ state: 'alive', incarnation: 51 });
     },
   );
+
+  test('about this node is counted once for each incarnation, even if it is outdated', () => {
+    const engine = quietEngineWith(['b', 'c']);
+    engine.receive(suspectOf('self', 1, 'b'));
+
+    for (const from of ['b', 'c']) engine.receive(deadOf('self', 1, from));
+    expect(engine.swim.metrics.total('declared_failed')).toBe(1);
+
+    engine.receive(deadOf('self', 2, 'b'));
+    engine.receive(deadOf('self', 9, 'self'));
+    expect(engine.swim.metrics.total('declared_failed')).toBe(2);
+  });
 });

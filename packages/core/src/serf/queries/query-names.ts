@@ -10,9 +10,6 @@ export const internalPrefix = '_serf_';
  */
 export const programPrefix = '_serf_tserf_';
 
-/** The queries that carry `Cluster.request`, in any version, start with this. */
-export const anyRequestPrefix = `${programPrefix}request/`;
-
 /** Checks which members are reachable. Members only send an ack. */
 export const pingQuery = '_serf_ping';
 

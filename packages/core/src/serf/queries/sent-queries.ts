@@ -7,13 +7,11 @@ import type { QueryRequest, RequestId } from '../input.js';
 import { endpointOfMember } from '../member.js';
 import type { Members } from '../members.js';
 import { encodeFilters, memberFilter } from './query-filters.js';
-import { anyRequestPrefix, internalPrefix, pingQuery, programPrefix } from './query-names.js';
+import { internalPrefix, pingQuery, programPrefix } from './query-names.js';
 import { queryFlags, type ReceivedQueries } from './received-queries.js';
 
 /** Receives the results of one query. */
 export interface QuerySink {
-  /** Set if the query came from the application. */
-  readonly request?: RequestId;
   /** The query was sent. Called first, unless the query cannot be sent. */
   started?(deadlineMs: number): void;
   ack?(from: string): void;
@@ -49,9 +47,6 @@ const directQueryLimitBytes = 60_000;
 /** Maximum total payload size of the responses to one query. */
 const responseBytesLimit = 64 * 1_024 * 1_024;
 
-/** How long a closing member keeps answering the requests that it has already received. */
-export const closeLimitMs = 5_000;
-
 /** The bit in a response's `flags` that marks it as an ack. */
 const ackFlag = 1;
 const nanosecondsPerMs = 1e6;
@@ -72,8 +67,6 @@ interface RunningQuery {
   readonly missing: Set<string> | undefined;
   /** Whether members only send an ack and no response. */
   readonly ackSuffices: boolean;
-  /** Whether a member that has left may still respond. */
-  readonly outlivesLeave: boolean;
   isFinished: boolean;
 }
 
@@ -179,15 +172,8 @@ export class SentQueries {
 
   /** Stops waiting for a member that left or failed. */
   memberGone(name: string): void {
-    const hasLeft = this.#parts.members.get(name)?.status === 'left';
-    for (const [number, query] of this.#byNumber) {
-      if (query.isFinished || !query.missing?.has(name)) continue;
-      if (hasLeft && query.outlivesLeave) {
-        this.#context.schedule({ type: 'queryDeadline', query: number }, closeLimitMs);
-        continue;
-      }
-      query.missing.delete(name);
-      this.#endIfComplete(query);
+    for (const query of this.#byNumber.values()) {
+      if (!query.isFinished && query.missing?.delete(name)) this.#endIfComplete(query);
     }
   }
 
@@ -208,19 +194,17 @@ export class SentQueries {
 
   #sendDirectly(names: readonly string[], message: Uint8Array, query: RunningQuery): void {
     const { deadlineMs } = query;
-    const { request } = query.sink;
     for (const node of new Set(names)) {
       const member = this.#parts.members.get(node);
       if (member?.status !== 'alive' || node === this.#context.self) continue;
       const to = endpointOfMember(member);
-      this.#context.emit({ type: 'streamUser', to, node, message, deadlineMs, request });
+      this.#context.emit({ type: 'streamUser', to, node, message, deadlineMs });
     }
   }
 
   #applicationSink(request: RequestId): QuerySink {
     const { emit } = this.#context;
     return {
-      request,
       started: (deadlineMs) => {
         emit({ type: 'queryStarted', request, deadlineMs });
         emit({ type: 'done', request, error: undefined });
@@ -286,7 +270,6 @@ export class SentQueries {
       responseBytes: 0,
       missing: canEndEarly ? this.#receivers(request) : undefined,
       ackSuffices,
-      outlivesLeave: message.name.startsWith(anyRequestPrefix),
       isFinished: false,
     };
     this.#lastNumber += 1;

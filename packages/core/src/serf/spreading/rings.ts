@@ -1,5 +1,5 @@
 import type { Member } from '../../swim/member.js';
-import { hasMarker } from './marker.js';
+import { hasMarker } from '../marker.js';
 
 export interface Neighbors {
   /** The members that this node sends new messages to. */
@@ -28,6 +28,11 @@ export function ringCount(transmits: number): number {
  */
 export function positionsOf(name: string): number[] {
   return Array.from({ length: ringLimit }, (_, ring) => hash(ring, name));
+}
+
+/** Returns a name's position on the first ring. */
+export function firstPositionOf(name: string): number {
+  return hash(0, name);
 }
 
 /** This node's neighbors on one ring. Distances are measured clockwise from this node. */

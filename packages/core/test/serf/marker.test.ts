@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { hasMarker, withMarker } from '../../../src/serf/spreading/marker.js';
-import { decodeTags, encodeTags } from '../../../src/wire/tags.js';
+import { asksForCrashWatch, hasMarker, withMarker } from '../../src/serf/marker.js';
+import { decodeTags, encodeTags } from '../../src/wire/tags.js';
 
-test('the marker does not change the decoded tags', () => {
-  const meta = withMarker(encodeTags({ role: 'web' }, 5));
+test.each([true, false])('the marker does not change the decoded tags: %j', (crashWatch) => {
+  const meta = withMarker(encodeTags({ role: 'web' }, 5), { crashWatch });
 
-  expect(hasMarker(meta)).toBe(true);
+  expect([hasMarker(meta), asksForCrashWatch(meta)]).toEqual([true, crashWatch]);
   expect({ ...decodeTags(meta) }).toEqual({ role: 'web' });
 });
 
@@ -22,5 +22,5 @@ test.each([
 test('no marker is added to metadata that is full', () => {
   const full = new Uint8Array(512).fill(0xff);
 
-  expect(withMarker(full)).toBe(full);
+  expect(withMarker(full, { crashWatch: true })).toBe(full);
 });

@@ -1,0 +1,50 @@
+import { RateTable } from '../../swim/rate-table.js';
+import { endpointOf, formatEndpoint } from '../../wire/endpoint.js';
+import type { Ping } from '../../wire/messages.js';
+import type { SerfContext } from '../context.js';
+import { isAt } from '../member.js';
+import type { Members } from '../members.js';
+
+/** Minimum interval between repairs for the same member. */
+const perMemberIntervalMs = 2_000;
+
+/** Minimum interval between any two repairs, because each one exchanges the whole member list. */
+const intervalMs = 200;
+
+/**
+ * Brings back a failed member as soon as it is heard from (protocol/serf §26.3).
+ *
+ * A member that has missed the news of its failure, or whose refutation was lost, keeps probing as
+ * usual. Its pings get acks, so neither side would notice anything until the next push/pull.
+ */
+export class Returns {
+  readonly #context: SerfContext;
+  readonly #members: Members;
+  readonly #rates = new RateTable({
+    intervalMs: perMemberIntervalMs,
+    limit: perMemberIntervalMs / intervalMs,
+  });
+  #lastRepairMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: SerfContext, members: Members) {
+    this.#context = context;
+    this.#members = members;
+  }
+
+  /** Called for every ping. */
+  pingedBy(ping: Ping): void {
+    if (this.#members.failedCount === 0) return;
+    const { self, state, nowMs, emit } = this.#context;
+    const { sourceNode: node, sourceAddress, sourcePort } = ping;
+    const failure = this.#members.failureOf(node);
+    if (failure === undefined || ping.node !== self || state !== 'alive') return;
+    const to = sourceAddress && endpointOf(sourceAddress, sourcePort);
+    if (to === undefined || !isAt(failure.member, to)) return;
+    if (nowMs - this.#lastRepairMs < intervalMs || !this.#rates.allows(node, nowMs)) return;
+    this.#lastRepairMs = nowMs;
+    emit({ type: 'report', code: 'failedMemberHeard', node, address: formatEndpoint(to) });
+    this.#context.feedSwim({ type: 'tellDead', to, node, incarnation: failure.incarnation });
+    // The member ignores that message if it has refuted it already, so ask for its state as well.
+    emit({ type: 'pushPull', to, node, join: true });
+  }
+}

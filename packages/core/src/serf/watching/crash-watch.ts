@@ -1,0 +1,271 @@
+/*
+ * The kernel closes the sockets of a process that dies. A few watchers each hold a stream to a
+ * member, and declare it dead without a suspicion if all of this is true (protocol/serf §26.2):
+ *
+ *   1. An established stream ended without a goodbye.
+ *   2. The member answers no ping, directly or through helpers.
+ *   3. A new connection to its port is refused, or isn't accepted within the probe timeout.
+ *   4. A second watcher reports the same, unless there is no other tserf member.
+ *
+ *   waiting → opening → open → checking → reported → verdict
+ *      ↑_________|________|________|__________|
+ *
+ * Anything less is left to the probes.
+ */
+
+import type { Member } from '../../swim/member.js';
+import type { SwimNotice } from '../../swim/output.js';
+import type { Tagged } from '../../swim/tagged.js';
+import { sameEndpoint } from '../../wire/endpoint.js';
+import { encodeSerfMessage } from '../../wire/serf-codec.js';
+import type { CrashReport } from '../../wire/serf-messages.js';
+import type { SerfContext } from '../context.js';
+import type { PortState, WatchEnd, WatchId } from '../input.js';
+import type { SerfTimer } from '../timer.js';
+import { WatchRing } from './watch-ring.js';
+
+/** A dying process may still accept a connection just after its others were closed. */
+const settleMs = 50;
+
+/** The pings are spread over the probe timeout, so that packet loss doesn't look like silence. */
+const pingsPerCheck = 3;
+
+/** How long another watcher's report counts, as a multiple of the probe timeout. */
+const reportLifetimeMult = 4;
+
+/** The backoff for opening a stream again. */
+const retryMs = { first: 1_000, longest: 30_000 };
+
+type Phase = Tagged<{
+  waiting: { untilMs: number };
+  opening: object;
+  open: object;
+  checking: { incarnation: number; isSilent: boolean; isPortClosed: boolean };
+  /** All of this node's own checks point to a crash. */
+  reported: { incarnation: number; untilMs: number };
+}>;
+
+interface Watch {
+  readonly member: Pick<Member, 'name' | 'endpoint'>;
+  /** Identifies the latest stream, and the check that follows its end. */
+  id: WatchId | undefined;
+  phase: Phase;
+  /** Number of streams in a row that were never established. */
+  attempts: number;
+  /** The latest report of each other watcher, by name. */
+  readonly reports: Map<string, { readonly incarnation: number; readonly untilMs: number }>;
+}
+
+/** Watches a few members for a crash. */
+export class CrashWatch {
+  readonly #context: SerfContext;
+  readonly #ring: WatchRing;
+  /** By member name. */
+  readonly #watches = new Map<string, Watch>();
+  /** IDs count up from 1, and are also the tokens of pings. */
+  #lastId: WatchId = 0;
+
+  constructor(context: SerfContext) {
+    this.#context = context;
+    this.#ring = new WatchRing(context.self, () => context.swim.members());
+  }
+
+  /** Called when a member joins or changes. */
+  found(member: Member): void {
+    this.#ring.found(member);
+  }
+
+  lost(member: Member): void {
+    this.#ring.lost(member);
+    const watch = this.#watches.get(member.name);
+    if (watch !== undefined) this.#remove(watch);
+  }
+
+  /** Called when the member list was replaced without notices. */
+  adopted(): void {
+    this.#ring.invalidate();
+  }
+
+  /** Opens and closes streams until they match the ring. Call this on every gossip tick. */
+  reconcile(): void {
+    const { nowMs } = this.#context;
+    const watched = this.#ring.watched();
+    for (const watch of this.#watches.values()) {
+      const { member, phase } = watch;
+      if (phase.type === 'reported' && nowMs > phase.untilMs) this.#retryLater(watch);
+      // A check goes on, although the ring may change when several members crash together.
+      const isBusy = watch.phase.type === 'checking' || watch.phase.type === 'reported';
+      if (!isBusy && !watched.some((other) => isSame(other, member))) this.#remove(watch);
+    }
+    for (const member of watched) {
+      const watch = this.#watches.get(member.name) ?? this.#add(member);
+      if (watch.phase.type === 'waiting' && nowMs >= watch.phase.untilMs) this.#open(watch);
+    }
+  }
+
+  opened(id: WatchId): void {
+    const watch = this.#find(id);
+    if (watch?.phase.type !== 'opening') return;
+    watch.phase = { type: 'open' };
+    watch.attempts = 0;
+  }
+
+  ended(id: WatchId, end: WatchEnd): void {
+    const watch = this.#find(id);
+    if (watch?.phase.type !== 'opening' && watch?.phase.type !== 'open') return;
+    const member = this.#context.swim.member(watch.member.name);
+    if (watch.phase.type === 'opening' || end !== 'closed' || member === undefined) {
+      this.#retryLater(watch);
+      return;
+    }
+    const { incarnation } = member;
+    watch.phase = { type: 'checking', incarnation, isSilent: false, isPortClosed: false };
+    this.#scheduleStep(id, 0, settleMs);
+  }
+
+  /** Handles the `crashCheck` timer. Each step but the last sends a ping. */
+  step({ watch: id, pingsSent, dueMs }: Extract<SerfTimer, { type: 'crashCheck' }>): void {
+    const watch = this.#find(id);
+    if (watch?.phase.type !== 'checking') return;
+    const { nowMs, emit } = this.#context;
+    const { probeTimeoutMs } = this.#context.options.swim;
+    // After a stall, silence proves nothing, because this node couldn't receive an ack.
+    if (nowMs - dueMs > probeTimeoutMs) {
+      this.#retryLater(watch);
+      return;
+    }
+    if (pingsSent === pingsPerCheck) {
+      watch.phase = { ...watch.phase, isSilent: true };
+      this.#reportIfCrashed(watch);
+      return;
+    }
+    const { name: node, endpoint: to } = watch.member;
+    if (pingsSent === 0) emit({ type: 'checkPort', watch: id, to, timeoutMs: probeTimeoutMs });
+    this.#context.feedSwim({ type: 'pingWithHelpers', token: id, node });
+    this.#scheduleStep(id, pingsSent + 1, probeTimeoutMs / pingsPerCheck);
+  }
+
+  portChecked(id: WatchId, port: PortState): void {
+    const watch = this.#find(id);
+    if (watch?.phase.type !== 'checking') return;
+    if (port !== 'closed') {
+      this.#retryLater(watch);
+      return;
+    }
+    watch.phase = { ...watch.phase, isPortClosed: true };
+    this.#reportIfCrashed(watch);
+  }
+
+  /** Handles the result of a ping, and returns false if this class didn't send it. */
+  pinged({ token, rttMs }: Extract<SwimNotice, { type: 'pingResult' }>): boolean {
+    const watch = this.#find(token);
+    if (watch !== undefined && rttMs !== undefined) this.#retryLater(watch);
+    return token > 0;
+  }
+
+  /** Handles another watcher's report. */
+  receive({ node, incarnation, from }: CrashReport): void {
+    const { nowMs, options, self } = this.#context;
+    const watch = this.#watches.get(node);
+    if (watch === undefined || from === self) return;
+    if (!this.#ring.candidatesOf(node).some(({ name }) => name === from)) return;
+    for (const [name, { untilMs }] of watch.reports) {
+      if (nowMs > untilMs) watch.reports.delete(name);
+    }
+    const untilMs = nowMs + reportLifetimeMult * options.swim.probeTimeoutMs;
+    watch.reports.set(from, { incarnation, untilMs });
+    this.#decide(watch);
+  }
+
+  #reportIfCrashed(watch: Watch): void {
+    const { phase } = watch;
+    if (phase.type !== 'checking' || !phase.isSilent || !phase.isPortClosed) return;
+    const { nowMs, options, self: from } = this.#context;
+    const { incarnation } = phase;
+    const node = watch.member.name;
+    // The finding expires soon, because the member may restart with the same incarnation.
+    watch.phase = { type: 'reported', incarnation, untilMs: nowMs + options.swim.probeTimeoutMs };
+    const body = encodeSerfMessage({ type: 'crashReport', node, incarnation, from });
+    for (const { name, endpoint } of this.#ring.candidatesOf(node)) {
+      if (name !== from)
+        this.#context.feedSwim({ type: 'sendUser', to: endpoint, node: name, body });
+    }
+    this.#decide(watch);
+  }
+
+  #decide(watch: Watch): void {
+    const { nowMs, swim, self, emit } = this.#context;
+    const { phase, member, reports } = watch;
+    if (phase.type !== 'reported' || nowMs > phase.untilMs) return;
+    const { name: node } = member;
+    const { incarnation } = phase;
+    if (swim.member(node)?.incarnation !== incarnation) return;
+    const second = this.#confirmersOf(node).find(({ name }) => {
+      const report = reports.get(name);
+      return report?.incarnation === incarnation && nowMs <= report.untilMs;
+    });
+    const candidates = this.#ring.candidatesOf(node);
+    const isAlone = candidates.length === 1 && candidates[0]?.name === self;
+    if (second === undefined && !isAlone) return;
+    emit({ type: 'report', code: 'crashDetected', node, confirmedBy: second?.name });
+    this.#context.feedSwim({ type: 'declareCrashed', node, incarnation });
+  }
+
+  /**
+   * The members whose report confirms this node's finding. Those at its own address share its view
+   * of the network, so they only count if there are no others.
+   */
+  #confirmersOf(node: string): Member[] {
+    const { self, swim } = this.#context;
+    const others = this.#ring.candidatesOf(node).filter(({ name }) => name !== self);
+    const elsewhere = others.filter(({ endpoint }) => endpoint.host !== swim.local.endpoint.host);
+    return elsewhere.length > 0 ? elsewhere : others;
+  }
+
+  #add({ name, endpoint }: Member): Watch {
+    const watch: Watch = {
+      member: { name, endpoint },
+      id: undefined,
+      phase: { type: 'waiting', untilMs: this.#context.nowMs },
+      attempts: 0,
+      reports: new Map(),
+    };
+    this.#watches.set(name, watch);
+    return watch;
+  }
+
+  #open(watch: Watch): void {
+    this.#lastId += 1;
+    watch.id = this.#lastId;
+    watch.phase = { type: 'opening' };
+    watch.attempts += 1;
+    const { name: node, endpoint: to } = watch.member;
+    this.#context.emit({ type: 'watch', watch: watch.id, node, to });
+  }
+
+  #retryLater(watch: Watch): void {
+    const delayMs = Math.min(retryMs.longest, retryMs.first * 2 ** Math.max(0, watch.attempts - 1));
+    watch.id = undefined;
+    watch.phase = { type: 'waiting', untilMs: this.#context.nowMs + delayMs };
+  }
+
+  #remove({ member, id, phase }: Watch): void {
+    this.#watches.delete(member.name);
+    const hasStream = phase.type === 'opening' || phase.type === 'open';
+    if (id !== undefined && hasStream) this.#context.emit({ type: 'unwatch', watch: id });
+  }
+
+  #scheduleStep(watch: WatchId, pingsSent: number, delayMs: number): void {
+    const dueMs = this.#context.nowMs + delayMs;
+    this.#context.schedule({ type: 'crashCheck', watch, pingsSent, dueMs }, delayMs);
+  }
+
+  #find(id: WatchId): Watch | undefined {
+    for (const watch of this.#watches.values()) if (watch.id === id) return watch;
+    return undefined;
+  }
+}
+
+function isSame(one: Watch['member'], other: Watch['member']): boolean {
+  return one.name === other.name && sameEndpoint(one.endpoint, other.endpoint);
+}
