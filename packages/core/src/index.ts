@@ -27,8 +27,9 @@ export type {
   QueryResult,
   QueryUpdate,
 } from './cluster/query.js';
-export type { RequestOptions, RequestResponder } from './cluster/requests.js';
+export type { RequestResponder } from './cluster/received-requests.js';
 export type { QueryResponder } from './cluster/responders.js';
+export type { RequestOptions } from './cluster/sent-requests.js';
 export type { Coordinate } from './coordinates/coordinate.js';
 export type { LogLevel } from './engine/protocol.js';
 export type {

@@ -2,10 +2,13 @@ export { queueDepthLimit } from './serf/broadcast-queues.js';
 export type { IncomingEvent, IncomingQuery, QueryHandle, SerfEvent } from './serf/event.js';
 export type {
   KeyOperation,
+  PortState,
   QueryRequest,
   RequestId,
   SerfInput,
   TransportInput,
+  WatchEnd,
+  WatchId,
 } from './serf/input.js';
 export type { MemberEvent, MemberEventType, MemberStatus, SerfMember } from './serf/member.js';
 export { type SerfOptions, serfDefaults } from './serf/options.js';
@@ -41,9 +44,17 @@ export {
   packetOverheadBytes,
   sealPacket,
 } from './wire/packet.js';
+export { encodeFrame, FrameDecoder } from './wire/pipeline-frames.js';
+export type { PipelineMessage } from './wire/pipeline-messages.js';
 export { decodePushPull, encodePushPull } from './wire/push-pull.js';
 export { decodeFilter, decodeSerfMessage, encodeSerfMessage } from './wire/serf-codec.js';
 export { runSync } from './wire/steps.js';
-export { encodeStreamUser, StreamDecoder, type StreamMessage, sealStream } from './wire/stream.js';
+export {
+  encodeStreamUser,
+  StreamDecoder,
+  type StreamMessage,
+  sealHello,
+  sealStream,
+} from './wire/stream.js';
 export { encodeTags, type Tags } from './wire/tags.js';
 export { type NodeVersions, serfVersions } from './wire/versions.js';

@@ -1,19 +1,5 @@
-import {
-  type IncomingRequest,
-  type Json,
-  type Payload,
-  QueryEvent,
-  QueryResponse,
-  type SerfMember,
-} from '@tserf/core';
-import {
-  after,
-  Ownership,
-  Requests,
-  RunningQuery,
-  requestPrefix,
-  withJson,
-} from '@tserf/core/internal';
+import type { IncomingRequest, Json, Payload, QueryResponse, SerfMember } from '@tserf/core';
+import { Ownership, ReceivedRequests, SentRequests, withJson } from '@tserf/core/internal';
 import type { Peers } from '../node/peers.js';
 
 /** A request that the plugin has sent. */
@@ -44,29 +30,32 @@ interface TestPeersParts {
 export class TestPeers implements Peers {
   readonly sent: SentRequest[] = [];
   readonly #parts: TestPeersParts;
-  readonly #own: Requests;
+  readonly #sender: SentRequests;
+  readonly #receiver = this.#newReceiver();
+  /** The sender of each request that hasn't been answered yet, by its ID. */
+  readonly #callers = new Map<number, { readonly sender: SentRequests; readonly to: string }>();
   readonly #ownership: Ownership;
   readonly #listenerErrors: unknown[] = [];
 
   constructor(parts: TestPeersParts) {
     this.#parts = parts;
-    this.#own = this.#endpoint(parts.node);
+    this.#sender = this.#newSender(parts.node);
     this.#ownership = new Ownership(parts.members, (error) => this.#listenerErrors.push(error));
   }
 
   readonly request: Peers['request'] = (member, name, payload, options) => {
     this.sent.push({ member, name, payload: withJson(payload) });
-    return this.#own.send(member, name, payload, options);
+    return this.#sender.send(member, name, payload, options);
   };
-  readonly onRequest: Peers['onRequest'] = (...args) => this.#own.add(...args);
-  readonly offRequest: Peers['offRequest'] = (name) => this.#own.remove(name);
+  readonly onRequest: Peers['onRequest'] = (...args) => this.#receiver.add(...args);
+  readonly offRequest: Peers['offRequest'] = (name) => this.#receiver.remove(name);
   readonly ownerOf: Peers['ownerOf'] = (...args) => this.#ownership.ownerOf(...args);
   readonly ownersOf: Peers['ownersOf'] = (...args) => this.#ownership.ownersOf(...args);
   readonly watchOwners: Peers['watchOwners'] = (...args) => this.#ownership.watchOwners(...args);
 
   /** Delivers a request from another member to this node. */
   receive(from: string, name: string, payload: Payload | Json): Promise<QueryResponse> {
-    return this.#endpoint(from).send(this.#parts.node, name, payload);
+    return this.#newSender(from).send(this.#parts.node, name, payload);
   }
 
   /** Resolves when the listeners of `watchOwners` have finished, and rejects if one has failed. */
@@ -83,34 +72,39 @@ export class TestPeers implements Peers {
     void this.#ownership.membersChanged();
   }
 
-  #endpoint(from: string): Requests {
-    return new Requests({
+  #newSender(from: string): SentRequests {
+    const sender: SentRequests = new SentRequests({
       member: (name) => this.#parts.members().find((member) => member.name === name),
-      log() {},
-      query: async (name, given, { filterNodes: [to = ''] = [], timeoutMs = 0, signal }) => {
-        signal?.throwIfAborted();
-        const query = new RunningQuery(name, () => {});
-        const timer = after(timeoutMs, () => query.done(false));
-        query.finished.then(timer.cancel, timer.cancel);
-        query.endOnAbort(signal);
-        const respond = async (payload: Payload) => {
-          query.add(new QueryResponse({ from: to, payload }));
-          query.done(true);
-        };
-        const deadline = Date.now() + timeoutMs;
-        const event = new QueryEvent({ name, payload: withJson(given), from, deadline, respond });
-        void this.#receiver(to, name.slice(requestPrefix.length)).answer(event);
-        return query;
+      call: (call) => {
+        const { id, node: to, name } = call;
+        this.#callers.set(id, { sender, to });
+        void this.#receiverOf(to, name).answer({ ...call, from, replyTo: noAddress });
       },
+    });
+    return sender;
+  }
+
+  #newReceiver(): ReceivedRequests {
+    return new ReceivedRequests({
+      log() {},
+      // A refusal comes at once, before the sender has begun to wait for it.
+      reply: (reply) =>
+        queueMicrotask(() => {
+          const caller = this.#callers.get(reply.id);
+          this.#callers.delete(reply.id);
+          caller?.sender.handleNotice({ ...reply, from: caller.to });
+        }),
     });
   }
 
-  #receiver(member: string, name: string): Requests {
+  #receiverOf(member: string, name: string): ReceivedRequests {
     const { node, responders = {} } = this.#parts;
-    if (member === node) return this.#own;
-    const receiver = this.#endpoint(member);
+    if (member === node) return this.#receiver;
+    const receiver = this.#newReceiver();
     if (Object.hasOwn(responders, name))
       receiver.add(name, (request) => responders[name]?.(request, member));
     return receiver;
   }
 }
+
+const noAddress = { host: '', port: 0 };

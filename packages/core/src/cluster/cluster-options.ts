@@ -81,6 +81,12 @@ export interface NodeOptions {
    */
   readonly startOffline?: boolean;
   /**
+   * Whether a few other members hold a connection to this node, and report it as failed within
+   * about a second if its process dies. Otherwise that takes 5 to 10 seconds, as in Serf. Turn it
+   * off if a quick restart without `close` should go unnoticed. Default: true.
+   */
+  readonly crashWatch?: boolean;
+  /**
    * The name of a tag that is set to `1` once the application's thread has been blocked for 15 to
    * 20 seconds, and removed when it runs again. Other members see such a node as alive, and can't
    * tell otherwise. It needs the engine's own thread, and room in the tags. Default: none.
@@ -103,11 +109,11 @@ export interface NodeOptions {
   /** Overrides individual settings of the timing profile. */
   readonly swim?: Partial<SwimProfile>;
   /** Overrides individual settings of `serfDefaults`. */
-  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol'>>;
+  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'crashWatch'>>;
 }
 
-/** `tags` and `protocol` are top-level options. */
-const { tags: _tags, protocol: _protocol, ...serfSettings } = serfDefaults;
+/** `tags`, `protocol` and `crashWatch` are top-level options. */
+const { tags: _tags, protocol: _protocol, crashWatch: _crashWatch, ...serfSettings } = serfDefaults;
 
 /** Checks the type of each option of `Cluster.start`. `resolveOptions` checks the values. */
 const checks: {
@@ -128,6 +134,7 @@ const checks: {
   snapshotFile: textOf,
   rejoinAfterLeave: booleanOf,
   startOffline: booleanOf,
+  crashWatch: booleanOf,
   hungTag: textOf,
   onEvent: functionOf,
   logger: loggerOf,
@@ -161,6 +168,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
       options.advertise === undefined ? undefined : await address(options.advertise, 'advertise'),
     tags: { ...tags },
     protocol,
+    crashWatch: options.crashWatch ?? serfDefaults.crashWatch,
     profile,
     swim,
     serf,

@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel';
 import { withRemedy } from '../common/remedy.js';
 import { abortable } from '../common/timer.js';
 import type { SerfMember } from '../serf/member.js';
-import { anyRequestPrefix, programPrefix } from '../serf/queries/query-names.js';
+import { programPrefix } from '../serf/queries/query-names.js';
 import { Metrics } from '../swim/metrics.js';
 import { nodeMetrics } from '../swim/node-metrics.js';
 import { payloadOf } from './arguments.js';
@@ -23,10 +23,10 @@ import {
   queryRequest,
   RunningQueries,
   RunningQuery,
-  type UndeliveredListener,
 } from './query.js';
-import { Requests } from './requests.js';
+import { ReceivedRequests } from './received-requests.js';
 import { Responders } from './responders.js';
+import { SentRequests } from './sent-requests.js';
 
 /**
  * Publishes every event of every cluster in this process as `{ node, event }`, for tools such as
@@ -43,9 +43,12 @@ export class ClusterState {
   readonly listeners: Listeners;
   readonly responders = new Responders((level, text) => this.listeners.log(level, text));
   readonly #queries = new RunningQueries();
-  readonly requests = new Requests({
+  readonly sentRequests = new SentRequests({
     member: (name) => this.member(name),
-    query: (...args) => this.query(...args),
+    call: (command) => this.link.call(command),
+  });
+  readonly receivedRequests = new ReceivedRequests({
+    reply: (command) => this.link.reply(command),
     log: (level, text) => this.listeners.log(level, text),
   });
   readonly ownership = new Ownership(
@@ -87,12 +90,7 @@ export class ClusterState {
   }
 
   /** Sends a query and routes its responses to the returned object. */
-  async query(
-    name: string,
-    payload: Payload | Json,
-    options: QueryOptions,
-    onUndelivered?: UndeliveredListener,
-  ): Promise<Query> {
+  async query(name: string, payload: Payload | Json, options: QueryOptions): Promise<Query> {
     const asked = queryRequest(name, payload, options);
     const request = this.link.nextRequest();
     const query = new RunningQuery(name, () => {
@@ -100,7 +98,7 @@ export class ClusterState {
       // This fails only if the node has stopped, which also closes its queries.
       this.link.expectOk({ type: 'endQuery', query: request }).catch(() => undefined);
     });
-    this.#queries.add(request, query, onUndelivered);
+    this.#queries.add(request, query);
     const { signal } = options;
     try {
       await abortable(signal, () => this.link.request({ type: 'query', query: asked }, request));
@@ -110,6 +108,13 @@ export class ClusterState {
       this.#queries.remove(request);
       throw error;
     }
+  }
+
+  /** Resolves as soon as no request is in progress, in either direction. */
+  async requestsFinished(): Promise<void> {
+    const { sentRequests, receivedRequests } = this;
+    while (this.link.end === undefined && !(sentRequests.isIdle && receivedRequests.isIdle))
+      await Promise.all([sentRequests.idle(), receivedRequests.idle()]);
   }
 
   #handleNotice(notice: ClusterNotice): void {
@@ -124,15 +129,23 @@ export class ClusterState {
       case 'memberForgotten':
         this.#members.delete(notice.name);
         this.#memberList = undefined;
+        // A member may leave and be pruned within one batch of notices.
+        this.sentRequests.memberGone(notice.name, 'left');
         void this.ownership.membersChanged();
         break;
       case 'event':
         this.#handleEvent(notice.event);
         break;
+      case 'call':
+        void this.receivedRequests.answer(notice);
+        break;
+      case 'reply':
+      case 'callFailed':
+        this.sentRequests.handleNotice(notice);
+        break;
       case 'queryStarted':
       case 'queryAck':
       case 'queryResponse':
-      case 'queryUndelivered':
       case 'queryDone':
         this.#queries.handleNotice(notice);
         break;
@@ -151,8 +164,10 @@ export class ClusterState {
   }
 
   #memberChanged(member: SerfMember): void {
-    this.#members.set(member.name, member);
+    const { name, status } = member;
+    this.#members.set(name, member);
     this.#memberList = undefined;
+    if (status === 'left' || status === 'failed') this.sentRequests.memberGone(name, status);
     void this.ownership.membersChanged();
   }
 
@@ -168,8 +183,7 @@ export class ClusterState {
         };
         const query = new QueryEvent({ ...event, respond });
         if (!query.name.startsWith(programPrefix)) this.#deliver(query);
-        if (query.name.startsWith(anyRequestPrefix)) void this.requests.answer(query);
-        else void this.responders.answer(query);
+        void this.responders.answer(query);
         break;
       }
       default:
@@ -186,7 +200,8 @@ export class ClusterState {
     const hasCrashed = end.code === 'ENGINE_DIED';
     if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);
     this.#queries.fail(end, hasCrashed);
-    this.requests.end();
+    this.sentRequests.end(end);
+    this.receivedRequests.end();
     this.listeners.end(hasCrashed ? end : undefined);
   }
 }

@@ -5,7 +5,6 @@ import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
 import type { SerfMember } from '../serf/member.js';
 import type { KeyReport } from '../serf/output.js';
-import { closeLimitMs } from '../serf/queries/sent-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
@@ -25,8 +24,9 @@ import { checkEventOptions, type EventOptions, queryForEvent } from './event-tar
 import { Listeners } from './listeners.js';
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
 import type { Query, QueryOptions } from './query.js';
-import type { RequestOptions, RequestResponder } from './requests.js';
+import type { RequestResponder } from './received-requests.js';
 import type { QueryResponder } from './responders.js';
+import { closeLimitMs, type RequestOptions } from './sent-requests.js';
 
 /** Options for `Cluster.start`. */
 export interface ClusterOptions extends NodeOptions {
@@ -283,7 +283,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /**
    * Sends a request to one member, which may be this node, and waits for the response. Both are
-   * sent over TCP. Requests are never retried.
+   * sent over TCP. Requests to the same member reach its responders in the order in which they were
+   * made, unless one of them fails. They are never retried.
    *
    * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
    * @returns The response, up to 1 MiB. It has no payload if the responder returned nothing.
@@ -300,7 +301,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     payload?: Payload | Json,
     options?: RequestOptions,
   ): Promise<QueryResponse> {
-    return this.#state.requests.send(member, name, payload, options);
+    return this.#state.sentRequests.send(member, name, payload, options);
   }
 
   /**
@@ -314,13 +315,13 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * ```
    */
   onRequest(name: string, responder: RequestResponder): this {
-    this.#state.requests.add(name, responder);
+    this.#state.receivedRequests.add(name, responder);
     return this;
   }
 
   /** Removes the responder for requests with this name, if there is one. */
   offRequest(name: string): this {
-    this.#state.requests.remove(name);
+    this.#state.receivedRequests.remove(name);
     return this;
   }
 
@@ -452,13 +453,13 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Leaves the cluster gracefully and finishes the requests that have already arrived, waiting up
-   * to five seconds for both, and then calls `shutdown`. Call it on SIGINT and SIGTERM. It is
-   * idempotent and never rejects.
+   * Leaves the cluster gracefully and finishes the requests that are in progress, both incoming and
+   * outgoing. It waits up to five seconds in total, and then calls `shutdown`. Call it on SIGINT and
+   * SIGTERM. It is idempotent and never rejects.
    */
   async close(): Promise<void> {
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
-    const drained = leaving.catch(() => undefined).then(() => this.#state.requests.answered());
+    const drained = leaving.catch(() => undefined).then(() => this.#state.requestsFinished());
     await within(closeLimitMs, drained, undefined);
     await this.shutdown();
   }

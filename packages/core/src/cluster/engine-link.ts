@@ -1,6 +1,7 @@
 import { withRemedy } from '../common/remedy.js';
 import { within } from '../common/timer.js';
 import {
+  type CallCommand,
   type EngineCommand,
   type EngineNotice,
   type EngineOptions,
@@ -103,8 +104,7 @@ export class EngineLink {
     command: CommandWithout<Command>,
     request: number = this.nextRequest(),
   ): Promise<EngineResult> {
-    if (this.#end !== undefined) throw this.#end;
-    if (this.#shuttingDown !== undefined) throw this.#eviction ?? shutDownError();
+    this.#assertRunning();
     const result = await this.#send({ ...command, request } as Command);
     if (result.type === 'error') throw new ClusterError('REFUSED', result.message);
     return result;
@@ -113,6 +113,22 @@ export class EngineLink {
   async expectOk(command: CommandWithout<Command>): Promise<void> {
     const result = await this.request(command);
     if (result.type !== 'ok') throw unexpected(result);
+  }
+
+  /** Throws a ClusterError if the engine has stopped. */
+  call(command: Extract<CallCommand, { type: 'call' }>): void {
+    this.#assertRunning();
+    this.#host.send(command);
+  }
+
+  /** Does nothing if the engine has stopped. */
+  reply(command: Extract<CallCommand, { type: 'reply' }>): void {
+    if (this.#end === undefined) this.#host.send(command);
+  }
+
+  #assertRunning(): void {
+    if (this.#end !== undefined) throw this.#end;
+    if (this.#shuttingDown !== undefined) throw this.#eviction ?? shutDownError();
   }
 
   /** Shuts the node down without a request from the application. */

@@ -222,18 +222,12 @@ export class RunningQuery implements Query {
 
 type QueryNotice = Extract<
   ClusterNotice,
-  { type: 'queryStarted' | 'queryAck' | 'queryResponse' | 'queryUndelivered' | 'queryDone' }
+  { type: 'queryStarted' | 'queryAck' | 'queryResponse' | 'queryDone' }
 >;
-
-/** Called when a direct query could not be sent to one of its targets. */
-export type UndeliveredListener = (node: string, reason: string) => void;
 
 /** This node's running queries, by request ID. */
 export class RunningQueries {
-  readonly #byRequest = new Map<
-    number,
-    { readonly query: RunningQuery; readonly onUndelivered: UndeliveredListener | undefined }
-  >();
+  readonly #byRequest = new Map<number, RunningQuery>();
   #dropped = 0;
 
   /** Number of responses dropped because a query's buffer was full. */
@@ -241,8 +235,8 @@ export class RunningQueries {
     return this.#dropped;
   }
 
-  add(request: number, query: RunningQuery, onUndelivered?: UndeliveredListener): void {
-    this.#byRequest.set(request, { query, onUndelivered });
+  add(request: number, query: RunningQuery): void {
+    this.#byRequest.set(request, query);
   }
 
   remove(request: number): void {
@@ -250,7 +244,7 @@ export class RunningQueries {
   }
 
   handleNotice(notice: QueryNotice): void {
-    const { query, onUndelivered } = this.#byRequest.get(notice.request) ?? {};
+    const query = this.#byRequest.get(notice.request);
     if (query === undefined) return;
     switch (notice.type) {
       case 'queryStarted':
@@ -261,9 +255,6 @@ export class RunningQueries {
         break;
       case 'queryResponse':
         if (!query.add(new QueryResponse(notice))) this.#dropped += 1;
-        break;
-      case 'queryUndelivered':
-        onUndelivered?.(notice.node, notice.reason);
         break;
       case 'queryDone':
         query.done(notice.early);
@@ -276,7 +267,7 @@ export class RunningQueries {
 
   /** Fails all queries when the node stops. */
   fail(error: Error, hasCrashed: boolean): void {
-    for (const { query } of this.#byRequest.values()) query.fail(error, hasCrashed);
+    for (const query of this.#byRequest.values()) query.fail(error, hasCrashed);
     this.#byRequest.clear();
   }
 }

@@ -71,9 +71,7 @@ export async function withSignal<T>(
 ): Promise<T> {
   const controller = new AbortController();
   const abort = (): void => controller.abort();
-  const timer = after(timeoutMs, () =>
-    controller.abort(new DOMException('timed out', timeoutName)),
-  );
+  const timer = after(timeoutMs, () => controller.abort(timeoutReason()));
   for (const other of others) other.addEventListener('abort', abort);
   if (others.some(({ aborted }) => aborted)) abort();
   try {
@@ -86,6 +84,11 @@ export async function withSignal<T>(
 
 /** The same error name that `AbortSignal.timeout` uses. */
 const timeoutName = 'TimeoutError';
+
+/** The reason for aborting a signal whose time is up. */
+export function timeoutReason(): DOMException {
+  return new DOMException('timed out', timeoutName);
+}
 
 /** Whether a signal was aborted by a timeout. */
 export function isTimeout({ reason }: AbortSignal): boolean {

@@ -153,6 +153,7 @@ function serfOptions(
     ...options.serf,
     tags: options.tags,
     protocol: options.protocol,
+    crashWatch: options.crashWatch,
     seeds: options.seeds,
     swim: {
       ...profiles[options.profile],

@@ -91,6 +91,9 @@ export class Engine {
         own: { host: choice.host, port: choice.port },
         keyringFile: options.keyringFile,
         nameAt: (at) => this.#node.members().find((member) => isAt(member, at))?.name,
+        member: (name) => this.#node.member(name),
+        isTserf: (name, at) => this.#node.isTserf(name, at),
+        responseLimitBytes: serf.queryResponseStreamLimit,
         streamTimeoutMs: serf.swim.streamTimeoutMs,
         seal,
         allowedSources:
@@ -136,6 +139,7 @@ export class Engine {
    * reach peers from before a restart.
    */
   #dial(to: Endpoint, timeoutMs: number): Promise<Connection> {
+    if (this.#isClosed) return Promise.reject(new ConnectionError('this node is shut down'));
     if (this.#gate.isOpen) return this.#dialer.dial(to, timeoutMs);
     return Promise.reject(new ConnectionError('this node is not online yet'));
   }
@@ -167,8 +171,12 @@ export class Engine {
     this.#transport.listen(listener);
   }
 
-  /** Executes a command. The result is delivered in a `done` notice. */
+  /** Executes a command. Its result, if it has one, is delivered in a `done` notice. */
   execute(command: Exclude<EngineCommand, { type: 'start' | 'received' | 'pong' }>): void {
+    if (command.type === 'call' || command.type === 'reply') {
+      this.#guard(() => this.#shell.calls.execute(command));
+      return;
+    }
     if (this.#isClosed && command.type !== 'shutdown') {
       this.#done(command.request, { type: 'error', message: 'the node is shut down' });
       return;
@@ -327,8 +335,12 @@ export class Engine {
   }
 
   async #shutDown(): Promise<void> {
-    if (this.#node.state === 'left') await within(flushLimitMs, this.#shell.sent(), undefined);
-    else this.#shell.log.write({ level: 'WARN', text: 'serf: Shutdown without a Leave' });
+    if (this.#node.state === 'left') {
+      await within(flushLimitMs, this.#shell.sent(), undefined);
+      this.#shell.sayGoodbye();
+    } else {
+      this.#shell.log.write({ level: 'WARN', text: 'serf: Shutdown without a Leave' });
+    }
     return this.#release();
   }
 

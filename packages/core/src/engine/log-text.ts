@@ -36,6 +36,7 @@ const unlimited: ReadonlySet<Code> = new Set<Code>([
   'reconnecting',
   'suspecting',
   'markedDead',
+  'crashDetected',
   'leaveIncomplete',
   'keyChange',
   'manyKeys',
@@ -135,6 +136,14 @@ const lines: {
     `serf: no known member at ${address} (seed ${printable(seed)}), contacting it`,
   ],
   peerFound: ({ node, address }) => ['INFO', `serf: rediscovered ${printable(node)} at ${address}`],
+  crashDetected({ node, confirmedBy }) {
+    const text = `memberlist: Marking ${printable(node)} as failed, its connection closed and it no longer responds`;
+    return ['INFO', confirmedBy ? `${text} (confirmed by ${printable(confirmedBy)})` : text];
+  },
+  failedMemberHeard: ({ node, address }) => [
+    'INFO',
+    `serf: got a ping from ${printable(node)} ${address}, which is listed as failed; reconnecting`,
+  ],
   reconnecting: ({ node, address }) => [
     'INFO',
     `serf: attempting reconnect to ${printable(node)} ${address}`,
@@ -178,6 +187,7 @@ const lines: {
     const what = `${accusation === 'alive' ? 'an' : 'a'} ${accusation} message`;
     return ['WARN', `memberlist: Refuting ${what} (from: ${printable(from)})`];
   },
+  declaredDead: () => ['INFO', 'memberlist: Other members had marked this node as failed'],
   conflict: ({ node, existing, other, state }) => [
     'ERR',
     `memberlist: Conflicting address for ${printable(node)}. ` +

@@ -76,7 +76,7 @@ export function countedConnection(connection: Connection, metrics: NodeMetrics):
       return connection.write(bytes);
     },
     expireAfter: (timeoutMs) => connection.expireAfter(timeoutMs),
-    isQuiet: () => connection.isQuiet(),
+    keepAlive: (idleMs) => connection.keepAlive(idleMs),
     finish: () => connection.finish(),
     destroy: () => connection.destroy(),
   };

@@ -8,6 +8,7 @@ import type { Metric } from '../swim/metrics.js';
 import type { ProfileName, SwimProfile } from '../swim/options.js';
 import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
+import type { Outcome } from '../wire/pipeline-messages.js';
 
 /**
  * The messages between the application and the engine. Commands go in and notices come out, both in
@@ -22,10 +23,11 @@ export interface EngineOptions {
   readonly advertise: { readonly host: string; readonly port: number } | undefined;
   readonly tags: Tags;
   readonly protocol: number;
+  readonly crashWatch: boolean;
   readonly profile: ProfileName;
   /** Overrides for the profile. */
   readonly swim: Partial<SwimProfile>;
-  readonly serf: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>>;
+  readonly serf: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'crashWatch' | 'seeds'>>;
   /** Raw keys, primary first; empty means no encryption. */
   readonly keys: readonly Uint8Array[];
   readonly keyringFile: string | undefined;
@@ -46,7 +48,41 @@ export interface EngineOptions {
 /** Serf's log levels, from most to least verbose. */
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERR';
 
+type Bytes = Uint8Array | undefined;
+
+/**
+ * The two halves of a `Cluster.request`. They have no result. The caller chooses the `id`, and
+ * deadlines are in milliseconds since the epoch.
+ */
+export type CallCommand = Tagged<{
+  call: { id: number; node: string; name: string; payload: Bytes; deadline: number };
+  /** Replies to a `call` notice from `node`. */
+  reply: {
+    id: number;
+    node: string;
+    replyTo: Endpoint;
+    outcome: Outcome;
+    payload: Bytes;
+    deadline: number;
+  };
+}>;
+
+export type CallNotice = Tagged<{
+  call: {
+    id: number;
+    from: string;
+    replyTo: Endpoint;
+    name: string;
+    payload: Bytes;
+    deadline: number;
+  };
+  reply: { id: number; from: string; outcome: Outcome; payload: Bytes };
+  /** One of this node's calls may not have arrived. */
+  callFailed: { id: number; reason: string };
+}>;
+
 export type EngineCommand =
+  | CallCommand
   /** Commands that are passed straight to the core. */
   | Extract<
       SerfInput,
@@ -89,6 +125,7 @@ export type EngineResult = Tagged<{
 export type QueryNotice = Omit<IncomingQuery, 'deadlineMs'> & { readonly deadline: number };
 
 export type EngineNotice =
+  | CallNotice
   | Extract<SerfNotice, { type: 'queryAck' | 'queryResponse' | 'queryDone' }>
   | Tagged<{
       /** The node has started. */
@@ -99,8 +136,6 @@ export type EngineNotice =
       event: { event: MemberEvent | IncomingEvent | QueryNotice };
       /** An outgoing query was sent. `deadline` is in milliseconds since the epoch. */
       queryStarted: { request: number; deadline: number };
-      /** A direct query could not be sent to one of its targets. */
-      queryUndelivered: { request: number; node: string; reason: string };
       /** This node lost a name conflict and must shut down. */
       conflictLost: object;
       /** Asks whether the application's thread is running. It answers with `pong`. */

@@ -12,15 +12,25 @@ import type { GossipMessage } from '../wire/messages.js';
 import { ownedBytes } from '../wire/msgpack-reader.js';
 import type { Networks } from '../wire/networks.js';
 import { openPacket, type PacketSeal, sealPacket } from '../wire/packet.js';
+import { Calls, type CallsOptions } from './calls.js';
 import { KeyringWriter } from './files/keyring-writer.js';
 import { KeyWatch } from './key-watch.js';
 import { Log } from './log.js';
 import { reportLine } from './log-text.js';
 import { countEvent, countedConnection } from './metrics.js';
 import { eventNotice, toWallClock } from './notices.js';
+import { OutgoingMessages } from './outgoing-messages.js';
+import { AcceptedPipelines } from './pipelines/accepted-pipelines.js';
+import { Senders } from './pipelines/senders.js';
+import { WatchStreams } from './pipelines/watch-streams.js';
 import { AcceptedStreams } from './streams/accepted-streams.js';
 import { DialedStreams } from './streams/dialed-streams.js';
-import { Exchanges, isStreamFailure, type StreamParts } from './streams/exchanges.js';
+import {
+  Exchanges,
+  isStreamFailure,
+  type StreamOptions,
+  type StreamParts,
+} from './streams/exchanges.js';
 import type { World } from './world.js';
 
 /** The part of a SerfNode that the shell uses. */
@@ -29,18 +39,15 @@ export interface Core {
   handle(input: SerfInput, nowMs: number): SerfOutput[];
 }
 
-export interface ShellOptions {
-  readonly node: string;
-  /** The address at which other members reach this node. */
-  readonly own: Endpoint;
-  readonly streamTimeoutMs: number;
-  readonly seal: PacketSeal;
+export interface ShellOptions extends StreamOptions, CallsOptions {
   /** Packets and streams from other networks are dropped and counted; `undefined` allows all. */
   readonly allowedSources: Networks | undefined;
   /** The file that persists the keyring. Without it, key changes are lost when the node stops. */
   readonly keyringFile: string | undefined;
   /** The name of the member at an address, if there is one. */
   readonly nameAt: (at: Endpoint) => string | undefined;
+  /** Whether the member at this address is known to run tserf. */
+  readonly isTserf: (node: string, at: Endpoint) => boolean;
 }
 
 /**
@@ -55,14 +62,17 @@ const smallPacketBytes = 256;
  */
 export class Shell {
   readonly log: Log;
+  readonly calls: Calls;
   readonly #options: ShellOptions;
   readonly #core: Core;
   readonly #metrics: NodeMetrics;
   readonly #world: World;
   readonly #exchanges: Exchanges;
-  readonly #sending = new Set<Promise<unknown>>();
   readonly #dialed: DialedStreams;
   readonly #accepted: AcceptedStreams;
+  readonly #outgoing: OutgoingMessages;
+  readonly #pipelines: AcceptedPipelines;
+  readonly #watches: WatchStreams;
   readonly #smallSeal: PacketSeal;
   /** Undefined without encryption. */
   readonly #keyWatch: KeyWatch | undefined;
@@ -103,16 +113,36 @@ export class Shell {
     const parts: StreamParts = {
       world: {
         nowMs: () => world.nowMs(),
+        at: (atMs, run) => world.at(atMs, run),
         dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
       },
       log: this.log,
       metrics: this.#metrics,
       keyWatch: this.#keyWatch,
       feed: (input) => this.feed(input),
+      runInBackground: (task) => this.#runInBackground(task),
     };
     this.#exchanges = new Exchanges(parts.feed);
     this.#dialed = new DialedStreams(options, parts, this.#exchanges);
-    this.#accepted = new AcceptedStreams(options, parts, this.#exchanges);
+    this.#accepted = new AcceptedStreams(options, parts, this.#exchanges, (...pipeline) =>
+      this.#runInBackground(this.#pipelines.serve(...pipeline)),
+    );
+    this.#outgoing = new OutgoingMessages({
+      ...parts,
+      senders: new Senders(options, parts),
+      dialed: this.#dialed,
+      isTserf: options.isTserf,
+    });
+    this.calls = new Calls(options, { world, log: this.log, outgoing: this.#outgoing });
+    this.#pipelines = new AcceptedPipelines(options, parts, {
+      admit: (peer) => this.calls.admit(peer),
+      receive: (message, peer) => {
+        if (message.type !== 'serf') return this.calls.receive(message, peer);
+        const user = { type: 'user', body: message.payload } as const;
+        this.feed({ type: 'message', message: user, from: peer.endpoint, via: 'stream' });
+      },
+    });
+    this.#watches = new WatchStreams(options, parts);
   }
 
   feed(input: SerfInput, nowMs: number = this.#world.nowMs()): void {
@@ -156,13 +186,19 @@ export class Shell {
     return this.#dialed.pushPull(to, true, !replay);
   }
 
-  /** Resolves once the messages that are now being sent by stream have arrived or failed. */
-  async sent(): Promise<void> {
-    await Promise.allSettled(this.#sending);
+  /** Resolves once the messages that are being sent over TCP have arrived or failed. */
+  sent(): Promise<void> {
+    return this.#outgoing.emptied();
+  }
+
+  /** Tells the members that hold a stream to this node that its end is no crash. */
+  sayGoodbye(): void {
+    this.#pipelines.sayGoodbye();
   }
 
   /** Resolves once the keyring has been written or the write has failed. */
   async close(): Promise<void> {
+    this.#outgoing.close();
     await this.#keyringWriter?.close();
   }
 
@@ -203,8 +239,19 @@ export class Shell {
       case 'pushPullMerged':
         this.#exchanges.merged(output.exchange, output.refusal);
         break;
-      case 'streamUser':
-        this.#runInBackground(this.#sendByStream(output));
+      case 'streamUser': {
+        const { node, to, message: payload, deadlineMs } = output;
+        this.#outgoing.send({ node, to, message: { type: 'serf', payload }, deadlineMs });
+        break;
+      }
+      case 'watch':
+        this.#runInBackground(this.#watches.watch(output));
+        break;
+      case 'unwatch':
+        this.#watches.unwatch(output.watch);
+        break;
+      case 'checkPort':
+        this.#runInBackground(this.#watches.checkPort(output));
         break;
       case 'keyringChanged':
         this.#changeKeys(output);
@@ -253,15 +300,6 @@ export class Shell {
       default:
         output satisfies never; // fails to compile if an output is unhandled
     }
-  }
-
-  async #sendByStream(output: Extract<SerfEffect, { type: 'streamUser' }>): Promise<void> {
-    const { request, node } = output;
-    const sending = this.#dialed.sendUser(output);
-    this.#sending.add(sending);
-    const reason = await sending.finally(() => this.#sending.delete(sending));
-    if (reason !== undefined && request !== undefined)
-      this.#world.notify({ type: 'queryUndelivered', request, node, reason });
   }
 
   #timerDue(timer: SerfTimer): void {

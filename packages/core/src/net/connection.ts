@@ -1,5 +1,5 @@
 import { Socket } from 'node:net';
-import { systemErrorText } from '../common/error-text.js';
+import { errorCode, systemErrorText } from '../common/error-text.js';
 import { joinHostPort } from '../common/host-port.js';
 import { after, type Timer } from '../common/timer.js';
 import type { Endpoint } from '../wire/endpoint.js';
@@ -12,6 +12,13 @@ import { plainBytes } from './udp.js';
  */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';
+  /** The system's error code, if there is one. It is `ETIMEDOUT` if the deadline has passed. */
+  readonly code: string | undefined;
+
+  constructor(message: string, options?: ErrorOptions & { readonly code?: string | undefined }) {
+    super(message, options);
+    this.code = options?.code ?? errorCode(options?.cause);
+  }
 }
 
 /** A stream with one deadline for all operations. */
@@ -29,8 +36,8 @@ export interface Connection {
   write(bytes: Uint8Array): Promise<void>;
   /** Replaces the deadline with one that is `timeoutMs` from now. */
   expireAfter(timeoutMs: number): void;
-  /** Whether the stream is open in both directions, and has nothing to read. */
-  isQuiet(): boolean;
+  /** Has the operating system check on the peer whenever the stream has been idle for `idleMs`. */
+  keepAlive(idleMs: number): void;
   /**
    * Closes the stream gracefully. It flushes pending writes and then lingers briefly for the peer,
    * so that no data is lost.
@@ -39,6 +46,8 @@ export interface Connection {
   /** Closes the stream immediately. Idempotent. */
   destroy(): void;
 }
+
+const timedOut = { code: 'ETIMEDOUT' };
 
 /**
  * How long a half-closed stream waits for the peer. Closing a socket with unread data resets it,
@@ -132,15 +141,15 @@ export class SocketConnection implements Connection {
     });
   }
 
-  isQuiet(): boolean {
-    return this.#unread === undefined && !this.#socket.readableEnded && !this.#socket.destroyed;
+  keepAlive(idleMs: number): void {
+    this.#socket.setKeepAlive(true, idleMs);
   }
 
   #errorAt(step: 'read' | 'write', cause: unknown): ConnectionError {
-    const reason = this.#hasTimedOut
-      ? 'i/o timeout'
-      : systemErrorText(cause ?? 'operation was canceled');
-    return new ConnectionError(`${step} tcp ${this.#name}: ${reason}`, { cause });
+    const where = `${step} tcp ${this.#name}`;
+    if (this.#hasTimedOut) return new ConnectionError(`${where}: i/o timeout`, timedOut);
+    const reason = systemErrorText(cause ?? 'operation was canceled');
+    return new ConnectionError(`${where}: ${reason}`, { cause });
   }
 
   finish(): void {
@@ -176,13 +185,13 @@ export class Dialer {
     socket.once('close', () => this.#sockets.delete(socket));
 
     return new Promise((resolve, reject) => {
-      const fail = (reason: string, cause?: unknown): void => {
+      const fail = (reason: string, options?: { cause?: unknown; code?: string }): void => {
         deadline.cancel();
         socket.destroy();
-        reject(new ConnectionError(`dial tcp ${name}: ${reason}`, { cause }));
+        reject(new ConnectionError(`dial tcp ${name}: ${reason}`, options));
       };
-      const deadline = after(timeoutMs, () => fail('i/o timeout'));
-      socket.on('error', (cause) => fail(`connect: ${systemErrorText(cause)}`, cause));
+      const deadline = after(timeoutMs, () => fail('i/o timeout', timedOut));
+      socket.on('error', (cause) => fail(`connect: ${systemErrorText(cause)}`, { cause }));
       socket.once('close', () => fail('operation was canceled'));
       socket.once('connect', () => {
         deadline.cancel();
@@ -193,7 +202,7 @@ export class Dialer {
         socket.connect({ host: to.host, port: to.port });
       } catch (cause) {
         // Node throws for invalid values, such as port 0.
-        fail(`connect: ${systemErrorText(cause)}`, cause);
+        fail(`connect: ${systemErrorText(cause)}`, { cause });
       }
     });
   }

@@ -129,6 +129,6 @@ test('a 600 kB response arrives intact, and one over the limit is rejected', asy
   expect(refused()).toEqual([
     "warn cluster: Failed to respond to query 'dump': failed to respond to key query: response exceeds limit of 1048576 bytes",
   ]);
-  // A stream counts as sent once its receipt has arrived.
+  // A stream counts as sent once it is acknowledged.
   await vi.waitFor(async () => expect((await b.stats())['sent_user_streams']).toBe('1'), soon);
 });

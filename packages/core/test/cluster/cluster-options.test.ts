@@ -18,6 +18,7 @@ test("by default a node listens on Serf's port on all interfaces and is named af
     keys: [],
     keyringFile: undefined,
     compression: true,
+    crashWatch: true,
     label: '',
     allowedNetworks: [],
     seeds: [],

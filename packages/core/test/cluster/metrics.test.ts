@@ -8,7 +8,8 @@ afterEach(async () => {
 
 async function start(node: string, options: ClusterOptions['swim'] = {}): Promise<Cluster> {
   const swim = { streamTimeoutMs: 10_000, ...options };
-  const cluster = await Cluster.start({ node, bind: '127.0.0.1:0', profile: 'local', swim });
+  const bind = '127.0.0.1:0';
+  const cluster = await Cluster.start({ node, bind, profile: 'local', crashWatch: false, swim });
   started.push(cluster);
   return cluster;
 }

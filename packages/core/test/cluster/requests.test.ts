@@ -1,12 +1,10 @@
-import { once } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
-import { QueryEvent } from '../../src/cluster/cluster-events.js';
-import { Requests, requestPrefix } from '../../src/cluster/requests.js';
-import { anyRequestPrefix } from '../../src/serf/queries/query-names.js';
+import { ReceivedRequests } from '../../src/cluster/received-requests.js';
 import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 let a: Cluster;
@@ -20,6 +18,15 @@ afterAll(shutDownAll);
 /** Longer than the test timeout, so the test fails if a request only rejects by timing out. */
 const longTimeout = { timeoutMs: 600_000 };
 const never = () => new Promise(() => {});
+
+function receiver() {
+  const reply = vi.fn();
+  const requests = new ReceivedRequests({ reply, log() {} });
+  const call = { type: 'call', id: 1, from: 'a', replyTo: a.bind, payload: undefined } as const;
+  const answer = (name: string, leftMs: number) =>
+    requests.answer({ ...call, name, deadline: Date.now() + leftMs });
+  return { requests, answer, reply };
+}
 
 describe('a request', () => {
   test("gets one member's response and is not emitted as an event", async () => {
@@ -61,7 +68,7 @@ describe('a request', () => {
     const responders: Record<string, () => unknown> = {
       throw: () => Promise.reject(new Error('disk\nfull')),
       forward: () => b.request('c', 'missing', undefined, longTimeout),
-      huge: () => new Uint8Array(2 ** 20),
+      huge: () => new Uint8Array(2 ** 20 + 1),
     };
     if (name === 'removed') b.onRequest(name, never).offRequest(name);
     if (responders[name]) b.onRequest(name, responders[name]);
@@ -73,12 +80,41 @@ describe('a request', () => {
     expect(error.message).toContain(`request '${name}' to '${member}' failed: ${reason}`);
   });
 
-  test('in a later format is refused, with the version that the member supports', async () => {
-    const options = { ...longTimeout, filterNodes: ['b'], isDirect: true };
+  test('reaches the responder in order, also with 1,000 made in one turn', async () => {
+    const arrived: number[] = [];
+    b.onRequest('note', ({ text }) => void arrived.push(Number.parseInt(text, 10)));
+    const numbers = Array.from({ length: 1_000 }, (_, index) => index);
 
-    const { responses } = await (await a.query(`${anyRequestPrefix}2/echo`, '', options)).finished;
+    await Promise.all(
+      numbers.map((index) =>
+        a.request('b', 'note', `${index}`.padEnd(index % 100 === 0 ? 50_000 : 0), longTimeout),
+      ),
+    );
 
-    expect(responses[0]?.text).toBe('\x03the member supports only version 1 of requests');
+    expect(arrived).toEqual(numbers);
+  });
+
+  test('can have a response of 1 MiB, in and out of a worker thread', async () => {
+    const bytes = Buffer.alloc(2 ** 20, 'abc');
+    for (const member of [a, b]) member.onRequest('large', () => bytes);
+
+    const responses = await Promise.all([
+      a.request('b', 'large'),
+      b.request('a', 'large'),
+      a.request('a', 'large'),
+    ]);
+
+    for (const { payload } of responses) expect(bytes.equals(payload as Uint8Array)).toBe(true);
+  });
+
+  test('reaches a member whose tags leave no room to say that it runs tserf', async () => {
+    const tags = { full: 'x'.repeat(502) };
+    const full = await start('full', { thread: false, tags, join: [addressOf(a)] });
+    full.onRequest('name', () => 'full');
+    await vi.waitFor(() => expect(a.member('full')).toBeDefined(), soon);
+
+    expect((await a.request('full', 'name', '', longTimeout)).text).toBe('full');
+    await full.close();
   });
 
   test('shares its connections with the next ones, also across a key rotation', async () => {
@@ -104,7 +140,7 @@ describe('a request', () => {
   });
 
   test('reaches a member that has just restarted', async () => {
-    const options = { thread: false, swim: { probeIntervalMs: 600_000 } };
+    const options = { thread: false, crashWatch: false, swim: { probeIntervalMs: 600_000 } };
     const asker = await start('asker', options);
     const first = await start('restarted', { ...options, join: [addressOf(asker)] });
     await vi.waitFor(() => expect(asker.member('restarted')).toBeDefined(), soon);
@@ -136,32 +172,37 @@ describe('a request', () => {
     });
   });
 
+  test('is refused while too many others are waiting', async () => {
+    const controller = new AbortController();
+    setMaxListeners(0, controller.signal);
+    const send = () => a.request('b', 'hang', '', { ...longTimeout, signal: controller.signal });
+    const waiting = Promise.allSettled(Array.from({ length: 1_024 }, send));
+
+    await expect(send()).rejects.toMatchObject({ code: 'REFUSED' });
+
+    controller.abort();
+    await waiting;
+    await expect(a.request('b', 'missing')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
+  });
+
   test('is refused while too many calls of its responder are running', async () => {
-    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    const { requests, answer, reply } = receiver();
     requests.add('hang', never);
-    const respond = vi.fn(async (_: unknown) => {});
-    const answer = () => requests.answer(new QueryEvent({ name: `${requestPrefix}hang`, respond }));
-    for (let count = 0; count < 1_024; count += 1) void answer();
+    for (let count = 0; count < 1_024; count += 1) void answer('hang', 600_000);
 
-    await answer();
+    await answer('hang', 600_000);
 
-    expect(respond).toHaveBeenCalledOnce();
-    expect(String(Buffer.from(respond.mock.calls[0]?.[0] as Uint8Array))).toContain(
-      'already handling',
-    );
+    expect(reply.mock.calls).toMatchObject([[{ outcome: 'REFUSED' }]]);
+    requests.end();
   });
 
   test("aborts its responder's signal at the deadline and when the node stops", async () => {
-    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    const { requests, answer } = receiver();
     const signals: AbortSignal[] = [];
     requests.add('wait', ({ signal }) => signals.push(signal) && once(signal, 'abort'));
-    const answer = (leftMs: number) =>
-      requests.answer(
-        new QueryEvent({ name: `${requestPrefix}wait`, deadline: Date.now() + leftMs }),
-      );
 
-    const long = answer(600_000);
-    await answer(200);
+    const long = answer('wait', 600_000);
+    await answer('wait', 200);
     expect(signals[0]?.aborted).toBe(false);
     requests.end();
     await long;
@@ -170,11 +211,11 @@ describe('a request', () => {
   });
 
   test('does not run if it expired while this thread was busy', async () => {
-    const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
+    const { requests, answer } = receiver();
     const responder = vi.fn();
     requests.add('late', responder);
 
-    await requests.answer(new QueryEvent({ name: `${requestPrefix}late`, deadline: Date.now() }));
+    await answer('late', 0);
 
     expect(responder).not.toHaveBeenCalled();
   });
@@ -182,7 +223,11 @@ describe('a request', () => {
   test('rejects as soon as a member that crashed refuses the connection', async () => {
     // Probes are disabled, so only the connection can reveal the crash.
     const asker = await start('asker', { thread: false, swim: { probeIntervalMs: 600_000 } });
-    const victim = await start('victim', { thread: false, join: [addressOf(asker)] });
+    const victim = await start('victim', {
+      thread: false,
+      crashWatch: false,
+      join: [addressOf(asker)],
+    });
     await vi.waitFor(() => expect(asker.member('victim')).toBeDefined(), soon);
     await victim.shutdown();
 
@@ -232,6 +277,44 @@ describe('a request', () => {
     const [response] = await Promise.all([pending, closer.close()]);
 
     expect(response.text).toBe('late');
+  });
+
+  test('is answered although the engine has already heard that the member is leaving', async () => {
+    const slowLeave = { serf: { leavePropagateDelayMs: 5_000 }, join: [addressOf(a)] };
+    const leaver = await start('early leaver', slowLeave);
+    leaver.onRequest('name', () => leaver.name);
+    await vi.waitFor(() => expect(a.member(leaver.name)).toBeDefined(), soon);
+
+    void leaver.leave().catch(() => undefined);
+    // Both engines have their own threads, and go on while this one is blocked.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
+
+    expect((await a.request(leaver.name, 'name', '', longTimeout)).text).toBe(leaver.name);
+  });
+
+  test('gets its response although its own node closes meanwhile', async () => {
+    const caller = await start('closing caller', { join: [addressOf(b)] });
+    b.onRequest('after leave', async () => {
+      await caller.leave();
+      await new Promise((resolve) => setTimeout(resolve, 300));
+      return 'late';
+    });
+
+    const pending = caller.request('b', 'after leave', '', longTimeout);
+    const [response] = await Promise.all([pending, caller.close()]);
+
+    expect(response.text).toBe('late');
+  });
+
+  test('rejects when its own node shuts down', async () => {
+    const caller = await start('stopped caller', { thread: false, join: [addressOf(b)] });
+    b.onRequest('never', never);
+    const pending = caller.request('b', 'never', '', longTimeout).catch((error) => error);
+
+    await caller.shutdown();
+
+    expect(await pending).toMatchObject({ code: 'SHUT_DOWN' });
+    await expect(caller.request('b', 'never')).rejects.toMatchObject({ code: 'SHUT_DOWN' });
   });
 
   test('rejects if the member leaves before responding, as do later requests', async () => {

@@ -13,19 +13,31 @@ export class FakeConnection implements Connection {
   ending: 'open' | 'finished' | 'destroyed' = 'open';
   writeFailure: Error | undefined;
   readonly timeoutsMs: number[] = [];
+  keepAliveMs: number | undefined;
+  #wake = (): void => {};
 
   /**
    * Takes the chunks to read. `undefined` signals EOF, and an Error breaks the stream. After the
-   * last chunk, reads never resolve.
+   * last chunk, reads wait for `arrive`.
    */
   constructor(...chunks: (Uint8Array | Error | undefined)[]) {
     this.#chunks = chunks;
   }
 
-  read(): Promise<Uint8Array | undefined> {
-    if (this.#chunks.length === 0) return new Promise(() => undefined);
+  arrive(...chunks: (Uint8Array | Error | undefined)[]): void {
+    this.#chunks.push(...chunks);
+    this.#wake();
+  }
+
+  async read(): Promise<Uint8Array | undefined> {
+    if (this.#chunks.length === 0) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
     const chunk = this.#chunks.shift();
-    return chunk instanceof Error ? Promise.reject(chunk) : Promise.resolve(chunk);
+    if (chunk instanceof Error) throw chunk;
+    return chunk;
   }
 
   write(bytes: Uint8Array): Promise<void> {
@@ -38,8 +50,8 @@ export class FakeConnection implements Connection {
     this.timeoutsMs.push(timeoutMs);
   }
 
-  isQuiet(): boolean {
-    return this.ending === 'open';
+  keepAlive(idleMs: number): void {
+    this.keepAliveMs = idleMs;
   }
 
   finish(): void {

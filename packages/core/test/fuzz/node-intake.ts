@@ -41,6 +41,9 @@ export class NodeIntake {
         allowedSources: undefined,
         keyringFile: undefined,
         nameAt: () => undefined,
+        member: (name) => this.#node.member(name),
+        isTserf: (name, at) => this.#node.isTserf(name, at),
+        responseLimitBytes: 1_024,
       },
       {
         metrics: this.#node.metrics,
@@ -93,6 +96,20 @@ export class NodeIntake {
     } finally {
       this.#world.connection = unreachable;
     }
+    return this.#finish();
+  }
+
+  /** Feeds what the accepting side sends on one of this node's pipelines. */
+  async pipelineAnswer(bytes: Uint8Array): Promise<string> {
+    const unreachable = this.#world.connection;
+    this.#world.connection = inTwoChunks(bytes);
+    const deadline = this.#world.wallClockMs() + 1_000;
+    const call = { id: 1, node: 'b', name: 'get', payload: undefined, deadline };
+    this.#shell.calls.execute({ type: 'call', ...call });
+    await this.#shell.sent();
+    await settled();
+    await settled();
+    this.#world.connection = unreachable;
     return this.#finish();
   }
 

@@ -1,7 +1,10 @@
 import { decodeMessage, encodeMessage } from '../../src/wire/message-codec.js';
 import { openPacket } from '../../src/wire/packet.js';
+import { encodeFrame } from '../../src/wire/pipeline-frames.js';
 import { encodeFilter, encodeSerfMessage } from '../../src/wire/serf-codec.js';
 import type { SerfMessage } from '../../src/wire/serf-messages.js';
+import { joined } from '../../src/wire/stream.js';
+import { frameOf, helloOf } from '../engine/shell-under-test.js';
 import { aliveOf, deadOf, suspectOf } from '../swim/engine-under-test.js';
 import {
   fromHex,
@@ -10,6 +13,7 @@ import {
   newestPackets,
   newestStreams,
   packets,
+  plainSeal,
   sealFor,
   streams,
 } from '../wire/vectors.js';
@@ -31,6 +35,7 @@ const aboutMembers = [
   user({ type: 'leave', ltime: 5, node: 'self', prune: false }),
   user({ type: 'leave', ltime: 5, node: 'c', prune: true }),
   user({ type: 'join', ltime: 6, node: 'd' }),
+  user({ type: 'crashReport', node: 'b', incarnation: 1, from: 'c' }),
 ].map(encodeMessage);
 
 const recorded = [...packets, ...newestPackets].flatMap(
@@ -79,6 +84,26 @@ export const answers = [...streams, ...newestStreams]
   .flatMap(({ s2c }) => s2c ?? [])
   .filter(isPlain)
   .map(bytesOf);
+
+const someBytes = Uint8Array.of(1, 2, 3);
+
+/** The frames of both directions of a pipeline. */
+export const frames = [
+  frameOf({ type: 'call', id: 2 ** 40, name: 'get', timeoutMs: 5_000, payload: someBytes }),
+  frameOf({ type: 'reply', id: 7, outcome: 'REFUSED', payload: someBytes }),
+  frameOf({ type: 'ack', receivedBytes: 300 }, { type: 'goodbye', reason: 'full' }),
+  ...serfMessages.slice(0, 20).map((payload) => frameOf({ type: 'serf', payload })),
+  ...encodeFrame([{ type: 'serf', payload: new Uint8Array(2_000) }], {
+    ...plainSeal,
+    compression: true,
+  }).pieces,
+];
+
+/** What the dialer of a pipeline sends. */
+export const pipelines = [
+  helloOf({ node: 'self', isWatch: true }),
+  ...frames.map((frame) => joined([helloOf({ node: 'self' }), frame, frame])),
+];
 
 function malformedBy(transport: 'udp' | 'tcp'): Uint8Array[] {
   return malformed

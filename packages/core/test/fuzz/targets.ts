@@ -6,18 +6,21 @@ import { DecodeError } from '../../src/wire/decode-error.js';
 import { decodeMessage, encodeMessage } from '../../src/wire/message-codec.js';
 import { MsgpackReader } from '../../src/wire/msgpack-reader.js';
 import { sealPacket } from '../../src/wire/packet.js';
+import { FrameDecoder } from '../../src/wire/pipeline-frames.js';
 import { decodePushPull } from '../../src/wire/push-pull.js';
 import { decodeFilter, decodeSerfMessage, encodeSerfMessage } from '../../src/wire/serf-codec.js';
 import { decodeTags } from '../../src/wire/tags.js';
-import { encryptedSeal, sealFor } from '../wire/vectors.js';
+import { encryptedSeal, plainSeal, sealFor } from '../wire/vectors.js';
 import { randomInput } from './mutate.js';
 import { NodeIntake } from './node-intake.js';
 import {
   answers,
   coordinates,
   filters,
+  frames,
   messages,
   metadata,
+  pipelines,
   plainPackets,
   requests,
   serfMessages,
@@ -66,6 +69,8 @@ export const targets: readonly Target[] = [
   },
   node('stream', requests, (intake, input) => intake.stream(input)),
   node('answer', answers, (intake, input) => intake.answer(input)),
+  node('pipeline', pipelines, (intake, input) => intake.stream(input)),
+  node('pipeline-answer', frames, (intake, input) => intake.pipelineAnswer(input)),
   // Anything that decodes must also encode.
   decoder('decode-message', messages, (input) => {
     const message = decodeMessage(input);
@@ -79,6 +84,7 @@ export const targets: readonly Target[] = [
     if (message.type !== 'state') encodeSerfMessage(message);
     return message;
   }),
+  decoder('decode-frames', frames, (input) => new FrameDecoder(plainSeal).push(input.slice())),
   decoder('decode-state', states, decodePushPull),
   decoder('decode-compressed', states, (input) => decodeCompressed(input, 1024 * 1024)),
   decoder('decode-filter', filters, decodeFilter),

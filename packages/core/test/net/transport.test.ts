@@ -171,7 +171,7 @@ test('a stream is closed at its deadline', async () => {
   const connection = await new Dialer().dial(server, 50);
 
   await expect(connection.read()).rejects.toThrow(
-    new ConnectionError(`read tcp 127.0.0.1:${server.port}: i/o timeout`),
+    new ConnectionError(`read tcp 127.0.0.1:${server.port}: i/o timeout`, { code: 'ETIMEDOUT' }),
   );
 });
 

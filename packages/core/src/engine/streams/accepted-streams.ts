@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { joinHostPort } from '../../common/host-port.js';
 import { printable } from '../../common/printable.js';
 import type { Connection } from '../../net/connection.js';
@@ -6,6 +5,7 @@ import { DecodeError } from '../../wire/decode-error.js';
 import { foreignProtocolOf } from '../../wire/foreign-protocol.js';
 import { encodeMessage } from '../../wire/message-codec.js';
 import type { Ping, PushPullState } from '../../wire/messages.js';
+import type { Hello } from '../../wire/pipeline-messages.js';
 import {
   encodeErrorReply,
   StreamDecodeError,
@@ -17,13 +17,11 @@ import {
   ExchangeError,
   type Exchanges,
   isStreamFailure,
-  maxUserStreamMs,
   type StreamOptions,
   type StreamParts,
   sealState,
   yieldIfLarge,
 } from './exchanges.js';
-import { keptIdleMs, keptLimit } from './kept-streams.js';
 
 /**
  * Maximum number of concurrent inbound streams. At the limit, a new stream evicts the oldest one
@@ -37,27 +35,22 @@ export const exchangeLimit = 127;
 /** Maximum total size of incomplete messages on inbound streams. */
 const acceptedBytesLimit = 64 * 1024 * 1024;
 
-/**
- * How long a kept stream waits for its next message. By then, the sender has closed it or given up
- * on the message, so this side never closes a stream that is in use.
- */
-const keptWaitMs = keptIdleMs + maxUserStreamMs;
-
 /** Maximum number of warnings about other protocols. After that, such streams are only counted. */
 export const foreignWarningLimit = 32;
 
-type UserMessage = Extract<StreamMessage, { type: 'user' }>;
+/** Takes over a stream that has sent a hello. `trailing` are the bytes that came with it. */
+export type TakePipeline = (connection: Connection, hello: Hello, trailing: Uint8Array) => void;
 
 /**
  * Handles inbound streams. Each carries one request and at most one response (protocol/wire §10.2),
- * unless a tserf member asks to keep it open (protocol/wire §10.5).
+ * unless a tserf member opens a pipeline (protocol/wire §10.5).
  */
 export class AcceptedStreams {
   readonly #options: StreamOptions;
   readonly #parts: StreamParts;
   readonly #exchanges: Exchanges;
+  readonly #takePipeline: TakePipeline;
   readonly #accepted = new Set<Connection>();
-  readonly #kept = new Set<Connection>();
   /**
    * Bytes received for each incomplete request, oldest first. Anyone can send an incomplete request
    * without a key, so these must not be able to crowd out real members.
@@ -65,21 +58,22 @@ export class AcceptedStreams {
   readonly #incomplete = new Map<Connection, number>();
   /** Each is logged once. */
   readonly #foreignWarnings = new Set<string>();
-  /** Resolves when the last kept stream in line may read its message. */
-  #lastTurn: Promise<void> = Promise.resolve();
   #acceptedExchanges = 0;
   #acceptedBytes = 0;
 
-  constructor(options: StreamOptions, parts: StreamParts, exchanges: Exchanges) {
+  constructor(
+    options: StreamOptions,
+    parts: StreamParts,
+    exchanges: Exchanges,
+    takePipeline: TakePipeline,
+  ) {
     this.#options = options;
     this.#parts = parts;
     this.#exchanges = exchanges;
+    this.#takePipeline = takePipeline;
   }
 
-  /**
-   * Responds to a stream's requests and closes it. Errors caused by the peer never make this
-   * reject.
-   */
+  /** Responds to a stream's request and closes it. Errors of the peer never make this reject. */
   async accept(connection: Connection): Promise<void> {
     if (this.#accepted.size >= acceptedLimit) {
       const [oldest = connection] = this.#incomplete.keys();
@@ -95,53 +89,27 @@ export class AcceptedStreams {
     });
     this.#accepted.add(connection);
     try {
-      let isKept = await this.#serve(connection);
-      while (isKept) isKept = await this.#serveNext(connection);
+      const decoder = new StreamDecoder(this.#options.seal, 'accepting');
+      const request = await this.#readRequest(connection, decoder);
+      if (request === undefined) connection.destroy();
+      else await this.#answer(connection, request, decoder.trailing);
     } catch (error) {
       await this.#refuse(connection, error);
     } finally {
       this.#accepted.delete(connection);
-      this.#kept.delete(connection);
     }
-  }
-
-  /** Handles one request, and resolves to whether the stream stays open for another. */
-  async #serve(connection: Connection, firstChunk?: Uint8Array): Promise<boolean> {
-    const request = await this.#readRequest(connection, firstChunk);
-    if (request?.type === 'user') return this.#takeUser(connection, request);
-    if (request === undefined) connection.destroy();
-    else await this.#answer(connection, request);
-    return false;
-  }
-
-  /** An idle stream has no incomplete request, so it is never evicted. */
-  async #serveNext(connection: Connection): Promise<boolean> {
-    connection.expireAfter(keptWaitMs);
-    const firstChunk = await connection.read();
-    if (firstChunk === undefined) {
-      connection.destroy();
-      return false;
-    }
-    // Node.js accepts one connection per event loop iteration. Kept streams take turns at the same
-    // pace, so that a busy node still gets to new streams, packets and timers.
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn());
-    await this.#lastTurn;
-    connection.expireAfter(this.#options.streamTimeoutMs);
-    return this.#serve(connection, firstChunk);
   }
 
   /** Resolves to `undefined` when the request is incomplete or no gossip, or its stream was dropped. */
   async #readRequest(
     connection: Connection,
-    firstChunk: Uint8Array | undefined,
+    decoder: StreamDecoder,
   ): Promise<StreamMessage | undefined> {
-    const decoder = new StreamDecoder(this.#options.seal, 'accepting');
     let bytes = 0;
     this.#incomplete.set(connection, bytes);
     try {
       for (;;) {
-        const chunk =
-          bytes === 0 && firstChunk ? firstChunk : await connection.read(decoder.missingBytes);
+        const chunk = await connection.read(decoder.missingBytes);
         if (!this.#incomplete.has(connection)) return undefined;
         if (chunk === undefined) {
           if (decoder.end() === 'truncated')
@@ -194,29 +162,25 @@ export class AcceptedStreams {
     connection.destroy();
   }
 
-  /** Passes a message to the core, and resolves to whether its stream is kept. */
-  async #takeUser(connection: Connection, { body, receipt }: UserMessage): Promise<boolean> {
-    if (body.length > 0) {
-      const message = { type: 'user', body } as const;
-      this.#parts.feed({ type: 'message', message, from: connection.remote, via: 'stream' });
-    }
-    const hasRoom = this.#kept.has(connection) || this.#kept.size < keptLimit;
-    if (receipt === undefined || !hasRoom) {
-      connection.destroy();
-      return false;
-    }
-    this.#kept.add(connection);
-    const ack = encodeMessage({ type: 'ack', sequence: receipt, payload: undefined });
-    const seal = { ...this.#options.seal, compression: false };
-    await connection.write(sealStream(ack, seal, 'accepted'));
-    return true;
-  }
-
   async #answer(
     connection: Connection,
-    request: Exclude<StreamMessage, UserMessage>,
+    request: StreamMessage,
+    trailing: Uint8Array,
   ): Promise<void> {
     switch (request.type) {
+      case 'user':
+        if (request.body.length > 0)
+          this.#parts.feed({
+            type: 'message',
+            message: request,
+            from: connection.remote,
+            via: 'stream',
+          });
+        connection.destroy();
+        break;
+      case 'hello':
+        this.#takePipeline(connection, request.hello, trailing);
+        break;
       case 'pushPull':
         await this.#answerPushPull(connection, request.state);
         break;

@@ -4,6 +4,7 @@ import type { TransportInput } from '../../serf/input.js';
 import type { ExchangeId } from '../../swim/input.js';
 import type { NodeMetrics } from '../../swim/node-metrics.js';
 import { DecodeError } from '../../wire/decode-error.js';
+import type { Endpoint } from '../../wire/endpoint.js';
 import type { OwnPushPullState, PushPullState } from '../../wire/messages.js';
 import type { PacketSeal } from '../../wire/packet.js';
 import { encodePushPullInSteps } from '../../wire/push-pull.js';
@@ -15,25 +16,23 @@ import type { World } from '../world.js';
 
 export interface StreamOptions {
   readonly node: string;
+  /** The address at which other members reach this node. */
+  readonly own: Endpoint;
   /** The maximum duration of one exchange on a stream. */
   readonly streamTimeoutMs: number;
   readonly seal: PacketSeal;
 }
 
 export interface StreamParts {
-  readonly world: Pick<World, 'nowMs' | 'dial'>;
+  readonly world: Pick<World, 'nowMs' | 'at' | 'dial'>;
   readonly log: Log;
   readonly metrics: NodeMetrics;
   readonly keyWatch: KeyWatch | undefined;
   /** Passes an input to the core and executes all resulting outputs before returning. */
   readonly feed: (input: TransportInput) => void;
+  /** Runs a task that nobody waits for. A rejection is a bug, and stops the engine. */
+  readonly runInBackground: (task: Promise<void>) => void;
 }
-
-/**
- * Maximum time allowed for sending a user message. The deadline comes from the message's receiver,
- * which could otherwise tie up a stream or the queue for hours.
- */
-export const maxUserStreamMs = 60_000;
 
 /** A failed push/pull. The message is appended to `failed to join …: `. */
 export class ExchangeError extends Error {

@@ -14,9 +14,8 @@ parentPort.once('message', (port: MessagePort) => {
   port.on('message', (commands: readonly EngineCommand[]) => server.receive(commands));
 });
 
-/**
- * Large query responses are transferred instead of copied, since this thread no longer needs them.
- */
+/** Large responses are transferred instead of copied, since this thread no longer needs them. */
 function movedBytes(notice: EngineNotice): ArrayBuffer[] {
-  return notice.type === 'queryResponse' ? largeBuffer(notice.payload) : [];
+  const isResponse = notice.type === 'queryResponse' || notice.type === 'reply';
+  return isResponse ? largeBuffer(notice.payload) : [];
 }

@@ -5,7 +5,7 @@ import { openThread } from './open-thread.js';
 
 /** The application's side of the engine. */
 export interface EngineHost {
-  /** The engine takes ownership of the payload of a `respond` command. */
+  /** The engine takes ownership of the payload of a `respond`, `call` or `reply` command. */
   send(command: EngineCommand): void;
   /** Terminates the engine thread and waits for it to exit. */
   stop(): Promise<void>;
@@ -49,23 +49,40 @@ export function workerHost(listener: HostListener): EngineHost {
     cause = error;
     void worker.terminate();
   });
+  let unsent: EngineCommand[] = [];
+  const flush = (): void => {
+    const commands = unsent;
+    unsent = [];
+    if (commands.length > 0) port.postMessage(commands, commands.flatMap(movedBytes));
+  };
+  /** The commands of one turn of the event loop share a message, which costs more than each. */
+  const sendSoon = (command: EngineCommand): void => {
+    if (unsent.push(command) === 1) setImmediate(flush);
+  };
   let batches = 0;
   port.on('message', (batch: readonly EngineNotice[]) => {
     listener.notices(batch);
     batches += 1;
     if (batches < batchesPerAck) return;
-    port.postMessage([{ type: 'received', batches }] satisfies EngineCommand[]);
+    sendSoon({ type: 'received', batches });
     batches = 0;
   });
 
   return {
-    send: (command) =>
-      port.postMessage([command], command?.type === 'respond' ? largeBuffer(command.payload) : []),
+    send: (command) => {
+      sendSoon(command);
+      // Other commands are rare, and take effect even if the application blocks its thread next.
+      if (command.type !== 'call' && command.type !== 'reply') flush();
+    },
     stop: async () => {
       await worker.terminate();
       await ended;
     },
   };
+}
+
+function movedBytes(command: EngineCommand): ArrayBuffer[] {
+  return command.type === 'respond' || command.type === 'reply' ? largeBuffer(command.payload) : [];
 }
 
 /**

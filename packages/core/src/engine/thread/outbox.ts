@@ -3,16 +3,16 @@ import { DroppingQueue } from './dropping-queue.js';
 
 export interface OutboxLimits {
   /**
-   * Maximum number of events buffered for a busy application. On overflow, the oldest are dropped
-   * and counted.
+   * Maximum number of events and calls buffered for a busy application. On overflow, the oldest are
+   * dropped and counted.
    */
   readonly events: number;
   /** Maximum total size of the names and payloads of these events. */
   readonly eventBytes: number;
   readonly logs: number;
   /**
-   * Maximum number of buffered acks and responses to this node's queries. On overflow, the newest
-   * are dropped and counted.
+   * Maximum number of buffered acks and responses to this node's queries and calls. On overflow, the
+   * newest are dropped and counted.
    */
   readonly answers: number;
   readonly answerBytes: number;
@@ -34,7 +34,7 @@ const defaultLimits: OutboxLimits = {
 export class Outbox {
   readonly #limits: OutboxLimits;
   readonly #members = new Map<string, EngineNotice>();
-  readonly #events: DroppingQueue<EventNotice>;
+  readonly #events: DroppingQueue<EventNotice | IncomingCall>;
   readonly #logs: DroppingQueue<EngineNotice>;
   #started: EngineNotice[] = [];
   /** Notices about requests, kept in order so that a query's responses precede its completion. */
@@ -46,7 +46,9 @@ export class Outbox {
   constructor(limits: Partial<OutboxLimits> = {}) {
     this.#limits = { ...defaultLimits, ...limits };
     const { events: items, eventBytes: bytes, logs } = this.#limits;
-    this.#events = new DroppingQueue({ items, bytes }, ({ event }) => eventBytes(event));
+    this.#events = new DroppingQueue({ items, bytes }, (notice) =>
+      eventBytes(notice.type === 'call' ? notice : notice.event),
+    );
     this.#logs = new DroppingQueue({ items: logs, bytes: Number.POSITIVE_INFINITY }, () => 0);
   }
 
@@ -62,6 +64,7 @@ export class Outbox {
         this.#replace(notice.name, notice);
         break;
       case 'event':
+      case 'call':
         this.#events.add(notice);
         break;
       case 'log':
@@ -71,6 +74,7 @@ export class Outbox {
         this.#addAnswer(notice, 0);
         break;
       case 'queryResponse':
+      case 'reply':
         this.#addAnswer(notice, notice.payload?.length ?? 0);
         break;
       default:
@@ -136,11 +140,12 @@ export class Outbox {
 }
 
 type EventNotice = Extract<EngineNotice, { type: 'event' }>;
+type IncomingCall = Extract<EngineNotice, { type: 'call' }>;
 
 /**
  * Returns the size of an event's name and payload. Member events count as 0, because the number of
  * members is limited separately.
  */
-export function eventBytes(event: EventNotice['event']): number {
+export function eventBytes(event: EventNotice['event'] | IncomingCall): number {
   return 'payload' in event ? event.name.length + (event.payload?.length ?? 0) : 0;
 }

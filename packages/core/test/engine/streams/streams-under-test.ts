@@ -54,10 +54,15 @@ export function setUp(
   };
   const log = new Log(world);
   const exchanges = new Exchanges(feed);
-  const streamOptions = { node: 'me', streamTimeoutMs: 5_000, seal };
-  const parts = { world, log, metrics, keyWatch: undefined, feed };
+  const streamOptions = {
+    node: 'me',
+    own: { host: '10.0.0.1', port: 7946 },
+    streamTimeoutMs: 5_000,
+    seal,
+  };
+  const parts = { world, log, metrics, keyWatch: undefined, feed, runInBackground: () => {} };
   const dialed = new DialedStreams(streamOptions, parts, exchanges);
-  const accepted = new AcceptedStreams(streamOptions, parts, exchanges);
+  const accepted = new AcceptedStreams(streamOptions, parts, exchanges, () => {});
   return { world, metrics, inputs, dialed, accepted };
 }
 

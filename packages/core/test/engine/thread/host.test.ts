@@ -14,6 +14,7 @@ const options: EngineOptions = {
   advertise: undefined,
   tags: {},
   protocol: 5,
+  crashWatch: true,
   profile: 'local',
   swim: {},
   serf: {},
@@ -34,7 +35,8 @@ test('a thread that crashes is reported with its cause', async () => {
   const ended = vi.fn();
   const host = workerHost({ notices: () => undefined, ended });
 
-  host.send(undefined as never); // an invalid command, which crashes the thread
+  // An invalid command, which crashes the thread.
+  host.send({ type: 'received', batches: 1n as never });
   await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
   expect(ended.mock.calls[0]?.[0]).toBeInstanceOf(TypeError);

@@ -1,0 +1,209 @@
+import { expect, test } from 'vitest';
+import { idleLimitMs, silenceLimitMs } from '../../../src/engine/pipelines/dialed-pipeline.js';
+import { bulkBytes, dialedPipelineLimit } from '../../../src/engine/pipelines/senders.js';
+import { ConnectionError } from '../../../src/net/connection.js';
+import { remote } from '../recorder-world.js';
+import { acknowledge, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
+
+class Caller extends ShellUnderTest {
+  /** Makes calls with these IDs in one turn of the event loop. */
+  async call(...ids: number[]): Promise<void> {
+    for (const id of ids) this.start(id);
+    await this.turns();
+  }
+
+  start(id: number, { node = 'n9', bytes = 1, timeoutMs = 30_000 } = {}): void {
+    const deadline = this.world.wallClockMs() + timeoutMs;
+    const payload = new Uint8Array(bytes);
+    this.shell.calls.execute({ type: 'call', id, node, name: 'get', payload, deadline });
+  }
+
+  /** The IDs of the calls on each connection. */
+  get sentIds(): unknown[][] {
+    return this.connections.map((connection) =>
+      sentOn(connection).messages.map((message) => ('id' in message ? message.id : message.type)),
+    );
+  }
+
+  get failures(): string[] {
+    return this.notices.flatMap((notice) =>
+      notice.type === 'callFailed' ? `${notice.id}: ${notice.reason}` : [],
+    );
+  }
+}
+
+test('the calls of one turn share a write, and later ones do not wait for an ack', async () => {
+  const node = new Caller();
+
+  await node.call(1, 2, 3);
+  await node.call(4, 5);
+
+  expect(node.sentIds).toEqual([[1, 2, 3, 4, 5]]);
+  expect(node.connections[0]?.written).toHaveLength(2);
+  expect(sentOn(node.connections[0]).first).toMatchObject({
+    hello: { node: 'n9', from: 'me', address: Uint8Array.of(10, 0, 0, 1), isWatch: false },
+  });
+});
+
+test('large responses have a pipeline of their own, but large calls keep their place', async () => {
+  const node = new Caller();
+  const message = (bytes: number) =>
+    ({
+      type: 'streamUser',
+      node: 'n9',
+      to: remote,
+      message: new Uint8Array(bytes),
+      deadlineMs: 9_000,
+    }) as const;
+
+  await node.perform(message(bulkBytes + 1), message(100));
+  node.start(1, { bytes: 59_000 });
+  await node.call(2);
+
+  expect(node.sentIds).toEqual([['serf'], ['serf', 1, 2]]);
+});
+
+test('an idle pipeline is closed, and the next call opens another', async () => {
+  const node = new Caller();
+  await node.call(1);
+  acknowledge(node.connections[0]);
+
+  await node.pass(idleLimitMs);
+  expect(node.connections[0]?.ending).toBe('open');
+  await node.pass(1_000);
+  expect(node.connections[0]?.ending).toBe('destroyed');
+  await node.call(2);
+
+  expect(node.sentIds).toEqual([[1], [2]]);
+  expect(node.failures).toEqual([]);
+});
+
+test.each([
+  ['is closed', undefined, 'the member closed the connection'],
+  ['is reset', new ConnectionError('connection reset by peer'), 'connection reset by peer'],
+  ['returns garbage', new Uint8Array(9), 'unexpected frame type 0'],
+  ['acknowledges too much', frameOf({ type: 'ack', receivedBytes: 1e6 }), 'unexpected ack'],
+  ['starts a huge answer', Uint8Array.of(64, 1, 0, 0, 0, ...new Uint8Array(5_000)), 'larger than'],
+])(
+  'if a pipeline %s, unacknowledged calls fail and are not repeated',
+  async (_, answer, reason) => {
+    const node = new Caller();
+    await node.call(1);
+    acknowledge(node.connections[0]);
+    await node.call(2);
+
+    node.connections[0]?.arrive(answer);
+    await node.turns();
+    await node.call(3);
+
+    expect(node.failures).toEqual([expect.stringMatching(`^2: .*${reason}`)]);
+    expect(node.sentIds).toEqual([[1, 2], [3]]);
+    expect(node.connections[0]?.ending).toBe('destroyed');
+  },
+);
+
+test('a pipeline that acknowledges nothing is replaced', async () => {
+  const node = new Caller();
+  await node.call(1);
+  await node.pass(silenceLimitMs - 1_000);
+  await node.call(2);
+  expect(node.failures).toEqual([]);
+
+  await node.pass(2_000);
+  await node.call(3);
+
+  expect(node.failures).toEqual(
+    [1, 2].map((id) => `${id}: the member acknowledged nothing for 5 s`),
+  );
+  expect(node.sentIds).toEqual([[1, 2], [3]]);
+});
+
+test('a slow link is not replaced while parts of a frame are acknowledged', async () => {
+  const node = new Caller();
+  node.start(1, { bytes: 50_000 });
+
+  for (const receivedBytes of [10_000, 20_000, 30_000]) {
+    await node.pass(silenceLimitMs - 1_000);
+    node.connections[0]?.arrive(frameOf({ type: 'ack', receivedBytes }));
+  }
+  await node.pass(1_000);
+
+  expect(node.failures).toEqual([]);
+});
+
+test("this node's own stall is not taken for the member's silence", async () => {
+  const node = new Caller();
+  await node.call(1);
+
+  node.world.now += 10 * silenceLimitMs;
+  await node.pass(0);
+
+  expect(node.failures).toEqual([]);
+});
+
+test('after a goodbye, later calls wait for the earlier ones, and take a new pipeline', async () => {
+  const node = new Caller();
+  await node.call(1);
+  node.connections[0]?.arrive(frameOf({ type: 'goodbye', reason: 'full' }));
+  await node.turns();
+
+  await node.call(2);
+  expect(node.sentIds).toEqual([[1]]);
+  acknowledge(node.connections[0]);
+  await node.turns();
+
+  expect(node.sentIds).toEqual([[1], [2]]);
+  expect(node.failures).toEqual([]);
+});
+
+test("a refused call fails with the goodbye's reason", async () => {
+  const node = new Caller();
+  await node.call(1);
+
+  node.connections[0]?.arrive(frameOf({ type: 'goodbye', reason: 'wrong\nnode' }), undefined);
+  await node.turns();
+
+  expect(node.failures).toEqual(['1: wrong\\nnode']);
+});
+
+test('a call that a Serf member ignores is left to time out', async () => {
+  const node = new Caller({ isTserf: () => false });
+  await node.call(1);
+
+  node.connections[0]?.arrive(undefined);
+  await node.turns();
+
+  expect([node.failures, node.world.lines]).toEqual([[], []]);
+});
+
+test('after a dial has timed out, the calls that have time left try again', async () => {
+  const node = new Caller();
+  node.dialFailure = new ConnectionError('i/o timeout', { code: 'ETIMEDOUT' });
+  node.start(1, { timeoutMs: 1_000 });
+  await node.call(2);
+
+  node.world.now += silenceLimitMs;
+  await node.turns();
+  node.dialFailure = undefined;
+  await node.turns();
+
+  expect(node.failures).toEqual([expect.stringMatching(/^1: /)]);
+  expect(sentOn(node.connections[0]).messages).toMatchObject([{ id: 2, timeoutMs: 25_000 }]);
+});
+
+test('members take turns when there are more of them than pipelines', async () => {
+  const node = new Caller();
+  const count = dialedPipelineLimit + 2;
+  for (let id = 0; id < count; id += 1) node.addresses.set(`n${id}`, { ...remote, port: id + 1 });
+  for (let id = 0; id < dialedPipelineLimit; id += 1) node.start(id, { node: `n${id}` });
+  await node.turns();
+  for (const connection of node.connections.slice(0, 2)) acknowledge(connection);
+  await node.turns();
+
+  for (const id of [count - 2, count - 1]) node.start(id, { node: `n${id}` });
+  await node.turns();
+
+  expect(node.sentIds.flat()).toHaveLength(count);
+  expect(node.connections.filter(({ ending }) => ending === 'open')).toHaveLength(count - 2);
+  expect(node.failures).toEqual([]);
+});
