@@ -16,6 +16,8 @@ ENV NODE_ENV=production XDG_CACHE_HOME=/tmp/cache STATE_DIRECTORY=/var/lib/tserf
 ENV MALLOC_ARENA_MAX=1
 # A stopped container gets replaced, so the cluster doesn't wait for it to return.
 ENV TSERF_EPHEMERAL=true
+# The agent is the whole node here, so the cluster should notice at once if it dies.
+ENV TSERF_CRASH_WATCH=true
 # The only paths that the agent writes to, so that a read-only root needs no mounts.
 VOLUME ["/var/lib/tserf", "/tmp"]
 USER 1000:1000

@@ -22,6 +22,7 @@ export async function startCluster(
       bind: joinHostPort(config.bind.host, config.bind.port),
       tags: config.tags,
       hungTag,
+      crashWatch: config.crashWatch,
       protocol: config.protocol,
       profile: config.profile,
       compression: config.compression,

@@ -181,6 +181,15 @@ export const gossipSettings = {
     type: 'boolean',
     about: 'Only log name conflicts, instead of voting on which node keeps the name.',
   },
+  crash_watch: {
+    field: 'crashWatch',
+    type: 'boolean',
+    flag: 'crash-watch',
+    defaultText: '`false`, unless `$TSERF_CRASH_WATCH` is `true`',
+    isOwn: true,
+    about: 'Have other members report this node as failed within about a second if its agent dies.',
+    more: 'The environment variable is set in the container image. Leave it off if the apps of this node keep serving while its agent restarts.',
+  },
   disable_coordinates: {
     field: 'disableCoordinates',
     type: 'boolean',

@@ -42,6 +42,8 @@ export function configOf(
     broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),
     // The container image and the instances that `tserf aws` launches set this variable.
     isEphemeral: settings.ephemeral ?? process.env['TSERF_EPHEMERAL'] === 'true',
+    // The container image sets this variable.
+    crashWatch: settings.crash_watch ?? process.env['TSERF_CRASH_WATCH'] === 'true',
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
     // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
     compression: layers.at(-1)?.settings.enable_compression !== false,
