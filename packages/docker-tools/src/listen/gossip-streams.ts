@@ -1,43 +1,93 @@
-import { Keyring, type PacketSeal, StreamDecoder, type StreamMessage } from '@tserf/core/pure';
+import {
+  DecodeError,
+  FrameDecoder,
+  Keyring,
+  type PacketSeal,
+  type PipelineMessage,
+  StreamDecoder,
+  type StreamMessage,
+} from '@tserf/core/pure';
 import { type GossipNote, noteOf, readable, sealOf, serfNoteOf } from './gossip.js';
 import type { Packet } from './packet.js';
 
 /** Maximum number of streams to track. Each direction of a connection is one stream. */
 const maxStreams = 200;
 
+/** Returns the messages that a packet's payload completes. Throws a DecodeError. */
+type Reader = (payload: Uint8Array) => readonly GossipNote[];
+
 /**
- * Decodes TCP traffic between members, namely push/pull exchanges and events that are too large for
- * UDP. One message may span several packets.
+ * Decodes TCP traffic between members: push/pull exchanges, messages that are too large for UDP, and
+ * the pipelines between tserf members. One message may span several packets.
  */
 export class GossipStreams {
   readonly #keyring: Keyring;
-  readonly #decoders = new Map<string, StreamDecoder>();
+  readonly #readers = new Map<string, Reader>();
 
   constructor(keyring = new Keyring()) {
     this.#keyring = keyring;
   }
 
-  /** Returns the message that this packet completes, if any. `port` is the gossip port. */
-  read({ from, to, payload }: Packet, port: number): readonly GossipNote[] {
+  /** Returns the messages that this packet completes. `port` is the gossip port. */
+  read(packet: Packet, port: number): readonly GossipNote[] {
+    const { from, to, payload } = packet;
     if (payload.length === 0) return [];
     const stream = `${from} ${to}`;
-    let decoder = this.#decoders.get(stream);
-    if (decoder === undefined) {
-      const role = to.endsWith(`:${port}`) ? 'accepting' : 'dialing';
-      const seal: PacketSeal = sealOf(payload, this.#keyring);
-      decoder = new StreamDecoder(seal, role);
-      this.#decoders.set(stream, decoder);
-      const [oldest = ''] = this.#decoders.keys();
-      if (this.#decoders.size > maxStreams) this.#decoders.delete(oldest);
-    }
-    const activeDecoder = decoder;
+    const reader =
+      this.#readers.get(stream) ?? this.#track(stream, this.#firstReader(packet, port));
     return readable(() => {
-      const message = activeDecoder.push(payload);
-      if (message === undefined) return [];
-      // tserf members send further messages on the same stream.
-      this.#decoders.delete(stream);
-      return [streamNoteOf(message)];
+      try {
+        return reader(payload);
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error;
+        // The capture may have begun in the middle of a pipeline.
+        return this.#track(stream, pipelineReader(sealOf(payload, this.#keyring)))(payload);
+      }
     });
+  }
+
+  /** Reads the first message of a stream, which is also its last unless it is a hello. */
+  #firstReader({ from, to, payload }: Packet, port: number): Reader {
+    const seal = sealOf(payload, this.#keyring);
+    const decoder = new StreamDecoder(seal, to.endsWith(`:${port}`) ? 'accepting' : 'dialing');
+    return (chunk) => {
+      const message = decoder.push(chunk);
+      if (message === undefined) return [];
+      this.#readers.delete(`${from} ${to}`);
+      if (message.type !== 'hello') return [streamNoteOf(message)];
+      this.#track(`${to} ${from}`, pipelineReader(seal));
+      const reader = this.#track(`${from} ${to}`, pipelineReader(seal));
+      return [streamNoteOf(message), ...reader(decoder.trailing)];
+    };
+  }
+
+  #track(stream: string, reader: Reader): Reader {
+    this.#readers.set(stream, reader);
+    const [oldest = ''] = this.#readers.keys();
+    if (this.#readers.size > maxStreams) this.#readers.delete(oldest);
+    return reader;
+  }
+}
+
+function pipelineReader(seal: PacketSeal): Reader {
+  const decoder = new FrameDecoder(seal);
+  return (payload) => decoder.push(payload).map(pipelineNoteOf);
+}
+
+function pipelineNoteOf(message: PipelineMessage): GossipNote {
+  switch (message.type) {
+    case 'serf':
+      return serfNoteOf(message.payload);
+    case 'call':
+      return { type: 'request', name: message.name };
+    case 'reply':
+      return { type: 'response' };
+    case 'ack':
+      return { type: 'pipeline-ack' };
+    case 'goodbye':
+      return { type: 'goodbye' };
+    default:
+      return message satisfies never;
   }
 }
 
@@ -51,6 +101,10 @@ function streamNoteOf(message: StreamMessage): GossipNote {
       return noteOf(message.ack);
     case 'user':
       return serfNoteOf(message.body);
+    case 'hello': {
+      const { isWatch, node: name, from } = message.hello;
+      return { type: isWatch ? 'watch' : 'pipeline', name, from };
+    }
     case 'error':
       return { type: 'error' };
     default:

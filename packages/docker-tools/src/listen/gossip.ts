@@ -116,6 +116,10 @@ export function serfNoteOf(body: Uint8Array): GossipNote {
     case 'join':
     case 'leave':
       return { type: message.type, name: message.node, lamportTime: message.ltime };
+    case 'crashReport': {
+      const { node: name, incarnation, from } = message;
+      return { type: 'crash-report', name, incarnation, from };
+    }
     default:
       return { type: message.type };
   }

@@ -1,4 +1,13 @@
-import { encodeMessage, encodePushPull, Keyring, sealPacket, sealStream } from '@tserf/core/pure';
+import {
+  encodeFrame,
+  encodeMessage,
+  encodePushPull,
+  Keyring,
+  type PipelineMessage,
+  sealHello,
+  sealPacket,
+  sealStream,
+} from '@tserf/core/pure';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CaptureReader, captureHeader } from '../../src/listen/capture-reader.js';
@@ -84,6 +93,24 @@ test('decodes a TCP push/pull, even across several packets', () => {
   expect(
     new GossipStreams().read({ protocol: 'tcp', from: 'a:1', to: 'b:7946', payload: stream }, 7946),
   ).toEqual([{ type: 'unreadable' }]);
+});
+
+test('decodes both directions of a pipeline, also if its hello was not captured', () => {
+  const keyring = new Keyring([], new Uint8Array(16).fill(1));
+  const sealed = { ...seal, keyring, verifyOutgoing: true };
+  const frame = (message: PipelineMessage) => [...encodeFrame([message], sealed).pieces];
+  const peer = { from: 'a', address: Uint8Array.of(10, 1, 0, 2), port: 7946 };
+  const hello = sealHello({ ...peer, version: 1, node: 'b', isWatch: false }, sealed);
+  const call = frame({ type: 'call', id: 1, name: 'get', timeoutMs: 5, payload: undefined });
+  const streams = new GossipStreams(keyring);
+  const send = (from: string, to: string, ...parts: Uint8Array[]) =>
+    streams
+      .read({ protocol: 'tcp', from, to, payload: Buffer.concat(parts) }, 7946)
+      .map(gossipText);
+
+  expect(send('a:1', 'b:7946', hello, ...call)).toEqual(['pipeline b from a', 'request get']);
+  expect(send('b:7946', 'a:1', ...frame({ type: 'goodbye', reason: '' }))).toEqual(['goodbye']);
+  expect(send('a:2', 'b:7946', ...call)).toEqual(['request get']);
 });
 
 test('one unreadable message does not hide the others', () => {
