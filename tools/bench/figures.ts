@@ -16,16 +16,18 @@ export interface Figure {
   readonly tserf: readonly number[];
 }
 
-/** Size parameters for the rollout benchmarks. */
-interface Sizes {
+/** The command line's options for individual benchmarks. */
+interface Options {
   readonly members: number;
   readonly deploys: number;
   readonly apps: number;
+  readonly agents: number;
+  readonly experiments: readonly string[];
 }
 
 export type Benchmark = (
   implementations: Implementations,
-  sizes: Sizes,
+  options: Options,
 ) => Promise<readonly Figure[]>;
 
 /**
@@ -41,6 +43,11 @@ interface Summary {
 export function ratioOf({ base, tserf }: Figure): Summary {
   const ratios = tserf.map((value, run) => value / (base[run] ?? Number.NaN));
   return { ...summaryOf(ratios), median: median(tserf) / median(base) };
+}
+
+/** A count can be zero, which leaves nothing to divide by, and no place on a logarithmic scale. */
+export function hasRatio({ base, tserf }: Figure): boolean {
+  return median(base) > 0 && median(tserf) > 0;
 }
 
 export function summaryOf(values: readonly number[]): Summary {
@@ -89,9 +96,9 @@ export function textOf(figure: Figure): string {
     `${against} ${shown(summaryOf(base))}`.padEnd(30),
     `tserf ${shown(summaryOf(tserf))}`.padEnd(30),
     unit.padEnd(4),
-    `ratio ${shown(ratioOf(figure))}`,
+    hasRatio(figure) ? `ratio ${shown(ratioOf(figure))}` : '',
   ];
-  return columns.join(' ');
+  return columns.join(' ').trimEnd();
 }
 
 function shown({ median, lowest, highest }: Summary): string {

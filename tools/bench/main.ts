@@ -2,14 +2,16 @@
  * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
  * (tserf / Serf). Requires a build.
  *
- * `npm run bench` runs all benchmarks, which takes about 95 minutes. `npm run bench -- start
- * propagation` runs the named ones.
+ * `npm run bench` runs all benchmarks, which takes about two hours. `npm run bench -- start
+ * propagation` runs the named ones. `crash`, `restart` and `network` need root and nftables.
  *
  * - `--json` prints JSON.
  * - `--picture` writes `docs/images/performance.svg`.
  * - `--members` sets the cluster size for `rollout`.
  * - `--deploys` sets the number of deploys for `memory`.
  * - `--apps` sets the number of apps for `idle`.
+ * - `--agents` sets the cluster size for `network`, from 8 to 250.
+ * - `--experiments` selects experiments of `network`, as in `--experiments=output-loss,partition`.
  * - `SERF_NEWEST` selects the Serf binary to compare against.
  */
 import { writeFileSync } from 'node:fs';
@@ -25,15 +27,18 @@ import { growth, idle } from './apps.ts';
 import { archive } from './archive.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
+import { crash } from './crash.ts';
 import { dependencies } from './dependencies.ts';
 import { deploy } from './deploy.ts';
 import { everyday } from './everyday.ts';
 import { exchange } from './exchange.ts';
-import { type Benchmark, type Figure, textOf } from './figures.ts';
+import { type Benchmark, type Figure, hasRatio, textOf } from './figures.ts';
 import { flood } from './flood.ts';
 import { memory } from './memory.ts';
+import { experimentNames, network } from './network.ts';
 import { propagation } from './propagation.ts';
 import { request } from './request.ts';
+import { restart } from './restart.ts';
 import { rollout } from './rollout.ts';
 import { run } from './run.ts';
 import { simulated } from './simulated.ts';
@@ -46,6 +51,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   flood,
   exchange,
   request,
+  crash,
+  restart,
+  network,
   deploy,
   archive,
   everyday,
@@ -60,6 +68,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
 
 /** Checks for the software that a benchmark needs besides Serf. */
 const prerequisites: Readonly<Record<string, () => string | undefined>> = {
+  crash: needs.lan,
+  restart: needs.lan,
+  network: needs.lan,
   deploy: () => programs({ rsync: 'rsync' }) ?? needs.sshd(),
   everyday: needs['debian-servers'],
   dependencies: needs['debian-servers'],
@@ -76,6 +87,8 @@ const { values, positionals: wanted } = parseArgs({
     members: { type: 'string', default: '2000' },
     deploys: { type: 'string', default: '500' },
     apps: { type: 'string', default: '10' },
+    agents: { type: 'string', default: '40' },
+    experiments: { type: 'string', default: experimentNames.join(',') },
   },
 });
 const newest = serfBinaries.findLast(({ path }) => path !== undefined);
@@ -88,6 +101,23 @@ const unknown = wanted.find((name) => !Object.hasOwn(benchmarks, name));
 if (unknown !== undefined) {
   const names = Object.keys(benchmarks).join(', ');
   console.error(`Unknown benchmark '${unknown}'. Available benchmarks: ${names}`);
+  process.exit(1);
+}
+const options = {
+  members: Number(values.members),
+  deploys: Number(values.deploys),
+  apps: Number(values.apps),
+  agents: Number(values.agents),
+  experiments: values.experiments.split(','),
+};
+const unknownExperiment = options.experiments.find((name) => !experimentNames.includes(name));
+if (unknownExperiment !== undefined) {
+  const names = experimentNames.join(', ');
+  console.error(`Unknown experiment '${unknownExperiment}'. Available experiments: ${names}`);
+  process.exit(1);
+}
+if (!(options.agents >= 8 && options.agents <= 250)) {
+  console.error(`--agents must be from 8 to 250, got '${values.agents}'`);
   process.exit(1);
 }
 const selected = Object.entries(benchmarks).filter(
@@ -104,16 +134,11 @@ if (unmet.length > 0) {
 
 const [serfVersion] = (await call(serf, 'version')).stdout.split('\n');
 const conditions = `tserf on Node ${process.version}, Serf ${serfVersion}, ${availableParallelism()} cores`;
-const sizes = {
-  members: Number(values.members),
-  deploys: Number(values.deploys),
-  apps: Number(values.apps),
-};
 const figures: Figure[] = [];
 if (!values.json) console.log(`${conditions}; ratio is tserf / Serf\n`);
 try {
   for (const [, benchmark] of selected) {
-    const measured = await benchmark({ serf, tserf }, sizes);
+    const measured = await benchmark({ serf, tserf }, options);
     figures.push(...measured);
     if (!values.json) console.log(measured.map(textOf).join('\n'));
   }
@@ -123,6 +148,6 @@ try {
 if (values.json) console.log(JSON.stringify({ conditions, figures }, null, 2));
 if (values.picture) {
   const caption = `tserf relative to Serf (${conditions})`;
-  const withSerf = figures.filter(({ against }) => against === undefined);
+  const withSerf = figures.filter((figure) => figure.against === undefined && hasRatio(figure));
   writeFileSync(join(root, 'docs', 'images', 'performance.svg'), chartOf(withSerf, caption));
 }

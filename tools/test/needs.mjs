@@ -65,6 +65,8 @@ export const needs = {
   haproxy: () => programs({ haproxy: 'haproxy' }),
   kubernetes: () =>
     files([join(kubernetesDir, 'kubelet'), '/usr/lib/cni/bridge'], 'run .ci/install weekly'),
+  // Machines on a switch whose firewall injects faults.
+  lan: () => root() ?? programs({ ip: 'iproute2', nft: 'nftables' }),
   'loop-disks': () =>
     root() ??
     succeeds(['losetup', '--find'], 'use a Linux machine that has loop devices') ??
