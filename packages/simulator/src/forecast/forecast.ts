@@ -89,6 +89,8 @@ class Run {
       nodes,
       profile,
       network,
+      // The forecast is for agents, which don't ask to be watched by default.
+      crashWatch: false,
       runMs: 0,
       record: [],
       isChecked: false,

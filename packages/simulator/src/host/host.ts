@@ -49,6 +49,7 @@ export class Host {
   #tags: Tags;
   readonly #work = new PausedWork();
   #packetDelayMs = 0;
+  #proxies = 0;
   #lastRequest: RequestId = 0;
   #leaveRequest: RequestId | undefined;
   /** What the application of this process sent and received. */
@@ -101,6 +102,10 @@ export class Host {
   /** Whether the whole machine is down, so that connections time out instead of being refused. */
   get isSilent(): boolean {
     return this.#isSilent && !this.isUp;
+  }
+
+  get hasProxy(): boolean {
+    return this.#proxies > 0;
   }
 
   get isPaused(): boolean {
@@ -164,8 +169,8 @@ export class Host {
 
   crash(silent: boolean): void {
     if (!this.isUp) return;
-    this.#stop('crashed');
     this.#isSilent = silent;
+    this.#stop('crashed');
   }
 
   /** Starts a graceful leave. The process exits when the node reports that it is done. */
@@ -218,6 +223,14 @@ export class Host {
     };
   }
 
+  /** Puts a proxy in front of the port, and returns a function that removes it. */
+  addProxy(): () => void {
+    this.#proxies += 1;
+    return () => {
+      this.#proxies -= 1;
+    };
+  }
+
   /**
    * Runs `action` now, or when the process resumes if it is paused. The action is dropped if the
    * process of this `generation` has stopped.
@@ -259,7 +272,7 @@ export class Host {
   }
 
   #perform(output: SerfOutput): void {
-    const { streams } = this.#world;
+    const { streams, watches } = this.#world;
     switch (output.type) {
       case 'packet':
         this.#world.send(this, output);
@@ -290,6 +303,15 @@ export class Host {
         break;
       case 'streamUser':
         streams.sendUser(this, output.to, output.message);
+        break;
+      case 'watch':
+        watches.watch(this, output);
+        break;
+      case 'unwatch':
+        watches.unwatch(this, output.watch);
+        break;
+      case 'checkPort':
+        watches.checkPort(this, output);
         break;
       case 'keyringChanged':
         this.keyring?.replace(output.keys);
@@ -391,6 +413,7 @@ export class Host {
     this.#work.clear();
     this.#leaveRequest = undefined;
     this.outstandingTimers.clear();
+    this.#world.watches.stopped(this, processState === 'left');
     this.#world.stopped(this);
   }
 

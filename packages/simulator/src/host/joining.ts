@@ -1,5 +1,5 @@
 import type { Endpoint, PushPullNode } from '@tserf/core/pure';
-import type { Machine } from '../network/streams.js';
+import type { Machine } from '../network/connections.js';
 import type { World } from './world.js';
 
 /** Dials all seeds, as an application's join does. If none answers, it tries again later. */

@@ -12,8 +12,10 @@ import type { RandomSource } from '../determinism/random-source.js';
 import type { TraceHash } from '../determinism/trace-hash.js';
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { StepChecks } from '../invariants/step-checks.js';
+import type { Machine } from '../network/connections.js';
 import type { Network } from '../network/network.js';
-import type { Machine, Streams } from '../network/streams.js';
+import type { Streams } from '../network/streams.js';
+import type { WatchStreams } from '../network/watch-streams.js';
 
 export type Packet = Extract<SerfEffect, { type: 'packet' }>;
 
@@ -29,6 +31,7 @@ export interface World {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly streams: Streams;
+  readonly watches: WatchStreams;
   readonly random: RandomSource;
   readonly hash: TraceHash;
   readonly checks: StepChecks;

@@ -190,6 +190,8 @@ export class StepChecks {
       case 'streamProbe':
       case 'pushPull':
       case 'contact':
+      case 'watch':
+      case 'checkPort':
         if (sameEndpoint(output.to, host.endpoint)) {
           this.report('sent-to-itself', host, `a ${output.type}`);
         }

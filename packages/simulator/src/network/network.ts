@@ -55,6 +55,16 @@ export interface NetworkCounters {
 export interface Cut {
   blocks(from: string, to: string): boolean;
   readonly sendErrors: boolean;
+  /** Whether TCP segments are answered with a reset instead of being dropped. */
+  readonly isFirewall?: boolean;
+  readonly sparesDatagrams?: boolean;
+}
+
+/** Packet loss in one direction, in addition to that of the whole network. */
+export interface OneWayLoss {
+  readonly from: Nodes;
+  readonly to: Nodes;
+  readonly loss: number;
 }
 
 /** Decides when each datagram and stream segment arrives, if at all. */
@@ -75,6 +85,7 @@ export class Network {
   /** Later changes override earlier ones. */
   readonly #changes = new Set<Partial<NetworkModel>>();
   readonly #cuts = new Set<Cut>();
+  readonly #losses = new Set<OneWayLoss>();
   #model: NetworkModel;
 
   constructor(base: NetworkModel, random: RandomSource) {
@@ -87,6 +98,12 @@ export class Network {
   cut(cut: Cut): () => void {
     this.#cuts.add(cut);
     return () => this.#cuts.delete(cut);
+  }
+
+  /** Adds packet loss in one direction and returns a function that removes it. */
+  lose(loss: OneWayLoss): () => void {
+    this.#losses.add(loss);
+    return () => this.#losses.delete(loss);
   }
 
   /** Changes the model and returns a function that reverts the change. */
@@ -103,21 +120,25 @@ export class Network {
   /** Removes all network faults. */
   heal(): void {
     this.#cuts.clear();
+    this.#losses.clear();
     this.#changes.clear();
     this.#mix();
   }
 
   /** The cut that stops packets from `from` to `to`, if there is one. */
-  cutBetween(from: string, to: string): Cut | undefined {
-    for (const cut of this.#cuts) if (cut.blocks(from, to)) return cut;
+  cutBetween(from: string, to: string, protocol: 'udp' | 'tcp' = 'udp'): Cut | undefined {
+    for (const cut of this.#cuts) {
+      if (protocol === 'udp' && cut.sparesDatagrams) continue;
+      if (cut.blocks(from, to)) return cut;
+    }
     return undefined;
   }
 
   /**
    * Returns a delay for each copy of a datagram: none if it is lost, and two if it is duplicated.
    */
-  datagram(): number[] {
-    if (this.#random.chance(this.#model.loss)) {
+  datagram(from: string, to: string): number[] {
+    if (this.#isLost(from, to)) {
       this.counters.lost += 1;
       return [];
     }
@@ -132,8 +153,14 @@ export class Network {
   /**
    * Returns the delay of a stream segment, or `undefined` if it is lost and must be retransmitted.
    */
-  segment(): number | undefined {
-    return this.#random.chance(this.#model.loss) ? undefined : this.#delay();
+  segment(from: string, to: string): number | undefined {
+    return this.#isLost(from, to) ? undefined : this.#delay();
+  }
+
+  #isLost(source: string, target: string): boolean {
+    for (const { from, to, loss } of this.#losses)
+      if (isAmong(from, source) && isAmong(to, target) && this.#random.chance(loss)) return true;
+    return this.#random.chance(this.#model.loss);
   }
 
   #datagramDelay(): number {
@@ -157,12 +184,17 @@ export function oneWayCut(from: Nodes, to: Nodes, sendErrors: boolean): Cut {
   return { blocks: (source, target) => isAmong(from, source) && isAmong(to, target), sendErrors };
 }
 
+/** Rejects traffic in one direction: connections are refused, and datagrams are dropped. */
+export function firewall(from: Nodes, to: Nodes, sparesDatagrams: boolean): Cut {
+  return { ...oneWayCut(from, to, false), isFirewall: true, sparesDatagrams };
+}
+
 /** Blocks packets between groups. Unlisted nodes together form one more group. */
 export function partition(groups: readonly (readonly string[])[]): Cut {
   const groupOf = new Map(groups.flatMap((group, index) => group.map((node) => [node, index])));
   return { blocks: (from, to) => groupOf.get(from) !== groupOf.get(to), sendErrors: false };
 }
 
-function isAmong(nodes: Nodes, node: string): boolean {
+export function isAmong(nodes: Nodes, node: string): boolean {
   return nodes === 'all' || nodes.includes(node);
 }

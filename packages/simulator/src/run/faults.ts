@@ -2,13 +2,15 @@ import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Host } from '../host/host.js';
 import { queryOf } from '../host/requests.js';
 import type { Address } from '../host/world.js';
-import { type Network, oneWayCut, partition } from '../network/network.js';
+import { firewall, type Network, oneWayCut, partition } from '../network/network.js';
+import type { WatchStreams } from '../network/watch-streams.js';
 import { type Fault, keyOf, type Step } from '../scenario/scenario.js';
 
 /** The environment that faults act on. */
 export interface Stage {
   readonly time: VirtualTime;
   readonly network: Network;
+  readonly watches: WatchStreams;
   /** The host with this name, which is created if necessary. */
   host(name: string): Host;
   newAddress(): Address;
@@ -56,7 +58,7 @@ export class Faults {
 
   /** Injects a fault. If it has a duration, returns a function that clears it. */
   #inject(fault: Fault): End | undefined {
-    const { network } = this.#stage;
+    const { network, watches } = this.#stage;
     switch (fault.do) {
       case 'start':
         return this.#start(fault);
@@ -104,6 +106,18 @@ export class Faults {
         return this.#stage.host(fault.node).delayPackets(fault.byMs);
       case 'cut':
         return network.cut(oneWayCut(fault.from, fault.to, fault.sendErrors ?? false));
+      case 'loss':
+        return network.lose(fault);
+      case 'reject':
+        return network.cut(firewall(fault.from, fault.to, fault.tcpOnly ?? false));
+      case 'resetConnections':
+        watches.reset(fault.nodes);
+        return undefined;
+      case 'dropConnections':
+        watches.drop(fault.nodes);
+        return undefined;
+      case 'proxy':
+        return this.#stage.host(fault.node).addProxy();
       case 'partition':
         return network.cut(partition(fault.groups));
       case 'network':

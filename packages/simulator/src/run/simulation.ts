@@ -21,8 +21,10 @@ import { Host } from '../host/host.js';
 import { introduce } from '../host/joining.js';
 import type { Address, Packet, World } from '../host/world.js';
 import { StepChecks } from '../invariants/step-checks.js';
+import { Connections } from '../network/connections.js';
 import { healthyNetwork, Network } from '../network/network.js';
 import { Streams } from '../network/streams.js';
+import { WatchStreams } from '../network/watch-streams.js';
 import type {
   Delivery,
   KeyOutcome,
@@ -60,6 +62,7 @@ export class Simulation implements World {
   readonly random: RandomSource;
   readonly network: Network;
   readonly streams: Streams;
+  readonly watches: WatchStreams;
   readonly seal: PacketSeal;
   readonly retryJoinMs: number;
   readonly keepsSnapshots: boolean;
@@ -86,8 +89,9 @@ export class Simulation implements World {
     this.checks = new StepChecks(this.time, isChecked);
     this.random = new RandomSource(seed);
     this.network = new Network({ ...healthyNetwork, ...scenario.network }, this.random.fork(1));
-    const hostAt = (endpoint: Endpoint) => this.#hostAt(endpoint);
-    this.streams = new Streams(this.time, this.network, hostAt, isChecked);
+    const tcp = new Connections(this.time, this.network, (endpoint) => this.#hostAt(endpoint));
+    this.streams = new Streams(this.time, this.network, tcp, isChecked);
+    this.watches = new WatchStreams(this.time, tcp);
     this.retryJoinMs = scenario.retryJoinMs ?? 2_000;
     this.keepsSnapshots = scenario.snapshots ?? false;
     this.seal = {
@@ -132,11 +136,18 @@ export class Simulation implements World {
   }
 
   optionsFor(name: string, address: Address, tags: Tags): SerfOptions {
-    const { profile = 'lan', swim, serf, mixedWithSerf = false } = this.#scenario;
+    const {
+      profile = 'lan',
+      swim,
+      serf,
+      mixedWithSerf = false,
+      crashWatch = true,
+    } = this.#scenario;
     return {
       ...serfDefaults,
       disableBursts: mixedWithSerf && this.host(name).index % 2 === 1,
       ...serf,
+      crashWatch: typeof crashWatch === 'boolean' ? crashWatch : crashWatch.includes(name),
       tags,
       seeds: this.#scenario.returnToSeeds === false ? [] : this.#seedNames(name),
       swim: {
@@ -188,7 +199,7 @@ export class Simulation implements World {
     const target = this.#hostAt(packet.to);
     const cut = target && this.network.cutBetween(from.name, target.name);
     if (target === undefined) counters.undeliverable += 1;
-    else if (cut === undefined) this.#deliver(sealed, from.endpoint, packet.to);
+    else if (cut === undefined) this.#deliver(sealed, from, target);
     else {
       counters.cut += 1;
       if (cut.sendErrors) this.#reportSendError(from, packet.probe);
@@ -295,9 +306,11 @@ export class Simulation implements World {
     return false;
   }
 
-  #deliver(packet: Uint8Array, from: Endpoint, to: Endpoint): void {
+  #deliver(packet: Uint8Array, sender: Host, target: Host): void {
     const { counters } = this.network;
-    for (const delayMs of this.network.datagram()) {
+    const { endpoint: from } = sender;
+    const { endpoint: to } = target;
+    for (const delayMs of this.network.datagram(sender.name, target.name)) {
       this.time.at(this.time.nowMs + delayMs, () => {
         const host = this.#hostAt(to);
         if (host?.isUp) host.receive(packet, from);

@@ -23,11 +23,13 @@ export interface Scenario {
   readonly profile?: ProfileName;
   /** Options that differ from the profile. */
   readonly swim?: Partial<SwimProfile & Pick<SwimOptions, 'disableStreamProbes'>>;
-  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'seeds'>>;
+  readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'seeds' | 'crashWatch'>>;
+  /** Whether the nodes ask to be watched for a crash, or the names of those that do. Default: true. */
+  readonly crashWatch?: boolean | readonly string[];
   readonly tags?: Tags;
   /**
-   * Whether every second node spreads new messages only on gossip ticks, as Serf does. Default:
-   * false.
+   * Whether every second node spreads new messages only on gossip ticks, as Serf does. Like
+   * Serf, those nodes neither watch for crashes nor are watched. Default: false.
    */
   readonly mixedWithSerf?: boolean;
   /**
@@ -93,8 +95,8 @@ export type Fault = Tagged<
     /** Starts a node that is not running. It keeps its address unless `address` is `new`. */
     start: { node: string; address?: 'same' | 'new'; tags?: Tags };
     /**
-     * Kills the process. With `silent`, the whole machine is down, so connections time out instead
-     * of being refused.
+     * Kills the process. With `silent`, the whole machine is down, so its connections aren't
+     * closed, and new ones time out instead of being refused.
      */
     crash: { node: string; silent?: boolean };
     /** Kills the process and starts a new one. */
@@ -126,6 +128,20 @@ export type Fault = Tagged<
     latePackets: { node: string; byMs: number; forMs?: number };
     /** Blocks packets in one direction. */
     cut: { from: Nodes; to: Nodes; forMs?: number; sendErrors?: boolean };
+    /** Loses a share of the packets in one direction. `loss` ranges from 0 to 1. */
+    loss: { from: Nodes; to: Nodes; loss: number; forMs?: number };
+    /**
+     * Rejects traffic in one direction, like a firewall. New connections are refused, and
+     * established ones are reset at their next keep-alive probe. Datagrams are dropped, unless
+     * `tcpOnly` is set.
+     */
+    reject: { from: Nodes; to: Nodes; tcpOnly?: boolean; forMs?: number };
+    /** Resets the lasting connections from and to these nodes, as a service mesh may. */
+    resetConnections: { nodes: Nodes };
+    /** Drops the lasting connections from and to these nodes silently, as a NAT gateway may. */
+    dropConnections: { nodes: Nodes };
+    /** Accepts connections to the node's port even while its process is down, as Docker does. */
+    proxy: { node: string; forMs?: number };
     /** Blocks packets between groups. Unlisted nodes together form one more group. */
     partition: { groups: readonly (readonly string[])[]; forMs?: number };
     /** Changes the quality of the network for a while. */

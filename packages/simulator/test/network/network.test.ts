@@ -13,7 +13,7 @@ function networkWith(model: Partial<NetworkModel>): Network {
 }
 
 function sendMany(network: Network, count: number): number[][] {
-  return Array.from({ length: count }, () => network.datagram());
+  return Array.from({ length: count }, () => network.datagram('a', 'b'));
 }
 
 test('a healthy network delivers each datagram once, never faster than its latency', () => {
@@ -59,6 +59,18 @@ test('a one-way cut does not affect the other direction', () => {
   expect(network.cutBetween('a', 'b')).toBeUndefined();
 });
 
+test('one-way loss affects datagrams and segments, but not the other direction', () => {
+  const network = networkWith({});
+
+  const end = network.lose({ from: ['a'], to: 'all', loss: 1 });
+
+  expect(network.datagram('a', 'b')).toHaveLength(0);
+  expect(network.segment('a', 'b')).toBeUndefined();
+  expect(network.datagram('b', 'a')).toHaveLength(1);
+  end();
+  expect(network.datagram('a', 'b')).toHaveLength(1);
+});
+
 test('a partition separates its groups, and unlisted nodes form one more group', () => {
   const network = networkWith({});
 
@@ -75,11 +87,11 @@ test('model changes can overlap, and each is reverted separately', () => {
   const endLoss = network.change({ loss: 1 });
   const endMore = network.change({ loss: 0, duplication: 1 });
 
-  expect(network.datagram()).toHaveLength(2);
+  expect(network.datagram('a', 'b')).toHaveLength(2);
   endMore();
-  expect(network.datagram()).toHaveLength(0);
+  expect(network.datagram('a', 'b')).toHaveLength(0);
   endLoss();
-  expect(network.datagram()).toHaveLength(1);
+  expect(network.datagram('a', 'b')).toHaveLength(1);
 });
 
 test('healing removes all cuts and changes', () => {
@@ -90,5 +102,5 @@ test('healing removes all cuts and changes', () => {
   network.heal();
 
   expect(network.cutBetween('a', 'b')).toBeUndefined();
-  expect(network.datagram()).toHaveLength(1);
+  expect(network.datagram('a', 'b')).toHaveLength(1);
 });

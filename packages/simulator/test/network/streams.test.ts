@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { RandomSource } from '../../src/determinism/random-source.js';
 import { VirtualTime } from '../../src/determinism/virtual-time.js';
 import type { Host } from '../../src/host/host.js';
-import { healthyNetwork, Network, partition } from '../../src/network/network.js';
+import { Connections } from '../../src/network/connections.js';
+import { firewall, healthyNetwork, Network, partition } from '../../src/network/network.js';
 import { Streams } from '../../src/network/streams.js';
 
 const address = { host: '10.0.0.2', port: 7946 };
@@ -22,7 +23,8 @@ function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => 
   const options = { swim: profiles.lan };
   const dialer = { ...common, name: 'a', options, whenRunning, feed } as unknown as Host;
   const accepter = { ...common, name: 'b', whenRunning, ...target } as unknown as Host;
-  const streams = new Streams(time, lines, () => (target === undefined ? undefined : accepter));
+  const tcp = new Connections(time, lines, () => (target === undefined ? undefined : accepter));
+  const streams = new Streams(time, lines, tcp);
   streams.pushPull(dialer, address, true, (success) => {
     log.push(`${success ? 'succeeded' : 'failed'} at ${time.nowMs}`);
   });
@@ -47,6 +49,14 @@ test('dialing across a cut times out', () => {
   expect(dialOnce({}, (network) => network.cut(partition([['a'], ['b']])))).toEqual([
     'failed at 10000',
   ]);
+});
+
+test('a firewall refuses the connection, unless it only rejects the answer', () => {
+  const rejecting = (from: string) => (network: Network) =>
+    network.cut(firewall([from], 'all', false));
+
+  expect(dialOnce({}, rejecting('a'))).toEqual(['failed at 10']);
+  expect(dialOnce({}, rejecting('b'))).toEqual(['failed at 10000']);
 });
 
 test('a stream without a state is closed at its deadline', () => {
