@@ -19,7 +19,8 @@ let sinceMs: number;
 beforeAll(async () => {
   lan = await Lan.start(5, libraryProgram);
   others = lan.members.slice(0, -1);
-  [seed, victim] = [lan.members[0], lan.members.at(-1)] as [Member, Member];
+  seed = lan.members[0] as Member;
+  victim = lan.members.at(-1) as Member;
   await seed.start();
   await Promise.all(lan.members.slice(1).map((member) => member.start(seed)));
 });

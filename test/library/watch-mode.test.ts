@@ -34,7 +34,8 @@ test('a service with the library runs under node --watch', async () => {
 });
 
 test('an agent with a threaded plugin runs under node --watch', async () => {
-  const [plugin, config] = [join(dir, 'plugin.mjs'), join(dir, 'agent.json')];
+  const plugin = join(dir, 'plugin.mjs');
+  const config = join(dir, 'agent.json');
   writeFileSync(
     plugin,
     "export default { name: 'threaded', onMembers: (_, { log }) => log.info('handled in a thread') };",
