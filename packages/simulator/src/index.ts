@@ -18,6 +18,13 @@ export {
 } from './network/network.js';
 export { simulate } from './run/simulation.js';
 export { randomScenario } from './scenario/random-scenario.js';
-export type { Delivery, KeyOutcome, Observation, QueryOutcome, Result } from './scenario/result.js';
+export type {
+  Delivery,
+  KeyOutcome,
+  Observation,
+  QueryOutcome,
+  Result,
+  Verdict,
+} from './scenario/result.js';
 export { describeFailure, replayCommand } from './scenario/result.js';
 export { type Fault, nodeNames, type Scenario, type Step } from './scenario/scenario.js';

@@ -12,6 +12,12 @@ const title = 'seed %i violates no invariant, and all nodes agree at the end';
 test.each(seedsFrom(1, 6))(title, checkSeed);
 test.each(seedsFrom(7, 24))(title, { tags: ['nightly'] }, checkSeed);
 
+test('random scenarios include crashes that watchers declare', () => {
+  const hasVerdict = (seed: number) => simulate(randomScenario(seed), seed).verdicts.length > 0;
+
+  expect(seedsFrom(1, 30).some(hasVerdict)).toBe(true);
+});
+
 function checkSeed(seed: number): void {
   const result = simulate(randomScenario(seed), seed);
 

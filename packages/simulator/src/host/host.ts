@@ -112,6 +112,11 @@ export class Host {
     return this.#work.isPaused;
   }
 
+  /** Whether the process handles a packet as soon as it arrives. */
+  get isResponsive(): boolean {
+    return this.isUp && !this.isPaused && this.#packetDelayMs === 0;
+  }
+
   get seal(): PacketSeal {
     return { ...this.#world.seal, keyring: this.keyring };
   }
@@ -264,6 +269,7 @@ export class Host {
     this.#snapshot?.record(outputs, this.node);
     for (const output of outputs) this.#perform(output);
     this.#world.checks.afterStep(this, input, outputs);
+    this.#world.verdicts.afterStep(this, input, outputs);
   }
 
   /** Adds bytes sent by this node to the run's hash. */

@@ -12,6 +12,7 @@ import type { RandomSource } from '../determinism/random-source.js';
 import type { TraceHash } from '../determinism/trace-hash.js';
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { StepChecks } from '../invariants/step-checks.js';
+import type { VerdictChecks } from '../invariants/verdict-checks.js';
 import type { Machine } from '../network/connections.js';
 import type { Network } from '../network/network.js';
 import type { Streams } from '../network/streams.js';
@@ -35,6 +36,7 @@ export interface World {
   readonly random: RandomSource;
   readonly hash: TraceHash;
   readonly checks: StepChecks;
+  readonly verdicts: VerdictChecks;
   /** Packet settings without keys, since each machine has its own keyring. */
   readonly seal: PacketSeal;
   readonly retryJoinMs: number;

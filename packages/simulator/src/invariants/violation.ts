@@ -21,6 +21,8 @@ export type Rule =
   | 'answer-twice'
   /** A query never finished, finished twice, or produced a result after finishing. */
   | 'query-end'
+  /** A watcher declared a member crashed that was running and reachable, or acted alone. */
+  | 'false-verdict'
   /** The nodes keep producing inputs without time advancing (a livelock). */
   | 'time-stands-still'
   /** The nodes' views didn't converge within `settleMs`, or didn't stay converged. */

@@ -21,6 +21,7 @@ import { Host } from '../host/host.js';
 import { introduce } from '../host/joining.js';
 import type { Address, Packet, World } from '../host/world.js';
 import { StepChecks } from '../invariants/step-checks.js';
+import { VerdictChecks } from '../invariants/verdict-checks.js';
 import { Connections } from '../network/connections.js';
 import { healthyNetwork, Network } from '../network/network.js';
 import { Streams } from '../network/streams.js';
@@ -31,6 +32,7 @@ import type {
   Observation,
   QueryOutcome,
   Result,
+  Verdict,
 } from '../scenario/result.js';
 import { keyOf, nodeNames, type Scenario, type Step } from '../scenario/scenario.js';
 import { firstDisagreement } from './agreement.js';
@@ -59,6 +61,7 @@ export class Simulation implements World {
   readonly time = new VirtualTime();
   readonly hash: TraceHash;
   readonly checks: StepChecks;
+  readonly verdicts: VerdictChecks;
   readonly random: RandomSource;
   readonly network: Network;
   readonly streams: Streams;
@@ -75,6 +78,7 @@ export class Simulation implements World {
   readonly #byAddress = new Map<string, Host>();
   readonly #events: Observation[] = [];
   readonly #deliveries: Delivery[] = [];
+  readonly #verdicts: Verdict[] = [];
   /** Outcomes collected from processes that have stopped. */
   readonly #queries: QueryOutcome[] = [];
   readonly #keys: KeyOutcome[] = [];
@@ -87,6 +91,7 @@ export class Simulation implements World {
     const { isChecked = true } = scenario;
     this.hash = new TraceHash(isChecked);
     this.checks = new StepChecks(this.time, isChecked);
+    this.verdicts = new VerdictChecks(this.time, this.checks);
     this.random = new RandomSource(seed);
     this.network = new Network({ ...healthyNetwork, ...scenario.network }, this.random.fork(1));
     const tcp = new Connections(this.time, this.network, (endpoint) => this.#hostAt(endpoint));
@@ -198,10 +203,13 @@ export class Simulation implements World {
     counters.bytes += sealed.length;
     const target = this.#hostAt(packet.to);
     const cut = target && this.network.cutBetween(from.name, target.name);
-    if (target === undefined) counters.undeliverable += 1;
-    else if (cut === undefined) this.#deliver(sealed, from, target);
+    if (target === undefined) {
+      counters.undeliverable += 1;
+      this.#missed(from, packet.to);
+    } else if (cut === undefined) this.#deliver(sealed, from, target);
     else {
       counters.cut += 1;
+      this.#missed(from, packet.to);
       if (cut.sendErrors) this.#reportSendError(from, packet.probe);
     }
   }
@@ -223,6 +231,10 @@ export class Simulation implements World {
         break;
       case 'report':
         this.hash.text(notice.code);
+        if (notice.code === 'crashDetected') {
+          const { node: member, confirmedBy } = notice;
+          this.#verdicts.push({ atMs: this.time.nowMs, node: host.name, member, confirmedBy });
+        }
         if (this.#listeners.log !== undefined) this.#logFor(host, JSON.stringify(notice));
         break;
       default:
@@ -310,13 +322,23 @@ export class Simulation implements World {
     const { counters } = this.network;
     const { endpoint: from } = sender;
     const { endpoint: to } = target;
-    for (const delayMs of this.network.datagram(sender.name, target.name)) {
+    const delaysMs = this.network.datagram(sender.name, target.name);
+    const { probeTimeoutMs } = sender.options.swim;
+    if (delaysMs.every((delayMs) => delayMs > probeTimeoutMs / 2)) this.#missed(sender, to);
+    for (const delayMs of delaysMs) {
       this.time.at(this.time.nowMs + delayMs, () => {
         const host = this.#hostAt(to);
+        if (!host?.isResponsive) this.#missed(sender, to);
         if (host?.isUp) host.receive(packet, from);
         else counters.undeliverable += 1;
       });
     }
+  }
+
+  /** A datagram to an address that a machine has given up counts as missed by that machine. */
+  #missed(sender: Host, to: Endpoint): void {
+    const target = this.#byAddress.get(to.host);
+    if (target !== undefined) this.verdicts.missed(sender.name, target.name);
   }
 
   #reportSendError(host: Host, probe: number | undefined): void {
@@ -390,6 +412,7 @@ export class Simulation implements World {
       violations: this.checks.violations,
       events: this.#events,
       deliveries: this.#deliveries,
+      verdicts: this.#verdicts,
       queries: this.#queries,
       keys: this.#keys,
       views: new Map(running.map((host) => [host.name, host.node.members()])),

@@ -34,6 +34,8 @@ export function randomScenario(seed: number): Scenario {
     profile: random.pick(['lan', 'local']),
     compression: random.chance(0.2),
     encryption: random.chance(0.1),
+    crashWatch: random.chance(0.4) || draw.names.filter(() => random.chance(0.7)),
+    mixedWithSerf: random.chance(0.15),
     steps: steps.sort((one, other) => one.atMs - other.atMs),
     runMs,
     // Allow a long time to converge, because a leave that gossip failed to deliver only spreads by
@@ -80,6 +82,12 @@ const kindsOfFaults: readonly ((draw: Draw) => Step[])[] = [
   newTags,
   forceLeave,
   massRestart,
+  oneWayLoss,
+  reject,
+  breakConnections,
+  crashBehindProxy,
+  resetDuringFault,
+  resetDuringFault,
 ];
 
 /** Generators for application traffic. */
@@ -151,21 +159,71 @@ function latePackets({ random, names, untilMs }: Draw): Step[] {
   ];
 }
 
-function cut({ random, names, untilMs }: Draw): Step[] {
-  const some = (): Nodes =>
-    random.chance(0.3)
-      ? 'all'
-      : random.sample(names, random.integer(1, Math.ceil(names.length / 3)));
+function cut(draw: Draw): Step[] {
+  const { random, untilMs } = draw;
   return [
     {
       atMs: random.between(firstFaultMs, untilMs),
       do: 'cut',
-      from: some(),
-      to: some(),
+      from: someNodes(draw),
+      to: someNodes(draw),
       forMs: random.between(500, 30_000),
       sendErrors: random.chance(0.3),
     },
   ];
+}
+
+function oneWayLoss(draw: Draw): Step[] {
+  const { random, untilMs } = draw;
+  return [
+    {
+      atMs: random.between(firstFaultMs, untilMs),
+      do: 'loss',
+      from: someNodes(draw),
+      to: someNodes(draw),
+      loss: random.between(0.3, 0.9),
+      forMs: random.between(1_000, 30_000),
+    },
+  ];
+}
+
+function reject(draw: Draw): Step[] {
+  const { random, untilMs } = draw;
+  return [
+    {
+      atMs: random.between(firstFaultMs, untilMs),
+      do: 'reject',
+      from: someNodes(draw),
+      to: someNodes(draw),
+      tcpOnly: random.chance(0.5),
+      forMs: random.between(500, 40_000),
+    },
+  ];
+}
+
+function breakConnections(draw: Draw): Step[] {
+  const { random, untilMs } = draw;
+  return Array.from({ length: random.integer(1, 4) }, () => ({
+    atMs: random.between(firstFaultMs, untilMs),
+    do: random.pick(['resetConnections', 'dropConnections'] as const),
+    nodes: someNodes(draw),
+  }));
+}
+
+function crashBehindProxy(draw: Draw): Step[] {
+  return crash(draw).flatMap((step): Step[] =>
+    step.do === 'crash' ? [{ atMs: 0, do: 'proxy', node: step.node }, step] : [step],
+  );
+}
+
+/** Resets all connections while another fault makes members hard to reach. */
+function resetDuringFault(draw: Draw): Step[] {
+  const { random } = draw;
+  const fault = random.pick([pause, stutter, latePackets, cut, badNetwork, oneWayLoss, reject]);
+  return fault(draw).flatMap((step): Step[] => [
+    step,
+    { atMs: step.atMs + random.between(-300, 2_000), do: 'resetConnections', nodes: 'all' },
+  ]);
 }
 
 function split({ random, names, untilMs }: Draw): Step[] {
@@ -262,6 +320,11 @@ function massRestart({ random, names, untilMs }: Draw): Step[] {
   const atMs = random.between(firstFaultMs, untilMs);
   const nodes = random.sample(names, random.integer(2, names.length));
   return nodes.map((node) => ({ atMs: atMs + random.between(0, 500), do: 'restart', node }));
+}
+
+function someNodes({ random, names }: Draw): Nodes {
+  if (random.chance(0.3)) return 'all';
+  return random.sample(names, random.integer(1, Math.ceil(names.length / 3)));
 }
 
 function randomAddress(random: RandomSource): 'same' | 'new' {

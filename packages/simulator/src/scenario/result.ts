@@ -18,6 +18,15 @@ export interface Delivery {
   readonly name: string;
 }
 
+/** A watcher saw the process of a member end, and declared it failed without a suspicion. */
+export interface Verdict {
+  readonly atMs: number;
+  readonly node: string;
+  readonly member: string;
+  /** The second watcher, unless there was no other tserf member. */
+  readonly confirmedBy: string | undefined;
+}
+
 /** The result of a query. */
 export interface QueryOutcome {
   readonly node: string;
@@ -58,6 +67,7 @@ export interface Result {
   readonly violations: readonly Violation[];
   readonly events: readonly Observation[];
   readonly deliveries: readonly Delivery[];
+  readonly verdicts: readonly Verdict[];
   readonly queries: readonly QueryOutcome[];
   readonly keys: readonly KeyOutcome[];
   /** The member list of each running node at the end. */

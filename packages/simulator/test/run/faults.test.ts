@@ -10,7 +10,9 @@ function five(steps: readonly Step[], changes: Partial<Scenario> = {}): Scenario
 }
 
 test('failing to converge in time violates an invariant, and the message says how to reproduce the run', () => {
-  const scenario = five([{ atMs: 19_999, do: 'crash', node: 'n2' }], { settleMs: 500 });
+  const scenario = five([{ atMs: 19_999, do: 'crash', node: 'n2', silent: true }], {
+    settleMs: 500,
+  });
 
   const result = simulate(scenario, 7);
 
