@@ -13,7 +13,7 @@ export const command = defineCommand({
   usage: 'simulate [options]',
   description: [
     'Simulates a cluster, and shows how fast its nodes learn of new nodes, events and failures, and how much traffic they send. The nodes run the real agent code, in virtual time and on a simulated network.',
-    'The cluster is idle for ten seconds. Then some nodes join, events are sent, and some nodes are killed.',
+    'The cluster is idle for ten seconds. Then some nodes join, events are sent, and some nodes lose power. A crashed process that the others watch is noticed sooner.',
   ],
   flags: {
     nodes: integer(
@@ -25,7 +25,7 @@ export const command = defineCommand({
     latency: duration('TIME', 'One-way network latency. Default: 0.5ms.', 0.5),
     events: integer('N', 'Number of events, sent one per second.', 10),
     join: integer('N', 'Number of nodes that join later, all at the same time.', 1),
-    kill: integer('N', 'Number of nodes that are killed at the same time.', 1),
+    kill: integer('N', 'Number of nodes that lose power at the same time.', 1),
     profile: choice('PROFILE', 'Timing profile: "lan", "wan" or "local".', ['lan', 'wan', 'local']),
     seed: integer('N', 'Random seed. The same seed gives the same result.', 1),
     ...formatFlag,

@@ -28,7 +28,7 @@ export interface CallsOptions {
 }
 
 export interface CallsParts {
-  readonly world: Pick<World, 'nowMs' | 'wallClockMs' | 'at' | 'notify'>;
+  readonly world: World;
   readonly log: Log;
   readonly outgoing: Pick<OutgoingMessages, 'send'>;
 }

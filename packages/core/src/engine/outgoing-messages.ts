@@ -43,7 +43,7 @@ const perHostLimits = { messages: 8_192, bytes: 32 * 1_024 * 1_024 } satisfies L
  * How long a message may wait to be sent. The deadline of a response comes from its receiver, which
  * could otherwise tie up the queue for hours.
  */
-export const maxWaitMs = 60_000;
+const maxWaitMs = 60_000;
 
 /**
  * Sends messages over TCP: through a pipeline, or on a stream of their own to a member that may be

@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { homedir, hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   type AgentConfig,
   defaultConfig,
@@ -43,6 +43,16 @@ test('a protocol below 1 does not override the protocol from an earlier source',
   const { config } = await resolve({ protocol: -1 }, { protocol: 4 }, { protocol: -2 });
 
   expect(config.protocol).toBe(4);
+});
+
+test('an agent asks to be watched only if the environment or a setting says so, and the setting wins', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect((await resolve({})).config.crashWatch).toBe(false);
+
+  vi.stubEnv('TSERF_CRASH_WATCH', 'true');
+
+  expect((await resolve({})).config.crashWatch).toBe(true);
+  expect((await resolve({}, { crash_watch: false })).config.crashWatch).toBe(false);
 });
 
 test('warnings are printed before the first error', async () => {
