@@ -142,18 +142,18 @@ describe('the watchers leave a member to the probes', () => {
     victim.signal('KILL');
 
     await listed(others, [victim], 'failed');
-    expect(verdicts()).toEqual([]);
     proxy.child.stdin?.end('\n');
     await victim.machine.run('nft flush ruleset');
+    expect(verdicts()).toEqual([]);
   });
 
   test('if all of them but one have died too', async () => {
     const dead = lan.members.slice(1);
     for (const member of dead) member.signal('KILL');
     await sleep(observeMs);
+    await Promise.all(others.slice(1).map((member) => member.start(seed)));
 
     expect(verdicts()).toEqual([]);
-    await Promise.all(others.slice(1).map((member) => member.start(seed)));
   });
 
   test('if it has not asked to be watched', async () => {
