@@ -6,7 +6,7 @@ import { isAmong, type Nodes } from './network.js';
 /** The watcher's kernel probes an idle stream this often, and gives up after the timeout. */
 const keepAlive = { intervalMs: 30_000, timeoutMs: 10_000 };
 
-/** As on Linux. A single lost segment therefore fails a port check on a LAN. */
+/** As on Linux. A single lost segment therefore fails a port check with the `lan` profile. */
 const handshakeRetransmissionMs = 1_000;
 
 const watchEnds: Record<StreamEnd, WatchEnd> = {

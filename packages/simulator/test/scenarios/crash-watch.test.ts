@@ -98,6 +98,10 @@ describe('no member fails', () => {
       [{ atMs, do: 'network', network: { loss: 0.2 } }, ...resets],
     ],
     [
+      'when all connections are reset and a round trip takes longer than the probe timeout',
+      [{ atMs, do: 'network', network: { latencyMs: 350 } }, ...resets],
+    ],
+    [
       'when all connections are reset and new ones are refused',
       [{ atMs, do: 'reject', from: 'all', to: 'all', tcpOnly: true }, reset],
     ],

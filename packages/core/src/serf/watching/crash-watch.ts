@@ -4,7 +4,7 @@
  *
  *   1. An established stream ended without a goodbye.
  *   2. The member answers no ping, directly or through helpers.
- *   3. A new connection to its port is refused, or isn't accepted within the probe timeout.
+ *   3. A new connection to its port is refused, or isn't accepted within the probe interval.
  *   4. A second watcher reports the same, unless there is no other tserf member.
  *
  *   waiting → opening → open → checking → reported → verdict
@@ -30,8 +30,8 @@ const settleMs = 50;
 /** The pings are spread over the probe timeout, so that packet loss doesn't look like silence. */
 const pingsPerCheck = 3;
 
-/** How long another watcher's report counts, as a multiple of the probe timeout. */
-const reportLifetimeMult = 4;
+/** How long another watcher's report counts, as a multiple of the timeout of a port check. */
+const reportLifetimeMult = 2;
 
 /** The backoff for opening a stream again. */
 const retryMs = { first: 1_000, longest: 30_000 };
@@ -40,7 +40,7 @@ type Phase = Tagged<{
   waiting: { untilMs: number };
   opening: object;
   open: object;
-  checking: { incarnation: number; isSilent: boolean; isPortClosed: boolean };
+  checking: { incarnation: number; untilMs: number; isSilent: boolean; isPortClosed: boolean };
   /** All of this node's own checks point to a crash. */
   reported: { incarnation: number; untilMs: number };
 }>;
@@ -119,7 +119,9 @@ export class CrashWatch {
       return;
     }
     const { incarnation } = member;
-    watch.phase = { type: 'checking', incarnation, isSilent: false, isPortClosed: false };
+    const { nowMs, options } = this.#context;
+    const untilMs = nowMs + settleMs + this.#portTimeoutMs + options.swim.probeTimeoutMs;
+    watch.phase = { type: 'checking', incarnation, untilMs, isSilent: false, isPortClosed: false };
     this.#scheduleStep(id, 0, settleMs);
   }
 
@@ -140,7 +142,7 @@ export class CrashWatch {
       return;
     }
     const { name: node, endpoint: to } = watch.member;
-    if (pingsSent === 0) emit({ type: 'checkPort', watch: id, to, timeoutMs: probeTimeoutMs });
+    if (pingsSent === 0) emit({ type: 'checkPort', watch: id, to, timeoutMs: this.#portTimeoutMs });
     this.#context.feedSwim({ type: 'pingWithHelpers', token: id, node });
     this.#scheduleStep(id, pingsSent + 1, probeTimeoutMs / pingsPerCheck);
   }
@@ -148,7 +150,8 @@ export class CrashWatch {
   portChecked(id: WatchId, port: PortState): void {
     const watch = this.#find(id);
     if (watch?.phase.type !== 'checking') return;
-    if (port !== 'closed') {
+    // A late result means that this node has stalled.
+    if (port !== 'closed' || this.#context.nowMs > watch.phase.untilMs) {
       this.#retryLater(watch);
       return;
     }
@@ -165,16 +168,22 @@ export class CrashWatch {
 
   /** Handles another watcher's report. */
   receive({ node, incarnation, from }: CrashReport): void {
-    const { nowMs, options, self } = this.#context;
+    const { nowMs, self } = this.#context;
     const watch = this.#watches.get(node);
     if (watch === undefined || from === self) return;
     if (!this.#ring.candidatesOf(node).some(({ name }) => name === from)) return;
     for (const [name, { untilMs }] of watch.reports) {
       if (nowMs > untilMs) watch.reports.delete(name);
     }
-    const untilMs = nowMs + reportLifetimeMult * options.swim.probeTimeoutMs;
+    const untilMs = nowMs + reportLifetimeMult * this.#portTimeoutMs;
     watch.reports.set(from, { incarnation, untilMs });
     this.#decide(watch);
+  }
+
+  /** A member behind a congested link passes its probes if it answers within the whole interval. */
+  get #portTimeoutMs(): number {
+    const { probeIntervalMs, probeTimeoutMs } = this.#context.options.swim;
+    return Math.max(probeIntervalMs, probeTimeoutMs);
   }
 
   #reportIfCrashed(watch: Watch): void {

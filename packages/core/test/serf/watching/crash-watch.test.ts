@@ -140,6 +140,17 @@ test.each<[string, (watcher: Watcher) => void]>([
       watcher.network.nowMs += 5_000;
     },
   ],
+  [
+    'the watcher was stalled while it checked the port',
+    (watcher) => {
+      const watch = watcher.watches.at(-1) as number;
+      watcher.self.feed({ type: 'watchOpened', watch });
+      watcher.self.feed({ type: 'watchEnded', watch, end: 'closed' });
+      watcher.network.runFor(checkMs);
+      watcher.network.nowMs += 5_000;
+      watcher.self.feed({ type: 'portChecked', watch, port: 'closed' });
+    },
+  ],
 ])('there is no verdict if %s', (_, happen) => {
   const watcher = new Watcher();
   happen(watcher);
