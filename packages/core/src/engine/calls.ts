@@ -10,7 +10,7 @@
 
 import { printable } from '../common/printable.js';
 import { endpointOfMember, isAt, type SerfMember } from '../serf/member.js';
-import { formatEndpoint } from '../wire/endpoint.js';
+import { type Endpoint, formatEndpoint } from '../wire/endpoint.js';
 import { ownedBytes } from '../wire/msgpack-reader.js';
 import type { DialerMessage } from '../wire/pipeline-messages.js';
 import { utf8Bytes } from '../wire/utf8.js';
@@ -30,7 +30,7 @@ export interface CallsOptions {
 export interface CallsParts {
   readonly world: World;
   readonly log: Log;
-  readonly outgoing: Pick<OutgoingMessages, 'send'>;
+  readonly outgoing: Pick<OutgoingMessages, 'send' | 'hasRoom'>;
 }
 
 /** How long gossip may take to bring the new address of a member that has restarted. */
@@ -96,13 +96,21 @@ export class Calls {
     const peer = { node, endpoint: replyTo };
     const leftMs = deadline - this.#parts.world.wallClockMs();
     if (leftMs <= 0 || this.#isImpostor(peer)) return;
-    const { responseLimitBytes: limit } = this.#options;
     let { outcome, payload } = command;
-    if (outcome === 'ok' && payload !== undefined && payload.length > limit) {
+    const problem = outcome === 'ok' ? this.#problemWith(payload?.length ?? 0, replyTo) : undefined;
+    if (problem !== undefined) {
       outcome = 'REMOTE_ERROR';
-      payload = utf8Bytes(`its response was not sent: response exceeds limit of ${limit} bytes`);
+      payload = utf8Bytes(`its response was not sent: ${problem}`);
     }
     this.#send(peer, { type: 'reply', id, outcome, payload }, leftMs);
+  }
+
+  /** Why a response of this size can't be sent, if it can't. */
+  #problemWith(bytes: number, to: Endpoint): string | undefined {
+    const { responseLimitBytes: limit } = this.#options;
+    if (bytes > limit) return `response exceeds limit of ${limit} bytes`;
+    if (this.#parts.outgoing.hasRoom(to, bytes)) return undefined;
+    return 'too many large responses are waiting to be sent; make fewer such requests at once';
   }
 
   #send(peer: Peer, message: CallMessage, leftMs: number, failed?: (reason: string) => void): void {

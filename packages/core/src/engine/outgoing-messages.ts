@@ -16,7 +16,7 @@ export interface OutgoingMessage {
   readonly message: DialerMessage;
   /** The message is useless after this time. */
   readonly deadlineMs: number;
-  /** Called if the message may have been lost. */
+  /** Called if the message may have been lost. Without it, that is logged. */
   readonly failed?: ((reason: string) => void) | undefined;
 }
 
@@ -64,11 +64,12 @@ export class OutgoingMessages {
     const { node, to, message } = outgoing;
     const { world, metrics, senders, isTserf, runInBackground } = this.#parts;
     const bytes = sizeOf(message);
-    if (!this.#reserve(to.host, bytes)) {
+    if (!this.hasRoom(to, bytes)) {
       metrics.add('dropped_user_streams');
       this.#fail(outgoing, bytes, 'too many other messages are being sent');
       return;
     }
+    this.#reserve(to.host, bytes);
     const deadlineMs = Math.min(outgoing.deadlineMs, world.nowMs() + maxWaitMs);
     const settle = (reason: string | undefined) => this.#settle(outgoing, bytes, reason);
     if (message.type === 'serf' && !isTserf(node, to)) {
@@ -85,6 +86,11 @@ export class OutgoingMessages {
       settle: (failure) =>
         settle(failure?.wasIgnored && !isTserf(node, to) ? undefined : failure?.reason),
     });
+  }
+
+  /** Whether a message of this size would be accepted now. */
+  hasRoom({ host }: Endpoint, bytes: number): boolean {
+    return fits(bytes, this.#all, limits) && fits(bytes, this.#loadOf(host), perHostLimits);
   }
 
   /** Resolves once no message is left, because each has arrived or failed. */
@@ -120,20 +126,21 @@ export class OutgoingMessages {
     if (this.#isClosed) return;
     const where = `${printable(node)} (${joinHostPort(to.host, to.port)})`;
     const text = `serf: Failed to send ${bytes} bytes to ${where} by stream: ${reason}`;
-    this.#parts.log.write({ level: 'WARN', text, limit: 'user stream' });
-    failed?.(reason);
+    if (failed === undefined) this.#parts.log.write({ level: 'WARN', text, limit: 'user stream' });
+    else failed(reason);
   }
 
-  #reserve(host: string, bytes: number): boolean {
-    const hostLoad = this.#byHost.get(host) ?? { messages: 0, bytes: 0 };
-    if (!hasRoom(this.#all, limits, bytes) || !hasRoom(hostLoad, perHostLimits, bytes))
-      return false;
+  #loadOf(host: string): Load {
+    return this.#byHost.get(host) ?? { messages: 0, bytes: 0 };
+  }
+
+  #reserve(host: string, bytes: number): void {
+    const hostLoad = this.#loadOf(host);
     this.#byHost.set(host, hostLoad);
     for (const load of [this.#all, hostLoad]) {
       load.messages += 1;
       load.bytes += bytes;
     }
-    return true;
   }
 
   #release(host: string, bytes: number): void {
@@ -148,7 +155,7 @@ export class OutgoingMessages {
   }
 }
 
-function hasRoom({ messages, bytes }: Load, limit: Load, more: number): boolean {
+function fits(more: number, { messages, bytes }: Load, limit: Load): boolean {
   return messages < limit.messages && bytes + more <= limit.bytes;
 }
 

@@ -55,7 +55,9 @@ test.each([true, false])('nothing is sent after its deadline (tserf: %j)', async
   await node.perform({ ...toRemote, message: large, deadlineMs: 500 });
 
   expect(node.world.dialed).toEqual([]);
-  expect(node.world.lines).toEqual([expect.stringMatching(/by stream: its deadline has passed$/)]);
+  expect(node.world.lines).toEqual([
+    expect.stringMatching(/by stream: it could not be sent in time$/),
+  ]);
 });
 
 test('at most 64 streams to Serf members are open (16 per address), and the rest wait', async () => {

@@ -31,7 +31,7 @@ export interface PipelineListener {
 export const acceptedPipelineLimits = {
   /** Beyond this many pipelines, the dialer is asked to close a new one after its first frames. */
   lasting: 256,
-  /** Beyond this many, a new one is refused. */
+  /** Beyond this many, the one that has gone longest without a message is closed. */
   total: 1_024,
   /** Watch streams have a limit of their own, so that other pipelines can't crowd them out. */
   watches: 64,
@@ -41,6 +41,9 @@ export const acceptedPipelineLimits = {
 
 /** Acks are delayed so that one covers many frames. The first one of a pipeline isn't. */
 export const ackDelayMs = 20;
+
+/** Frames of this total size are acknowledged at once, because they occupy the dialer's queue. */
+export const promptAckBytes = 256 * 1_024;
 
 /** The dialer closes an unused pipeline long before this, so this side never closes one in use. */
 const idleLimitMs = 60_000;
@@ -56,6 +59,7 @@ export class AcceptedPipelines {
   readonly #options: StreamOptions;
   readonly #parts: StreamParts;
   readonly #listener: PipelineListener;
+  /** Least recently used first. */
   readonly #pipelines = new Set<AcceptedPipeline>();
   readonly #watches = new Set<AcceptedPipeline>();
   #pendingBytes = 0;
@@ -76,6 +80,8 @@ export class AcceptedPipelines {
       pipeline.close(refusal ?? 'the hello has no valid address');
       return;
     }
+    const { total, watches } = acceptedPipelineLimits;
+    this.#makeRoom(open, hello.isWatch ? watches : total);
     open.add(pipeline);
     try {
       if (hello.isWatch) await this.#beWatched(pipeline, connection);
@@ -97,15 +103,20 @@ export class AcceptedPipelines {
       pipeline.sayGoodbye('the member has left');
   }
 
-  #refusalOf({ version, node, from, isWatch }: Hello): string | undefined {
+  #refusalOf({ version, node, from }: Hello): string | undefined {
     if (version !== pipelineVersion)
       return `the member supports only version ${pipelineVersion} of pipelines`;
     if (node !== this.#options.node) return 'another node has the address of the member';
     if (memberNameProblem(from) !== undefined) return 'the hello has no valid name';
-    const { total, watches } = acceptedPipelineLimits;
-    if (isWatch ? this.#watches.size < watches : this.#pipelines.size < total) return undefined;
-    this.#parts.metrics.add('dropped_streams');
-    return 'the member has too many open connections';
+    return undefined;
+  }
+
+  /** Refusing the newcomer instead would let idle connections lock all members out. */
+  #makeRoom(open: Set<AcceptedPipeline>, limit: number): void {
+    const [first] = open;
+    if (first === undefined || open.size < limit) return;
+    open.delete(first);
+    this.#drop(first, 'the member has too many open connections');
   }
 
   /** A watcher sends nothing after its hello, so anything that arrives ends the stream. */
@@ -130,6 +141,7 @@ export class AcceptedPipelines {
         this.#listener.receive(message, peer);
       }
       pipeline.handled();
+      if (messages.length > 0 && this.#pipelines.delete(pipeline)) this.#pipelines.add(pipeline);
       this.#countPending(pipeline, reader.pendingBytes);
       if (this.#pendingBytes > acceptedPipelineLimits.pendingBytes) this.#dropLargest();
     }
@@ -144,9 +156,13 @@ export class AcceptedPipelines {
     const largest = [...this.#pipelines].reduce((one, other) =>
       other.countedBytes > one.countedBytes ? other : one,
     );
+    this.#drop(largest, 'the member is receiving too many large messages');
+  }
+
+  #drop(pipeline: AcceptedPipeline, reason: string): void {
     this.#parts.metrics.add('dropped_streams');
-    this.#countPending(largest, 0);
-    largest.close('the member is receiving too many large messages');
+    this.#countPending(pipeline, 0);
+    pipeline.close(reason);
   }
 
   #logRefusal({ message }: DecodeError, { remote }: Connection): void {
@@ -166,6 +182,8 @@ class AcceptedPipeline {
   readonly #parts: StreamParts;
   #handledBytes = 0;
   #acknowledgedBytes = 0;
+  /** The bytes of complete frames that had been read at the last ack. */
+  #acknowledgedFrameBytes = 0;
   #isAckDue = false;
   /** Number of writes in progress. They only take long if the peer doesn't read. */
   #writes = 0;
@@ -189,9 +207,10 @@ class AcceptedPipeline {
   /** Called when the messages in all bytes that were read so far have been handled. */
   handled(): void {
     this.#handledBytes = this.reader.receivedBytes;
-    if (this.#isAckDue || this.#handledBytes === this.#acknowledgedBytes) return;
-    if (this.#acknowledgedBytes === 0) this.acknowledge();
-    else this.#acknowledgeLater();
+    if (this.#handledBytes === this.#acknowledgedBytes) return;
+    const isLarge = this.#frameBytes - this.#acknowledgedFrameBytes >= promptAckBytes;
+    if (this.#acknowledgedBytes === 0 || isLarge) this.#acknowledgeProgress();
+    else if (!this.#isAckDue) this.#acknowledgeLater();
   }
 
   acknowledge(): void {
@@ -214,14 +233,23 @@ class AcceptedPipeline {
     this.#isAckDue = true;
     world.at(world.nowMs() + ackDelayMs, () => {
       this.#isAckDue = false;
-      // Acks must not pile up for a peer that doesn't read them.
-      if (this.#isClosed || this.#writes > 1) return;
-      this.extendDeadline();
-      this.acknowledge();
+      this.#acknowledgeProgress();
     });
   }
 
+  #acknowledgeProgress(): void {
+    // Acks must not pile up for a peer that doesn't read them.
+    if (this.#isClosed || this.#writes > 1) return;
+    this.extendDeadline();
+    this.acknowledge();
+  }
+
+  get #frameBytes(): number {
+    return this.reader.receivedBytes - this.reader.pendingBytes;
+  }
+
   #ack(): AcceptorMessage {
+    this.#acknowledgedFrameBytes = this.#frameBytes;
     this.#acknowledgedBytes = this.#handledBytes;
     return { type: 'ack', receivedBytes: this.#handledBytes };
   }

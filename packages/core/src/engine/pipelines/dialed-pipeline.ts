@@ -48,6 +48,8 @@ export class DialedPipeline {
   /** Oldest first. */
   readonly #unacknowledged: { readonly endBytes: number; readonly settle: Settle }[] = [];
   #sentBytes = 0;
+  /** The end of the last frame that the operating system has taken completely. */
+  #writtenBytes = 0;
   #acknowledgedBytes = 0;
   /** The time since the last ack, or since the first frame that followed it. */
   #quietMs = 0;
@@ -83,6 +85,8 @@ export class DialedPipeline {
         await this.#connection.write(hello === undefined ? piece : joined([hello, piece]));
         if (piece !== messages.at(-1)?.payload) freeBytes(piece);
       }
+      this.#writtenBytes += length;
+      this.#settleAcknowledged();
     } catch (error) {
       this.#fail(error);
     }
@@ -124,8 +128,17 @@ export class DialedPipeline {
     if (receivedBytes <= this.#acknowledgedBytes) return;
     this.#acknowledgedBytes = receivedBytes;
     this.#quietMs = 0;
+    this.#settleAcknowledged();
+  }
+
+  /**
+   * A peer can acknowledge what it hasn't read. If that frame were settled, its payload would be
+   * freed during the write, and the peer would receive whatever takes its place in memory.
+   */
+  #settleAcknowledged(): void {
+    const settledBytes = Math.min(this.#acknowledgedBytes, this.#writtenBytes);
     const frames = this.#unacknowledged;
-    const count = frames.findLastIndex(({ endBytes }) => endBytes <= receivedBytes) + 1;
+    const count = frames.findLastIndex(({ endBytes }) => endBytes <= settledBytes) + 1;
     for (const { settle } of frames.splice(0, count)) settle(undefined);
     if (this.#state === 'closing') this.#closeWhenSettled();
   }

@@ -22,11 +22,8 @@ export interface Outgoing {
 /** Maximum number of outbound pipelines that carry messages. Beyond that, they take turns. */
 export const dialedPipelineLimit = 256;
 
-/**
- * Larger messages have a pipeline of their own, so that a file transfer doesn't delay the renewal
- * of a lease. Calls don't, because they must stay in order.
- */
-export const bulkBytes = 16 * 1_024;
+/** The upper ends of the size classes, apart from the last. */
+export const sizeLimits = { smallBytes: 16 * 1_024, mediumBytes: 128 * 1_024 };
 
 /** No message is added to a frame that has reached this size. */
 const frameBytes = 64 * 1_024;
@@ -43,8 +40,7 @@ export class Senders {
 
   send(outgoing: Outgoing): void {
     const { node, to, message } = outgoing;
-    const isBulk = message.type !== 'call' && sizeOf(message) > bulkBytes;
-    const lane = `${isBulk} ${to.host} ${to.port} ${node}`;
+    const lane = `${laneOf(message)} ${to.host} ${to.port} ${node}`;
     const running = this.#byLane.get(lane);
     if (running !== undefined) {
       running.add(outgoing);
@@ -64,6 +60,18 @@ export class Senders {
 /** The size of a message, without its framing. */
 export function sizeOf(message: DialerMessage): number {
   return (message.payload?.length ?? 0) + (message.type === 'call' ? message.name.length : 0);
+}
+
+/**
+ * Each lane has its own pipeline to a member, so that neither a file transfer nor a backlog of calls
+ * delays the renewal of a lease. Calls of all sizes share one, because they must stay in order.
+ */
+function laneOf(message: DialerMessage): 'requests' | 'queries' | 'medium' | 'large' {
+  if (message.type === 'call') return 'requests';
+  const bytes = sizeOf(message);
+  if (bytes > sizeLimits.mediumBytes) return 'large';
+  if (bytes > sizeLimits.smallBytes) return 'medium';
+  return message.type === 'reply' ? 'requests' : 'queries';
 }
 
 interface Shared {
@@ -111,15 +119,16 @@ class Sender {
   }
 
   async #dial(): Promise<Connection | undefined> {
-    this.#dropExpired('its deadline has passed');
-    if (this.#queue.length === 0) return undefined;
+    this.#dropExpired();
+    const waiting = this.#queue.length;
+    if (waiting === 0) return undefined;
     try {
       return await this.#shared.parts.world.dial(this.#to, silenceLimitMs);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      // Nothing has been sent yet, so after a timeout, the messages that have time left try again.
-      if (error.code === 'ETIMEDOUT') this.#dropExpired(error.message);
-      else fail(this.#queue.splice(0), error.message);
+      // Messages that were added during an attempt that timed out get one of their own.
+      const count = error.code === 'ETIMEDOUT' ? waiting : this.#queue.length;
+      fail(this.#queue.splice(0, count), error.message);
       return undefined;
     }
   }
@@ -146,7 +155,7 @@ class Sender {
   }
 
   async #sendFrame(pipeline: DialedPipeline): Promise<void> {
-    this.#dropExpired('its deadline has passed');
+    this.#dropExpired();
     let count = 0;
     let bytes = 0;
     for (const { message } of this.#queue) {
@@ -163,12 +172,12 @@ class Sender {
     });
   }
 
-  #dropExpired(reason: string): void {
+  #dropExpired(): void {
     const nowMs = this.#shared.parts.world.nowMs();
     const expired = this.#queue.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (expired.length === 0) return;
     this.#queue = this.#queue.filter(({ deadlineMs }) => deadlineMs > nowMs);
-    fail(expired, reason);
+    fail(expired, 'it could not be sent in time');
   }
 }
 

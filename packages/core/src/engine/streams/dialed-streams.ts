@@ -130,7 +130,7 @@ export class DialedStreams {
   sendUser(to: Endpoint, message: Uint8Array, deadlineMs: number): Promise<void> {
     return this.#userStreams.run(to.host, async () => {
       const leftMs = deadlineMs - this.#world.nowMs();
-      if (leftMs <= 0) throw new ConnectionError('its deadline has passed');
+      if (leftMs <= 0) throw new ConnectionError('it could not be sent in time');
       const connection = await this.#world.dial(to, leftMs);
       try {
         await this.#writeUser(connection, message);

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import {
   acceptedPipelineLimits,
   ackDelayMs,
+  promptAckBytes,
 } from '../../../src/engine/pipelines/accepted-pipelines.js';
 import { acceptedLimit } from '../../../src/engine/streams/accepted-streams.js';
 import { FakeConnection, remote } from '../recorder-world.js';
@@ -34,6 +35,19 @@ test('messages are handled in order, and one ack covers many frames', async () =
     { type: 'ack', receivedBytes: first.length },
     { type: 'ack', receivedBytes: frames.reduce((sum, { length }) => sum + length, 0) },
   ]);
+});
+
+test('a large frame is acknowledged as soon as it is complete', async () => {
+  const node = new ShellUnderTest();
+  const first = frameOf(call(1));
+  const large = frameOf({ type: 'serf', payload: new Uint8Array(2 * promptAckBytes) });
+  const connection = await node.accept({}, first);
+
+  connection.arrive(large.slice(0, -10), large.slice(-10));
+  await node.turns();
+
+  const receivedBytes = first.length + large.length;
+  expect(answersOn(connection).at(-1)).toEqual({ type: 'ack', receivedBytes });
 });
 
 test.each([
@@ -101,22 +115,23 @@ test("a reply takes a pipeline of its own, and only to the member's address", as
   expect(sentOn(node.connections[0]).messages).toMatchObject([{ type: 'reply', id: 2 }]);
 });
 
-test('beyond the limits, a pipeline is first asked to close, and then refused', async () => {
+test('beyond the limits, a new pipeline is asked to close, and then evicts an unused one', async () => {
   const node = new ShellUnderTest();
   const { lasting, total } = acceptedPipelineLimits;
   const connections: FakeConnection[] = [];
-
-  for (let id = 0; id <= total; id += 1) connections.push(await node.accept({}, frameOf(call(id))));
-
   const at = (index: number) => connections[index] as FakeConnection;
+  for (let id = 0; id < total; id += 1) connections.push(await node.accept({}, frameOf(call(id))));
   expect(typesOn(at(lasting - 1))).toEqual(['ack']);
   expect([typesOn(at(lasting)), at(lasting).ending]).toEqual([['ack', 'goodbye', 'ack'], 'open']);
-  expect([node.notices.length, at(total).ending]).toEqual([total, 'finished']);
-  expect(typesOn(await node.accept({ isWatch: true }))).toEqual(['ack']);
-
-  at(0).arrive(undefined);
+  at(0).arrive(frameOf(call(0)));
+  at(1).arrive(frameOf(call(1)).slice(0, 1));
   await node.turns();
-  expect((await node.accept()).ending).toBe('open');
+
+  await node.accept({}, frameOf(call(total)));
+
+  expect(idsIn(node).at(-1)).toBe(total);
+  expect(connections.filter(({ ending }) => ending !== 'open')).toEqual([at(1)]);
+  expect(typesOn(await node.accept({ isWatch: true }))).toEqual(['ack']);
 });
 
 test('incomplete frames are limited in total, and the largest is dropped', async () => {
@@ -154,10 +169,12 @@ test('a watch stream has no deadline, and gets a goodbye when the node has left'
   expect(answersOn(connection).at(-1)).toEqual({ type: 'goodbye', reason: 'the member has left' });
 });
 
-test('a watcher beyond the limit gets a goodbye', async () => {
+test('a watcher beyond the limit evicts the oldest, which gets a goodbye', async () => {
   const node = new ShellUnderTest();
-  for (let count = 0; count < acceptedPipelineLimits.watches; count += 1)
+  const oldest = await node.accept({ isWatch: true });
+  for (let count = 1; count < acceptedPipelineLimits.watches; count += 1)
     await node.accept({ isWatch: true });
 
-  expect(typesOn(await node.accept({ isWatch: true }))).toEqual(['ack', 'goodbye']);
+  expect(typesOn(await node.accept({ isWatch: true }))).toEqual(['ack']);
+  expect(typesOn(oldest).at(-1)).toBe('goodbye');
 });

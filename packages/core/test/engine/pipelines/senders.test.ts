@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { idleLimitMs, silenceLimitMs } from '../../../src/engine/pipelines/dialed-pipeline.js';
-import { bulkBytes, dialedPipelineLimit } from '../../../src/engine/pipelines/senders.js';
+import { dialedPipelineLimit, sizeLimits } from '../../../src/engine/pipelines/senders.js';
 import { ConnectionError } from '../../../src/net/connection.js';
-import { remote } from '../recorder-world.js';
+import { type FakeConnection, remote } from '../recorder-world.js';
 import { acknowledge, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
 
 class Caller extends ShellUnderTest {
@@ -16,6 +16,13 @@ class Caller extends ShellUnderTest {
     const deadline = this.world.wallClockMs() + timeoutMs;
     const payload = new Uint8Array(bytes);
     this.shell.calls.execute({ type: 'call', id, node, name: 'get', payload, deadline });
+  }
+
+  async reply(id: number, payload: Uint8Array): Promise<void> {
+    const deadline = this.world.wallClockMs() + 30_000;
+    const to = { node: 'n9', replyTo: remote };
+    this.shell.calls.execute({ type: 'reply', id, ...to, outcome: 'ok', payload, deadline });
+    await this.turns();
   }
 
   /** The IDs of the calls on each connection. */
@@ -45,7 +52,7 @@ test('the calls of one turn share a write, and later ones do not wait for an ack
   });
 });
 
-test('large responses have a pipeline of their own, but large calls keep their place', async () => {
+test('a small query waits neither for larger ones nor for calls, which keep their order', async () => {
   const node = new Caller();
   const message = (bytes: number) =>
     ({
@@ -56,11 +63,13 @@ test('large responses have a pipeline of their own, but large calls keep their p
       deadlineMs: 9_000,
     }) as const;
 
-  await node.perform(message(bulkBytes + 1), message(100));
+  const { smallBytes, mediumBytes } = sizeLimits;
+
+  await node.perform(message(mediumBytes + 1), message(smallBytes + 1), message(100));
   node.start(1, { bytes: 59_000 });
   await node.call(2);
 
-  expect(node.sentIds).toEqual([['serf'], ['serf', 1, 2]]);
+  expect(node.sentIds).toEqual([['serf'], ['serf'], ['serf'], [1, 2]]);
 });
 
 test('an idle pipeline is closed, and the next call opens another', async () => {
@@ -176,19 +185,49 @@ test('a call that a Serf member ignores is left to time out', async () => {
   expect([node.failures, node.world.lines]).toEqual([[], []]);
 });
 
-test('after a dial has timed out, the calls that have time left try again', async () => {
+test('when a dial times out, only the calls that were made meanwhile get another', async () => {
   const node = new Caller();
-  node.dialFailure = new ConnectionError('i/o timeout', { code: 'ETIMEDOUT' });
-  node.start(1, { timeoutMs: 1_000 });
-  await node.call(2);
+  const { dial } = node.world;
+  node.world.dial = async () => {
+    node.world.dial = dial;
+    node.start(2);
+    node.world.now += silenceLimitMs;
+    throw new ConnectionError('i/o timeout', { code: 'ETIMEDOUT' });
+  };
 
-  node.world.now += silenceLimitMs;
-  await node.turns();
-  node.dialFailure = undefined;
-  await node.turns();
+  await node.call(1);
 
-  expect(node.failures).toEqual([expect.stringMatching(/^1: /)]);
+  expect(node.failures).toEqual(['1: i/o timeout']);
   expect(sentOn(node.connections[0]).messages).toMatchObject([{ id: 2, timeoutMs: 25_000 }]);
+});
+
+test('a response is not freed while it is being written, although it was acknowledged', async () => {
+  const node = new Caller({ responseLimitBytes: 2 ** 20 });
+  await node.reply(1, new Uint8Array(200_000));
+  const [connection] = node.connections as [FakeConnection];
+  const frameBytes = sentOn(connection).bytes;
+  const blockedWrites: (() => void)[] = [];
+  connection.write = () => new Promise((resolve) => blockedWrites.push(resolve));
+  const payload = new Uint8Array(200_000);
+  await node.reply(2, payload);
+
+  connection.arrive(frameOf({ type: 'ack', receivedBytes: 2 * frameBytes }));
+  await node.turns();
+  expect(payload).toHaveLength(200_000);
+
+  for (const finish of blockedWrites) {
+    finish();
+    await node.turns();
+  }
+  expect(payload).toHaveLength(0);
+});
+
+test('the caller is told if there is no room for its response', async () => {
+  const node = new Caller({ responseLimitBytes: 2 ** 20 });
+
+  for (let id = 1; id <= 34; id += 1) await node.reply(id, new Uint8Array(1_000_000));
+
+  expect(sentOn(node.connections[1]).messages).toMatchObject([{ id: 34, outcome: 'REMOTE_ERROR' }]);
 });
 
 test('members take turns when there are more of them than pipelines', async () => {
