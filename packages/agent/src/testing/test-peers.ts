@@ -78,7 +78,7 @@ export class TestPeers implements Peers {
       call: (call) => {
         const { id, node: to, name } = call;
         this.#callers.set(id, { sender, to });
-        void this.#receiverOf(to, name).answer({ ...call, from, replyTo: noAddress });
+        this.#receiverOf(to, name).receive({ ...call, from, replyTo: noAddress });
       },
     });
     return sender;

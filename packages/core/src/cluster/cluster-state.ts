@@ -137,7 +137,7 @@ export class ClusterState {
         this.#handleEvent(notice.event);
         break;
       case 'call':
-        void this.receivedRequests.answer(notice);
+        this.receivedRequests.receive(notice);
         break;
       case 'reply':
       case 'callFailed':

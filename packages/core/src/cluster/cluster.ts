@@ -461,6 +461,10 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
     const drained = leaving.catch(() => undefined).then(() => this.#state.requestsFinished());
     await within(closeLimitMs, drained, undefined);
+    if (!this.#state.receivedRequests.isIdle) {
+      const text = `cluster: Abandoning the requests that were not answered within ${closeLimitMs / 1_000} s of close()`;
+      this.#state.listeners.report('WARN', text);
+    }
     await this.shutdown();
   }
 

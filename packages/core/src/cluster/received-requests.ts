@@ -53,6 +53,8 @@ interface Reply {
 export class ReceivedRequests {
   readonly #host: ReceivedRequestsHost;
   readonly #responders = new Map<string, Responder>();
+  /** Oldest first. It is empty again before the event loop delivers more calls. */
+  readonly #queue: Call[] = [];
   /** A function that aborts it, for each running call. */
   readonly #running = new Set<() => void>();
   readonly #waitingForIdle: (() => void)[] = [];
@@ -62,7 +64,7 @@ export class ReceivedRequests {
   }
 
   get isIdle(): boolean {
-    return this.#running.size === 0;
+    return this.#running.size === 0 && this.#queue.length === 0;
   }
 
   /** Resolves as soon as no responder is running. */
@@ -81,8 +83,43 @@ export class ReceivedRequests {
     this.#responders.delete(name);
   }
 
-  /** Calls the responder before it returns, so that requests keep their order. Never rejects. */
-  async answer(call: Call): Promise<void> {
+  /** Responders are called in the order in which their requests were received. */
+  receive(call: Call): void {
+    if (this.#queue.push(call) === 1) this.#answerFirst();
+  }
+
+  /**
+   * Called when the node stops. Aborts the running calls so that their deadline timers don't keep
+   * the process alive.
+   */
+  end(): void {
+    this.#queue.length = 0;
+    for (const abort of this.#running) abort();
+  }
+
+  /**
+   * Lets all pending promise callbacks run before the next call. Otherwise, the reply of a responder
+   * that blocks the thread would wait until all others in the queue had blocked it too.
+   */
+  #answerFirst(): void {
+    const [call] = this.#queue;
+    if (call === undefined) return;
+    void this.#answer(call);
+    queueMicrotask(() =>
+      process.nextTick(() => {
+        this.#queue.shift();
+        this.#answerFirst();
+        this.#wakeIfIdle();
+      }),
+    );
+  }
+
+  #wakeIfIdle(): void {
+    if (this.isIdle) for (const resolve of this.#waitingForIdle.splice(0)) resolve();
+  }
+
+  /** Never rejects. */
+  async #answer(call: Call): Promise<void> {
     // Skip a request that expired while this thread was busy, because the sender may already have
     // acted on the timeout.
     if (Date.now() >= call.deadline) return;
@@ -95,14 +132,6 @@ export class ReceivedRequests {
     } else await this.#run(responder, call);
   }
 
-  /**
-   * Called when the node stops. Aborts the running calls so that their deadline timers don't keep
-   * the process alive.
-   */
-  end(): void {
-    for (const abort of this.#running) abort();
-  }
-
   async #run(responder: Responder, call: Call): Promise<void> {
     const { name, payload, from, deadline } = call;
     const controller = new AbortController();
@@ -110,7 +139,7 @@ export class ReceivedRequests {
     const finish = (): void => {
       timer.cancel();
       this.#running.delete(abort);
-      if (this.isIdle) for (const resolve of this.#waitingForIdle.splice(0)) resolve();
+      this.#wakeIfIdle();
     };
     const abort = (): void => {
       finish();

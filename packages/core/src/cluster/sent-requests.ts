@@ -38,8 +38,6 @@ const pendingLimit = 1_024;
 /** IDs are random, so that a member can't respond for another one, or to an earlier process. */
 const idLimit = 2 ** 48 - 1;
 
-const goneReason = 'the member failed or left before it responded';
-
 interface Pending {
   readonly member: string;
   readonly name: string;
@@ -47,7 +45,7 @@ interface Pending {
   readonly deadline: number;
   readonly timeout: Timer;
   /** Set once the member has left or failed. */
-  departure: Timer | undefined;
+  departure: { readonly reason: string; readonly timer: Timer } | undefined;
   readonly stopListening: (() => void) | undefined;
   readonly resolve: (response: QueryResponse) => void;
   readonly reject: (error: unknown) => void;
@@ -129,7 +127,9 @@ export class SentRequests {
     for (const [id, pending] of this.#pending) {
       if (pending.member !== member || pending.departure !== undefined) continue;
       const delayMs = status === 'left' ? closeLimitMs : 0;
-      pending.departure = after(delayMs, () => this.#fail(id, 'UNREACHABLE', goneReason));
+      const reason = `the member ${status} before it responded`;
+      const timer = after(delayMs, () => this.#fail(id, 'UNREACHABLE', reason));
+      pending.departure = { reason, timer };
     }
   }
 
@@ -161,7 +161,7 @@ export class SentRequests {
     if (pending === undefined) return;
     if (pending.departure === undefined)
       this.#fail(id, 'TIMEOUT', `no response within ${pending.timeoutMs} ms`);
-    else this.#fail(id, 'UNREACHABLE', goneReason);
+    else this.#fail(id, 'UNREACHABLE', pending.departure.reason);
   }
 
   #fail(id: number, code: RequestError['code'], reason: string): void {
@@ -174,7 +174,7 @@ export class SentRequests {
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
     pending?.timeout.cancel();
-    pending?.departure?.cancel();
+    pending?.departure?.timer.cancel();
     pending?.stopListening?.();
     if (this.isIdle) for (const resolve of this.#waitingForIdle.splice(0)) resolve();
     return pending;

@@ -1,7 +1,9 @@
 import { once, setMaxListeners } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { MessagePort } from 'node:worker_threads';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
 import { ReceivedRequests } from '../../src/cluster/received-requests.js';
@@ -24,7 +26,7 @@ function receiver() {
   const requests = new ReceivedRequests({ reply, log() {} });
   const call = { type: 'call', id: 1, from: 'a', replyTo: a.bind, payload: undefined } as const;
   const answer = (name: string, leftMs: number) =>
-    requests.answer({ ...call, name, deadline: Date.now() + leftMs });
+    requests.receive({ ...call, name, deadline: Date.now() + leftMs });
   return { requests, answer, reply };
 }
 
@@ -188,10 +190,11 @@ describe('a request', () => {
   test('is refused while too many calls of its responder are running', async () => {
     const { requests, answer, reply } = receiver();
     requests.add('hang', never);
-    for (let count = 0; count < 1_024; count += 1) void answer('hang', 600_000);
+    for (let count = 0; count < 1_024; count += 1) answer('hang', 600_000);
 
-    await answer('hang', 600_000);
+    answer('hang', 600_000);
 
+    await nextTurn();
     expect(reply.mock.calls).toMatchObject([[{ outcome: 'REFUSED' }]]);
     requests.end();
   });
@@ -201,11 +204,11 @@ describe('a request', () => {
     const signals: AbortSignal[] = [];
     requests.add('wait', ({ signal }) => signals.push(signal) && once(signal, 'abort'));
 
-    const long = answer('wait', 600_000);
-    await answer('wait', 200);
+    answer('wait', 600_000);
+    answer('wait', 200);
+    await vi.waitFor(() => expect(signals[1]?.aborted).toBe(true), soon);
     expect(signals[0]?.aborted).toBe(false);
     requests.end();
-    await long;
 
     expect(signals[0]?.aborted).toBe(true);
   });
@@ -215,9 +218,32 @@ describe('a request', () => {
     const responder = vi.fn();
     requests.add('late', responder);
 
-    await answer('late', 0);
+    answer('late', 0);
 
+    await requests.idle();
     expect(responder).not.toHaveBeenCalled();
+  });
+
+  test('is answered before the next responder can block the thread', async () => {
+    const { requests, answer, reply } = receiver();
+    const repliesBefore: number[] = [];
+    requests.add('work', async () => repliesBefore.push(reply.mock.calls.length));
+
+    for (let count = 0; count < 3; count += 1) answer('work', 600_000);
+
+    await requests.idle();
+    expect(repliesBefore).toEqual([0, 1, 2]);
+  });
+
+  test('reaches the engine although the caller blocks its thread next', async () => {
+    await sleep(5);
+    const post = vi.spyOn(MessagePort.prototype, 'postMessage');
+    onTestFinished(() => post.mockRestore());
+
+    const response = a.request('b', 'missing');
+
+    expect(post.mock.calls[0]?.[0]).toContainEqual(expect.objectContaining({ type: 'call' }));
+    await expect(response).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   });
 
   test('rejects as soon as a member that crashed refuses the connection', async () => {
@@ -318,16 +344,21 @@ describe('a request', () => {
   });
 
   test('rejects if the member leaves before responding, as do later requests', async () => {
-    const leaver = await start('leaver', { thread: false, join: [addressOf(a)] });
+    const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+    const leaver = await start('leaver', { thread: false, logger, join: [addressOf(a)] });
     const responder = vi.fn(never);
     leaver.onRequest('hang', responder);
     await vi.waitFor(() => expect(a.member('leaver')).toBeDefined(), soon);
     const pending = a.request('leaver', 'hang', '', longTimeout).catch((error) => error);
     await vi.waitFor(() => expect(responder).toHaveBeenCalled(), soon);
 
-    void leaver.close();
+    await leaver.close();
 
-    expect(await pending).toMatchObject({ code: 'UNREACHABLE' });
+    expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining('Abandoning the requests'));
+    expect(await pending).toMatchObject({
+      code: 'UNREACHABLE',
+      message: expect.stringContaining('left before'),
+    });
     await expect(a.request('leaver', 'hang')).rejects.toThrow("the member's status is 'left'");
   });
 });

@@ -24,6 +24,12 @@ export interface HostListener {
 const batchesPerAck = 4;
 
 /**
+ * A call or reply only waits for the end of the turn this soon after a message to the engine. So a
+ * turn that blocks for long doesn't hold back what it has finished.
+ */
+const batchingMs = 1;
+
+/**
  * Runs an engine in its own thread, so that a busy application does not make this node look failed.
  */
 export function workerHost(listener: HostListener): EngineHost {
@@ -50,10 +56,13 @@ export function workerHost(listener: HostListener): EngineHost {
     void worker.terminate();
   });
   let unsent: EngineCommand[] = [];
+  let sentMs = 0;
   const flush = (): void => {
     const commands = unsent;
+    if (commands.length === 0) return;
     unsent = [];
-    if (commands.length > 0) port.postMessage(commands, commands.flatMap(movedBytes));
+    port.postMessage(commands, commands.flatMap(movedBytes));
+    sentMs = performance.now();
   };
   /** The commands of one turn of the event loop share a message, which costs more than each. */
   const sendSoon = (command: EngineCommand): void => {
@@ -72,7 +81,8 @@ export function workerHost(listener: HostListener): EngineHost {
     send: (command) => {
       sendSoon(command);
       // Other commands are rare, and take effect even if the application blocks its thread next.
-      if (command.type !== 'call' && command.type !== 'reply') flush();
+      const isBatched = command.type === 'call' || command.type === 'reply';
+      if (!isBatched || performance.now() - sentMs > batchingMs) flush();
     },
     stop: async () => {
       await worker.terminate();
