@@ -188,7 +188,7 @@ export const gossipSettings = {
     defaultText: '`false`, unless `$TSERF_CRASH_WATCH` is `true`',
     isOwn: true,
     about: 'Have other members report this node as failed within about a second if its agent dies.',
-    more: 'The environment variable is set in the container image. Leave it off if the apps of this node keep serving while its agent restarts.',
+    more: 'The environment variable is set in the container image. Leave it off if the apps of this node keep serving while its agent restarts. With it, SIGTERM counts as a crash unless `leave_on_terminate` is set.',
   },
   disable_coordinates: {
     field: 'disableCoordinates',

@@ -41,13 +41,20 @@ export function configOf(
     retryIntervalMs: Math.max(1_000, config.retryIntervalMs),
     broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),
     // The container image and the instances that `tserf aws` launches set this variable.
-    isEphemeral: settings.ephemeral ?? process.env['TSERF_EPHEMERAL'] === 'true',
+    isEphemeral: settings.ephemeral ?? isTrue('TSERF_EPHEMERAL'),
     // The container image sets this variable.
-    crashWatch: settings.crash_watch ?? process.env['TSERF_CRASH_WATCH'] === 'true',
+    crashWatch: settings.crash_watch ?? isTrue('TSERF_CRASH_WATCH'),
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
     // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
     compression: layers.at(-1)?.settings.enable_compression !== false,
   };
+}
+
+/** Reads a boolean environment variable. Throws a ConfigError for another value. */
+function isTrue(variable: string): boolean {
+  const value = process.env[variable] || 'false';
+  if (value === 'true' || value === 'false') return value === 'true';
+  throw new ConfigError('BAD_VALUE', `$${variable} must be 'true' or 'false', got '${value}'`);
 }
 
 /**

@@ -55,6 +55,13 @@ test('an agent asks to be watched only if the environment or a setting says so, 
   expect((await resolve({}, { crash_watch: false })).config.crashWatch).toBe(false);
 });
 
+test.each(['TSERF_CRASH_WATCH', 'TSERF_EPHEMERAL'])('%s=1 is refused', async (variable) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv(variable, '1');
+
+  await expect(resolve({})).rejects.toThrow(`$${variable} must be 'true' or 'false', got '1'`);
+});
+
 test('warnings are printed before the first error', async () => {
   const notices: string[] = [];
   const starting = resolveConfig({ role: 'web', 'log-level': 'loud' }, (line) =>
