@@ -12,7 +12,7 @@ export const propagation: Benchmark = async (implementations) => {
   const results = await interleave(implementations, 3, measure);
   return [
     figureOf(results, `event propagation to ${size} agents`, 'ms', (each) => each.eventMs),
-    figureOf(results, 'crash detection by all agents', 's', (each) => each.crashMs / 1_000),
+    figureOf(results, 'crash detection without crash_watch', 's', (each) => each.crashMs / 1_000),
   ];
 };
 
