@@ -18,7 +18,7 @@ export class Nat {
   readonly #mappings = new Map<string, Datagrams>();
   readonly #innerPort: number;
   forwarded = 0;
-  /** The datagrams, and the chunks of each stream message, that were sent to the agent. */
+  /** The datagrams, and the chunks of each stream, that were sent to the agent. */
   readonly recorded = { datagrams: [] as Uint8Array[], streams: [] as Uint8Array[][] };
   /** While true, the NAT drops all traffic in both directions. */
   isCut = false;
@@ -102,22 +102,15 @@ export class Nat {
       host: '127.0.0.1',
       allowHalfOpen: true,
     });
-    // A stream that is kept open carries its next message once the agent has confirmed the last.
-    let message: Uint8Array[] | undefined;
-    inside.on('data', () => {
-      message = undefined;
-    });
+    const chunks: Uint8Array[] = [];
+    this.recorded.streams.push(chunks);
     outside.on('data', (bytes) => {
       if (this.#blocksStreams) {
         outside.destroy();
         inside.destroy();
         return;
       }
-      if (message === undefined) {
-        message = [];
-        this.recorded.streams.push(message);
-      }
-      message.push(bytes);
+      chunks.push(bytes);
     });
     for (const [from, to] of [
       [outside, inside],

@@ -75,17 +75,18 @@ async function ask(node: string, query: string, input: object) {
   return (await askWithBytes(node, query, input)).output;
 }
 
-/** Returns the inputs of the queries with this name that web-2 has received. */
+/** Returns the inputs of the queries with this name that web-2 has received, stream by stream. */
 function overheard(query: string) {
-  const texts = nat.recorded.streams.map((pieces) => `${Buffer.concat(pieces)}`);
-  return texts
-    .filter((text) => text.includes(`/member/${query}`))
+  return nat.recorded.streams
+    .flatMap((chunks) => `${Buffer.concat(chunks)}`.split('/member/').slice(1))
+    .filter((text) => text.startsWith(query))
     .flatMap((text) => /\{\}\n(\{.*\})\n/.exec(text)?.[1] ?? [])
     .map((input) => JSON.parse(input));
 }
 
 function recording(): Nat['recorded'] {
-  return { datagrams: [...nat.recorded.datagrams], streams: [...nat.recorded.streams] };
+  const { datagrams, streams } = nat.recorded;
+  return { datagrams: [...datagrams], streams: streams.map((chunks) => [...chunks]) };
 }
 
 async function replay({ datagrams, streams }: Nat['recorded']): Promise<void> {
@@ -95,9 +96,9 @@ async function replay({ datagrams, streams }: Nat['recorded']): Promise<void> {
     socket.send(bytes, gossip, '127.0.0.1');
     await nextTurn();
   }
-  for (const pieces of streams) {
+  for (const chunks of streams) {
     const stream = connect(gossip, '127.0.0.1').on('error', () => {});
-    stream.end(Buffer.concat(pieces));
+    stream.end(Buffer.concat(chunks));
     stream.resume();
     await once(stream, 'close');
   }
@@ -171,7 +172,6 @@ test('replaying the messages of a deploy changes nothing, even after an agent re
 });
 
 test('a recorded unlock, acquire, renew or wait neither blocks nor stops a later deploy', async () => {
-  nat.recorded.streams.length = 0;
   const stuck = await pausedAt('2.0');
   const queued = deploy('web-1', '2.1', ...oneBatch);
   await fleet.until(() => expect(overheard('tserf/wait')).not.toEqual([]));
@@ -257,9 +257,13 @@ test('a member cannot install a release that has failed, with its signed spec an
     { name: 'web-3', state: 'failed' },
   ]);
   const rollout = failed.result.id;
-  const admit = overheard('deploy/admit').at(-1);
-  const apply = overheard('deploy/step').findLast(({ step }) => step === 'apply');
-  expect(apply).toMatchObject({ rollout });
+  const admit = overheard('deploy/admit').find(
+    ({ envelope }) => specIdOf(envelope.spec) === rollout,
+  );
+  const apply = overheard('deploy/step').find(
+    (input) => input.rollout === rollout && input.step === 'apply',
+  );
+  expect([admit, apply]).not.toContain(undefined);
 
   // web-1 has never seen the spec, and its signature is still fresh.
   for (const node of ['web-1', 'web-2']) {
