@@ -24,25 +24,32 @@ import {
   u16,
   u32,
   uint,
-  type ValueOf,
 } from './struct-codec.js';
 
 export const pipelineVersion = 1;
 
 /** Opens a pipeline. It is a field in the header of an empty user message, which Serf ignores. */
-export const hello = struct({
-  version: ['Version', u32],
+export interface Hello {
+  readonly version: number;
   /** The member that the dialer wants to reach. */
+  readonly node: string;
+  readonly from: string;
+  /** Where the dialer receives streams. */
+  readonly address: Uint8Array;
+  readonly port: number;
+  /** Whether the stream carries no messages, and only serves to notice a crash. */
+  readonly isWatch: boolean;
+}
+
+// An inferred type would contain a generic `Uint8Array`, which TypeScript rejects before 5.7.
+export const hello: Codec<Hello> = struct({
+  version: ['Version', u32],
   node: ['Node', text],
   from: ['From', text],
-  /** Where the dialer receives streams. */
   address: ['Addr', plainBytes],
   port: ['Port', u16],
-  /** Whether the stream carries no messages, and only serves to notice a crash. */
   isWatch: ['Watch', bool],
 });
-
-export type Hello = ValueOf<typeof hello>;
 
 /** The position in this list is sent on the wire. */
 const outcomes = ['ok', 'NO_RESPONDER', 'REFUSED', 'REMOTE_ERROR'] as const;
