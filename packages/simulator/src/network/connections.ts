@@ -1,4 +1,5 @@
 import type { Endpoint, Keyring, SerfInput, SerfOptions } from '@tserf/core/pure';
+import type { RandomSource } from '../determinism/random-source.js';
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Network } from './network.js';
 
@@ -56,15 +57,19 @@ const firstRetransmissionMs = 200;
 export class Connections {
   readonly #time: VirtualTime;
   readonly #network: Network;
+  readonly #random: RandomSource | undefined;
   readonly hostAt: (endpoint: Endpoint) => Machine | undefined;
 
+  /** Without `random`, segments share the network's generator with the datagrams. */
   constructor(
     time: VirtualTime,
     network: Network,
     hostAt: (endpoint: Endpoint) => Machine | undefined,
+    random?: RandomSource,
   ) {
     this.#time = time;
     this.#network = network;
+    this.#random = random;
     this.hostAt = hostAt;
   }
 
@@ -131,7 +136,7 @@ export class Connections {
     // A firewall resets the sender's end. If that is the accepter's, the dialer hears nothing.
     const isRejected = cut?.isFirewall === true && from === stream.dialer.host;
     const isBlocked = stream.isDropped || (cut !== undefined && !isRejected);
-    const delayMs = isBlocked ? undefined : this.#network.segment(from.name, to.name);
+    const delayMs = isBlocked ? undefined : this.#network.segment(from.name, to.name, this.#random);
     if (delayMs === undefined) {
       this.#time.at(this.#time.nowMs + retransmissionMs, () =>
         this.segment(stream, from, to, arrive, 2 * retransmissionMs),

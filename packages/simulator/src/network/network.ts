@@ -138,7 +138,7 @@ export class Network {
    * Returns a delay for each copy of a datagram: none if it is lost, and two if it is duplicated.
    */
   datagram(from: string, to: string): number[] {
-    if (this.#isLost(from, to)) {
+    if (this.#isLost(from, to, this.#random)) {
       this.counters.lost += 1;
       return [];
     }
@@ -153,25 +153,25 @@ export class Network {
   /**
    * Returns the delay of a stream segment, or `undefined` if it is lost and must be retransmitted.
    */
-  segment(from: string, to: string): number | undefined {
-    return this.#isLost(from, to) ? undefined : this.#delay();
+  segment(from: string, to: string, random = this.#random): number | undefined {
+    return this.#isLost(from, to, random) ? undefined : this.#delay(random);
   }
 
-  #isLost(source: string, target: string): boolean {
+  #isLost(source: string, target: string, random: RandomSource): boolean {
     for (const { from, to, loss } of this.#losses)
-      if (isAmong(from, source) && isAmong(to, target) && this.#random.chance(loss)) return true;
-    return this.#random.chance(this.#model.loss);
+      if (isAmong(from, source) && isAmong(to, target) && random.chance(loss)) return true;
+    return random.chance(this.#model.loss);
   }
 
   #datagramDelay(): number {
     const late = this.#random.chance(this.#model.reordering)
       ? this.#random.between(0, this.#model.reorderingDelayMs)
       : 0;
-    return this.#delay() + late;
+    return this.#delay(this.#random) + late;
   }
 
-  #delay(): number {
-    return this.#model.latencyMs + this.#random.exponential(this.#model.jitterMs);
+  #delay(random: RandomSource): number {
+    return this.#model.latencyMs + random.exponential(this.#model.jitterMs);
   }
 
   #mix(): void {

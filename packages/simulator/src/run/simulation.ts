@@ -94,9 +94,12 @@ export class Simulation implements World {
     this.verdicts = new VerdictChecks(this.time, this.checks);
     this.random = new RandomSource(seed);
     this.network = new Network({ ...healthyNetwork, ...scenario.network }, this.random.fork(1));
-    const tcp = new Connections(this.time, this.network, (endpoint) => this.#hostAt(endpoint));
+    const hostAt = (endpoint: Endpoint) => this.#hostAt(endpoint);
+    const tcp = new Connections(this.time, this.network, hostAt);
     this.streams = new Streams(this.time, this.network, tcp, isChecked);
-    this.watches = new WatchStreams(this.time, tcp);
+    // With a generator of their own, watch streams change a run only when one of them ends.
+    const watchTcp = new Connections(this.time, this.network, hostAt, this.random.fork(4));
+    this.watches = new WatchStreams(this.time, watchTcp);
     this.retryJoinMs = scenario.retryJoinMs ?? 2_000;
     this.keepsSnapshots = scenario.snapshots ?? false;
     this.seal = {
