@@ -197,3 +197,11 @@ test.each([5, 16, 300])('each of %i members has four watchers, and watches four'
   expect(new Set(watchers.map(({ length }) => length))).toEqual(new Set([4]));
   expect(new Set(nodeNames(nodes).map(watched))).toEqual(new Set([4]));
 });
+
+test('the streams do not change the gossip of a run in which no process dies', () => {
+  const steps: Step[] = [{ atMs, do: 'network', network: { loss: 0.1 } }];
+  const datagrams = (crashWatch: boolean) =>
+    runs(steps, { runMs: 20_000, crashWatch }).map(({ network }) => network);
+
+  expect(datagrams(true)).toEqual(datagrams(false));
+});
