@@ -442,21 +442,24 @@ test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and su
     nodes: [{ name: 'web', options: parse(text ?? '').handlers[0].with }],
     operators: [ada],
   });
-  const deployTag = (tag: string) =>
-    invokeCommand(deployCommand, [app, tag], { env: cluster.node('web').env(ada) });
+  const deployTag = async (tag: string, expectedCode: number) => {
+    const env = cluster.node('web').env(ada);
+    const { code, stdout, stderr } = await invokeCommand(deployCommand, [app, tag], { env });
+    expect(code, stdout + stderr).toBe(expectedCode);
+  };
 
-  expect(await deployTag('1.0')).toMatchObject({ code: 0 });
+  await deployTag('1.0', 0);
   expect(await page()).toBe('1.0\n');
-  expect(await deployTag('1.2')).toMatchObject({ code: 0 });
+  await deployTag('1.2', 0);
   expect(await page()).toBe('Hello\n');
-  expect(await deployTag('1.1')).toMatchObject({ code: 1 });
+  await deployTag('1.1', 1);
 
   expect(await page()).toBe('Hello\n');
   expect(inside(app, 'cat /data/migrations')).toBe('1.0\n1.2\n1.1');
 
   for (const damage of ['kill', 'rm --force']) {
     docker(...damage.split(' '), app);
-    expect(await deployTag('1.2')).toMatchObject({ code: 0 });
+    await deployTag('1.2', 0);
     expect(await page()).toBe('Hello\n');
   }
 });

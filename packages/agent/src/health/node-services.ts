@@ -208,9 +208,7 @@ export class NodeServices {
     // Discard the cached success of a service that has just gone down, so that it doesn't override
     // the more recent failures.
     const wereDown = downServices(this.#announced);
-    for (const name of downServices(tags))
-      if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
-        this.#fresh.forget(name);
+    for (const name of downServices(tags)) if (!wereDown.includes(name)) this.forgetPass(name);
     this.#announced = tags;
     this.#operatorTags = operatorTags;
     this.#host.changed?.();
@@ -267,6 +265,11 @@ export class NodeServices {
     if (this.#conditionOf(name) !== 'ready') return this.known(name);
     const [fresh] = await Promise.all([this.#fresh.get(name), this.routing(name)]);
     return this.#report(name, fresh);
+  }
+
+  /** Keeps `probe` from reusing a check that has passed. Failures still count. */
+  forgetPass(name: string): void {
+    if (this.#fresh.recent(name)?.status === 'passed') this.#fresh.forget(name);
   }
 
   /**

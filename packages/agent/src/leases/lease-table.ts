@@ -52,6 +52,8 @@ export interface LeaseHost {
   known(service: string): ServiceReport | undefined;
   /** Resolves to the availability based on a fresh check. Never rejects. */
   probe(service: string): Promise<ServiceReport | undefined>;
+  /** Keeps `probe` from reusing a check that has passed. Omitted by hosts that reuse none. */
+  forgetPass?(service: string): void;
   /** Omitted by hosts that don't support maintenance. */
   recordOf?(node: string): NodeRecord | undefined;
 }
@@ -153,6 +155,8 @@ export class LeaseTable implements LocalLeases {
       const expiresMs = this.#host.nowMs() + leaseTtlMs;
       const distinct = [...new Set(services)];
       this.#leases.set(token, { holder, keys, services: distinct, expiresMs, seq: -1 });
+      // A whole rollout can be over before a pass from the previous lease has expired.
+      for (const service of distinct) this.#host.forgetPass?.(service);
     }
     const reports = await this.#probe(token);
     return reports ? { status: 'granted', services: reports } : { status: 'expired' };

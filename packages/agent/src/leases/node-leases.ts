@@ -13,5 +13,6 @@ export function nodeLeases(
     newToken: () => randomBytes(18).toString('base64url'),
     known: (service) => services.known(service),
     probe: (service) => services.probe(service),
+    forgetPass: (service) => services.forgetPass(service),
   });
 }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { NodeServices } from '../../src/health/node-services.js';
 import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
+import { nodeLeases } from '../../src/leases/node-leases.js';
 import { mayBeDown } from '../../src/node/tags/down-tag.js';
 import { isDrained } from '../../src/node/tags/drain-tag.js';
 import { LocalTags } from '../../src/node/tags/local-tags.js';
@@ -272,6 +273,31 @@ describe('a service', () => {
     plugin().watch('shop', () => true, hourly);
 
     expect(await probe()).toBe('down');
+  });
+
+  test('that has died since the last lease checked it is not serving for the next one', async () => {
+    const { node, plugin, probe } = await openNode();
+    let isDead = false;
+    const check = async () => {
+      if (isDead) throw new Error('connection refused');
+    };
+    plugin().watch('shop', check, hourly);
+    await advance(5_000);
+    expect(await probe()).toBe('serving');
+
+    isDead = true;
+    const { queries } = nodeLeases(node);
+    const scope = { keys: ['shop'], services: ['shop'] };
+    const holder = {
+      id: 'x',
+      coordinator: 'lb',
+      description: '',
+      sinceMs: 0,
+      isPreemptible: false,
+    };
+    const granted = await queries.acquire({ ...scope, token: queries.survey(scope).offer, holder });
+
+    expect(granted).toMatchObject({ services: [{ availability: 'pending', isFailing: true }] });
   });
 
   test('that goes down right after a successful check is reported down immediately', async () => {

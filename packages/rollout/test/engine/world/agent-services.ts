@@ -162,6 +162,11 @@ export class AgentServices {
     return this.known(name);
   }
 
+  forgetPass(name: string): void {
+    const entry = this.#entries.get(name);
+    if (entry?.fresh?.check.status === 'passed') entry.fresh = undefined;
+  }
+
   #isDrained(entry: Entry): boolean {
     return this.#isNodeDrained || isDrained(entry);
   }

@@ -64,6 +64,7 @@ export class Agent {
       newToken: () => clock.newId(),
       known: (service) => this.services.known(service),
       probe: async (service) => this.services.probe(service),
+      forgetPass: (service) => this.services.forgetPass(service),
       recordOf: (node) => this.maintenance?.store.effectOn(node),
     });
   }
