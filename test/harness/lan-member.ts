@@ -78,7 +78,7 @@ export class Member {
     await this.#until('start', () => this.list.has(this.name));
   }
 
-  signal(name: 'KILL' | 'STOP' | 'CONT'): void {
+  signal(name: 'KILL' | 'STOP' | 'CONT' | 'USR2'): void {
     this.#type(`kill -${name} $!`);
   }
 

@@ -10,7 +10,13 @@ export type {
   WatchEnd,
   WatchId,
 } from './serf/input.js';
-export type { MemberEvent, MemberEventType, MemberStatus, SerfMember } from './serf/member.js';
+export {
+  type MemberEvent,
+  type MemberEventType,
+  type MemberStatus,
+  type SerfMember,
+  unfitTag,
+} from './serf/member.js';
 export { type SerfOptions, serfDefaults } from './serf/options.js';
 export type { KeyReport, SerfEffect, SerfNotice, SerfOutput, SerfReport } from './serf/output.js';
 export { type MembershipView, SerfNode } from './serf/serf-node.js';

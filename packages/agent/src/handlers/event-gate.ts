@@ -1,6 +1,7 @@
-import { type ClusterEvent, type IncomingRequest, Owners, type SerfMember } from '@tserf/core';
-import { type MemberMismatch, printable } from '@tserf/core/internal';
+import type { ClusterEvent, IncomingRequest, MemberEvent, SerfMember } from '@tserf/core';
+import { isUnfit, type MemberMismatch, printable } from '@tserf/core/internal';
 import { eventText } from '../node/events/event-pattern.js';
+import type { Peers } from '../node/peers.js';
 import { eventKeyOf } from '../plugins/handle-event.js';
 import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
@@ -9,6 +10,9 @@ import type { EventJournal } from './event-journal.js';
 export interface GateHost {
   self(): Pick<SerfMember, 'name'>;
   members(): readonly Pick<SerfMember, 'name' | 'status' | 'tags'>[];
+  readonly peers: Pick<Peers, 'ownersOf'>;
+  /** Resolves once this node is online. Omitted by hosts that never start offline. */
+  online?(): Promise<void>;
   readonly log: Log;
 }
 
@@ -30,7 +34,7 @@ export interface GateOptions {
    * Selects a group of members, exactly one of which handles each event. If undefined, every member
    * that has the handler runs it.
    */
-  readonly oneOf: MemberMismatch | undefined;
+  readonly oneOf: { readonly where: MemberMismatch; readonly quorum: number } | undefined;
   /** Records finished user events and queries so that each is delivered only once. */
   readonly journal: EventJournal | undefined;
 }
@@ -55,8 +59,6 @@ export class EventGate {
   readonly #host: GateHost;
   readonly #rareLog: RareLog;
   #held: Held[] = [];
-  /** Caches the result of `owners` until the member list changes. */
-  #ranked: { readonly members: unknown; readonly names: readonly string[] } | undefined;
 
   constructor(options: GateOptions, next: Sink, host: GateHost) {
     this.#options = options;
@@ -70,7 +72,11 @@ export class EventGate {
    * is filtered out or held for failover.
    */
   async take(event: ClusterEvent): Promise<boolean> {
-    return this.isFromSender(event) && this.#handleIfFirst(event, performance.now());
+    if (!this.isFromSender(event)) return false;
+    if (this.#options.oneOf === undefined) return this.#handleOnce(event);
+    // No other member gets the events of an offline node, which would have no owner.
+    await this.#host.online?.();
+    return this.#handleIfFirst(event, performance.now());
   }
 
   /**
@@ -87,28 +93,40 @@ export class EventGate {
   }
 
   /**
-   * For `single` handlers, returns the live members that match `where`, ranked by `ownersOf` for
-   * the handler's name. The first is the owner. All members have the same member list, so they
-   * agree without coordinating.
+   * For `single` handlers, returns the members that match `where`, ranked by `ownersOf` for the
+   * handler's name, or none without a quorum. The first is the owner. All members have the same
+   * member list, so they agree without coordinating.
    */
   owners(): readonly string[] | undefined {
-    const { name, oneOf } = this.#options;
+    const { oneOf } = this.#options;
     if (oneOf === undefined) return undefined;
-    const members = this.#host.members();
-    if (this.#ranked?.members !== members) {
-      const selected = members.filter((each) => each.status === 'alive' && !oneOf(each));
-      this.#ranked = { members, names: new Owners(selected).ownersOf(name).map(nameOf) };
-    }
-    return this.#ranked.names;
+    const candidates = this.#candidates(oneOf.where);
+    return candidates.length < oneOf.quorum ? [] : candidates.map(nameOf);
+  }
+
+  /** Describes the members that a `single` handler lacks for its quorum, if any. */
+  quorumProblem(): string | undefined {
+    const { oneOf } = this.#options;
+    if (oneOf === undefined || oneOf.quorum === 1) return undefined;
+    const { length } = this.#candidates(oneOf.where);
+    if (length >= oneOf.quorum) return undefined;
+    return `it needs ${oneOf.quorum} live members that match 'where', and has ${length}`;
+  }
+
+  #candidates(mismatchOf: MemberMismatch): SerfMember[] {
+    return this.#host.peers.ownersOf(this.#options.name).filter((member) => !mismatchOf(member));
   }
 
   /**
-   * Reassigns the recent events of members that have just been declared failed. Those members were
-   * considered alive until now but may have missed the events, so the next member in line handles
-   * them. An event may therefore be handled twice.
+   * Reassigns the recent events of members that have just been declared failed, or have become unfit.
+   * They may have missed the events, so the next member in line handles them. An event may therefore
+   * be handled twice.
    */
-  takeOver(failed: readonly Pick<SerfMember, 'name'>[]): void {
-    const names = new Set(failed.map(nameOf));
+  takeOver({ type, members }: MemberEvent): void {
+    const names = new Set(
+      (type === 'member-failed' ? members : members.filter(isUnfit)).map(nameOf),
+    );
+    if (names.size === 0) return;
     const held = this.#held;
     this.#held = held.filter(({ member }) => !names.has(member));
     const oldestMs = performance.now() - holdMs;
@@ -131,7 +149,13 @@ export class EventGate {
 
   async #handleIfFirst(event: ClusterEvent, atMs: number): Promise<boolean> {
     const first = this.#firstMember(event);
-    if (first === undefined || first === this.#host.self().name) return this.#handleOnce(event);
+    if (first === this.#host.self().name) return this.#handleOnce(event);
+    if (first === undefined) {
+      const reason = this.quorumProblem() ?? 'no live member can handle it';
+      const text = `agent: Ignoring ${eventText(event)} for '${this.#options.name}': ${reason}`;
+      this.#rareLog.write('WARN', text);
+      return false;
+    }
     // Don't hold queries, because the response would be too late.
     if (event.type !== 'query') this.#held.push({ event, member: first, atMs });
     if (this.#held.length > heldLimit) this.#held.shift();

@@ -37,6 +37,8 @@ export interface HandlerConfig {
    * member that owns the handler's name (see `ownersOf`).
    */
   readonly single: boolean;
+  /** With `single`, there is no owner while fewer live members than this match `where`. */
+  readonly quorum: number;
   /** Permissions of the script's token. If undefined, `scriptTokens` picks the default. */
   readonly permissions: readonly Action[] | undefined;
   /** Measured from the start of a run. If undefined, there is no limit. */
@@ -84,6 +86,7 @@ export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): H
     signed: settings.signed ?? false,
     once: settings.once ?? false,
     single: settings.single ?? false,
+    quorum: settings.quorum ?? 1,
     permissions: settings.permissions,
     timeoutMs: timeout || undefined,
     concurrency,

@@ -106,6 +106,13 @@ const entry = z.strictObject({
     .describe(
       'Handle each event and scheduled run on only one of the members that match `where`. Default: false.',
     ),
+  quorum: z
+    .int()
+    .min(1)
+    .optional()
+    .describe(
+      'With `single`, no member handles an event, and a scheduled run waits, while fewer live members than this match `where`. Default: 1.',
+    ),
   permissions: permissionsSchema
     .optional()
     .describe(
@@ -150,6 +157,7 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
     problem('cron', "a handler cannot have both 'every' and 'cron'");
   if (rest.timezone !== undefined && rest.cron === undefined)
     problem('timezone', "applies only to 'cron'");
+  if (rest.quorum !== undefined && !rest.single) problem('quorum', "applies only to 'single'");
   if (rest.once && use === undefined && !rest.name)
     problem('name', "is missing: a handler with 'once' needs a name");
   // A plugin without `on` has default events, which are unknown until it is loaded.

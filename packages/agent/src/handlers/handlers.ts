@@ -16,7 +16,7 @@ import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import type { Supervise } from '../system/supervisor.js';
-import { EventGate } from './event-gate.js';
+import { EventGate, type GateHost } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
 import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
@@ -70,7 +70,11 @@ const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 /** How long a replaced plugin's service declarations are kept if the new plugin's `setup` hangs. */
 const handoverLimitMs = 60_000;
 
-interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnUnreadable'> {
+interface HandlersHost
+  extends HandlerHost,
+    PluginHost,
+    Pick<JournalHost, 'warnUnreadable'>,
+    Pick<GateHost, 'online'> {
   readonly supervise: Supervise;
   /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
@@ -177,7 +181,8 @@ export class Handlers {
       const gate = () => {
         const { name } = runner.queue.state;
         const journal = handler.once ? this.#journal(name) : undefined;
-        const options = { name, from, oneOf: handler.single ? where : undefined, journal };
+        const oneOf = handler.single ? { where, quorum: handler.quorum } : undefined;
+        const options = { name, from, oneOf, journal };
         return new EventGate(options, (event) => runner.queue.add(event), this.#host);
       };
       return {
@@ -265,7 +270,7 @@ export class Handlers {
     const signed: Handler[] = [];
     for (const handler of this.#handlers) {
       const { queue, gate, isFor, isSigned } = handler;
-      if (event.type === 'member-failed') gate.takeOver(event.members);
+      if ('members' in event) gate.takeOver(event);
       if (!isFor(event)) continue;
       if (isSigned && !('members' in event)) signed.push(handler);
       else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
@@ -313,11 +318,13 @@ export class Handlers {
   }
 
   states(): HandlerRecord[] {
-    const mismatches = new Map(this.#handlers.map(({ queue, mismatch }) => [queue, mismatch()]));
+    const entries = new Map(this.#handlers.map((handler) => [handler.queue, handler]));
     return [...this.#runners.values()].map(({ queue, plugin }) => {
       const { isHung, ...state } = queue.state;
-      const mismatch = mismatches.get(queue);
-      const resting = mismatch === undefined ? 'idle' : 'inactive';
+      const mismatch = entries.get(queue)?.mismatch();
+      const quorumProblem = mismatch ? undefined : entries.get(queue)?.gate.quorumProblem();
+      const active = quorumProblem === undefined ? 'idle' : 'no quorum';
+      const resting = mismatch === undefined ? active : 'inactive';
       // While the plugin's setup is running, its current event counts as waiting.
       const held = plugin?.trouble === 'starting' ? state.running : 0;
       const busy = isHung ? 'hung' : state.running > 0 ? 'running' : resting;
@@ -329,7 +336,7 @@ export class Handlers {
         mismatch,
         nextRun: this.schedules.nextRun(state.name),
         lastError: state.lastError?.slice(0, reasonLengthLimit),
-        problem: plugin?.problem?.slice(0, reasonLengthLimit),
+        problem: plugin?.problem?.slice(0, reasonLengthLimit) ?? quorumProblem,
         counters: plugin?.resources.counters ?? {},
         gauges: plugin?.resources.gauges.summary() ?? [],
         plugin: plugin?.shape.name,
@@ -364,6 +371,8 @@ export class Handlers {
       schedule,
       isSingle: config.single,
       candidates: () => gate.owners() ?? (mismatch() ? [] : [this.#host.self().name]),
+      // Without an owner, a run waits, unless this node could not do it anyway.
+      isReady: () => mismatch() !== undefined || gate.owners()?.length !== 0,
       run: (event) => queue.add(event),
     };
     return [scheduled];

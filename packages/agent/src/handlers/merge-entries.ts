@@ -50,7 +50,17 @@ type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void
  * These keys determine where and when the whole handler runs. They must be the same in every entry,
  * so that one file cannot restrict the entries in other files.
  */
-const selectors = ['on', 'every', 'cron', 'timezone', 'where', 'from', 'single', 'once'] as const;
+const selectors = [
+  'on',
+  'every',
+  'cron',
+  'timezone',
+  'where',
+  'from',
+  'single',
+  'quorum',
+  'once',
+] as const;
 
 /** List items with the same value for one of these keys are duplicates. */
 const identityKeys = ['name', 'path'];

@@ -102,6 +102,7 @@ export async function startHandlers(
     self: () => agent.local,
     members: () => agent.members(),
     peers: agent.peers,
+    online: () => agent.online,
     event: async (name, payload, { coalesce = false, to }) =>
       agent.event(name, bytesOf(payload), coalesce, to),
     query: async (name, payload, options) => agent.query(name, bytesOf(payload), options),

@@ -1,7 +1,6 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
 import { joinHostPort } from '@tserf/core/internal';
 import { isProviderAddress } from '../node/provider-address.js';
-import { hungTag } from '../node/tags/hung-tag.js';
 import { portRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
 import type { AgentConfig } from './config/agent-config.js';
@@ -21,7 +20,6 @@ export async function startCluster(
       node: config.node,
       bind: joinHostPort(config.bind.host, config.bind.port),
       tags: config.tags,
-      hungTag,
       crashWatch: config.crashWatch,
       protocol: config.protocol,
       profile: config.profile,

@@ -7,3 +7,8 @@ export interface Peers extends Pick<Cluster, 'request' | 'ownerOf' | 'ownersOf' 
   onRequest(name: string, responder: RequestResponder): unknown;
   offRequest(name: string): unknown;
 }
+
+/** Whether a node may own keys, which it doesn't while it is offline, leaving or stopped. */
+export function isCandidate(peers: Pick<Peers, 'ownersOf'>, node: string): boolean {
+  return peers.ownersOf('').some(({ name }) => name === node);
+}

@@ -57,15 +57,18 @@ export interface PeerFunctions {
    */
   onRequest(name: string, responder: RequestResponder): void;
   offRequest(name: string): void;
-  /** The live member that owns a key, by rendezvous hashing; undefined if none has the `tags`. */
+  /**
+   * The live member that owns a key, as in `Cluster.ownerOf`. This node owns nothing during its
+   * agent's first `setup`, because it is still offline.
+   */
   ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined;
   /**
    * Returns a key's owner followed by its successors in failover order, up to `replicas` members.
    */
   ownersOf(key: string, options?: ReplicaOptions): SerfMember[];
   /**
-   * Calls `listener` whenever keys change owners, until the returned function is called or the
-   * handler stops.
+   * Calls `listener` with the current owners, and again whenever they change, until the returned
+   * function is called or the handler stops.
    */
   watchOwners(options: OwnerOptions, listener: OwnersListener): () => void;
 }

@@ -57,10 +57,11 @@ let known: Snapshot;
 const checks = new Map<string, ServiceCheck>();
 const pools = new Map<string, PoolReader>();
 const responders = new PluginResponders();
-const ownership = new Ownership(
-  () => known.all,
-  (error) => log('error', `a listener for 'watchOwners' threw: ${reasonOf(error)}`),
-);
+const ownership = new Ownership({
+  members: () => known.all,
+  excluded: () => (known.isCandidate ? undefined : known.self.name),
+  listenerFailed: (error) => log('error', `a listener for 'watchOwners' threw: ${reasonOf(error)}`),
+});
 
 function update(members: Snapshot): void {
   if (known === undefined || members.version > known.version) known = members;

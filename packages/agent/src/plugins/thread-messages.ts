@@ -35,6 +35,8 @@ export interface Snapshot {
   readonly version: number;
   readonly self: SerfMember;
   readonly all: readonly SerfMember[];
+  /** Whether this node may own keys. */
+  readonly isCandidate: boolean;
   readonly services: readonly ServiceStatus[];
 }
 

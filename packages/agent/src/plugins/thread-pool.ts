@@ -3,6 +3,7 @@ import { type Query, type QueryEvent, RequestError, type RequestResponder } from
 import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
 import { type BirpcReturn, createBirpc } from 'birpc';
 import type { Piscina } from 'piscina';
+import { isCandidate } from '../node/peers.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CallHooks, IncomingCall, Outcome } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
@@ -202,6 +203,7 @@ export class PluginThreads {
       version: ++this.#version,
       self: { ...self },
       all: members(),
+      isCandidate: isCandidate(this.#context, self.name),
       services: services.list(),
     };
   }
@@ -210,7 +212,9 @@ export class PluginThreads {
   #sendSnapshot(): void {
     const members = this.#snapshot();
     const hasServices = members.services.length > 0 || Boolean(this.#sent?.services.length);
-    if (members.all === this.#sent?.all && !hasServices) return;
+    const isSame =
+      members.all === this.#sent?.all && members.isCandidate === this.#sent.isCandidate;
+    if (isSame && !hasServices) return;
     this.#sent = members;
     for (const thread of this.#threads) void thread.update.asEvent(members);
   }

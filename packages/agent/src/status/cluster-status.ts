@@ -7,7 +7,7 @@ import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
 import { drainedServices, isDrained } from '../node/tags/drain-tag.js';
-import { hungTag } from '../node/tags/hung-tag.js';
+import { isHung } from '../node/tags/unfit-tag.js';
 import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
 import { nodeStates } from './node-states.js';
@@ -176,7 +176,7 @@ function withDownServices(services: readonly LocalService[], tags: Tags): readon
 }
 
 function withHungWarning(warnings: readonly NodeWarning[], tags: Tags): readonly NodeWarning[] {
-  if (!Object.hasOwn(tags, hungTag)) return warnings;
+  if (!isHung(tags)) return warnings;
   const message = 'its main thread is blocked, so no checks or handlers run (restart the agent)';
   return [{ name: 'agent', message }, ...warnings.filter(({ name }) => name !== 'agent')];
 }
@@ -236,7 +236,7 @@ function poolsOf(nodes: readonly Node[]): Map<string | undefined, PlacedPool[]> 
       placed.push({
         ...pool,
         balancer: name,
-        isAbsent: absence !== undefined || Object.hasOwn(tags, hungTag),
+        isAbsent: absence !== undefined || isHung(tags),
         isInMaintenance: maintenance !== undefined,
       });
       byService.set(pool.service, placed);
@@ -391,7 +391,7 @@ function instanceState({ node, service, pools }: Placement): Verdict {
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
   const lowered = poolVerdict(node.name, pools);
   if (lowered !== undefined) return lowered;
-  if (Object.hasOwn(node.tags, hungTag)) return { state: 'unknown', reason: 'its agent hangs' };
+  if (isHung(node.tags)) return { state: 'unknown', reason: 'its agent hangs' };
   return checkVerdict(service);
 }
 
@@ -405,7 +405,7 @@ function isDown({ tags }: Node, service: LocalService): boolean {
 
 /** Whether a live node has nothing against its own service, apart from a drain. */
 function isWorking(node: Node, service: LocalService): boolean {
-  if (node.absence || node.isUnreached || Object.hasOwn(node.tags, hungTag)) return false;
+  if (node.absence || node.isUnreached || isHung(node.tags)) return false;
   return service.condition === 'ready' && !isDown(node, service);
 }
 

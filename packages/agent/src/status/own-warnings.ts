@@ -1,9 +1,8 @@
-import { tagsProblem } from '@tserf/core/internal';
+import { tagsProblem, type Unfitness, unfitTag } from '@tserf/core/internal';
 import type { Warning } from '../health/protocol.js';
 import { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
-import { hungTag } from '../node/tags/hung-tag.js';
 import { loggerOf } from '../system/log/log-record.js';
 import { checkClock } from './clock-check.js';
 import type { NodeWarning } from './facts.js';
@@ -68,7 +67,9 @@ export class OwnWarnings {
 
   #tagsWarning(): string | undefined {
     const { local, config, tagLoss } = this.#agent;
-    const isFull = tagsProblem({ ...local.tags, [hungTag]: '1' }, config.protocol) !== undefined;
+    // This is the longest value, and a byte for the marker that follows the tags.
+    const unfit = { [unfitTag]: `${'flapping' satisfies Unfitness} ` };
+    const isFull = tagsProblem({ ...local.tags, ...unfit }, config.protocol) !== undefined;
     if (tagLoss === undefined && !(isFull && this.#sources.plugins().length > 0)) return undefined;
     const effect = tagLoss ?? 'other nodes would not notice if its agent hangs';
     return `its tags are full, so ${effect} (use fewer or shorter tags)`;

@@ -40,7 +40,11 @@ export class TestPeers implements Peers {
   constructor(parts: TestPeersParts) {
     this.#parts = parts;
     this.#sender = this.#newSender(parts.node);
-    this.#ownership = new Ownership(parts.members, (error) => this.#listenerErrors.push(error));
+    this.#ownership = new Ownership({
+      members: parts.members,
+      excluded: () => undefined,
+      listenerFailed: (error) => this.#listenerErrors.push(error),
+    });
   }
 
   readonly request: Peers['request'] = (member, name, payload, options) => {

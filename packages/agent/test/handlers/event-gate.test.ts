@@ -1,9 +1,9 @@
 // @module-tag ci
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterEvent, MemberEvent } from '@tserf/core';
-import { type MemberMismatch, targetedEvent } from '@tserf/core/internal';
+import { type MemberMismatch, Ownership, targetedEvent } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EventGate } from '../../src/handlers/event-gate.js';
 import { EventJournal } from '../../src/handlers/event-journal.js';
@@ -19,8 +19,11 @@ const change = (type: MemberEvent['type'], ...names: readonly string[]): MemberE
   members: names.map((name) => testMember({ name })),
 });
 
+const noPeers = { ownersOf: () => [] };
+
 describe('from', () => {
   const host = {
+    peers: noPeers,
     self: () => ({ name: 'self' }),
     members: () => [
       testMember({ name: 'web-1', tags: { role: 'web' } }),
@@ -67,41 +70,61 @@ describe('from', () => {
 class World {
   readonly runs: string[] = [];
   readonly #gates = new Map<string, EventGate>();
+  readonly log: string[] = [];
+  readonly #unfit = new Set<string>();
   readonly #failed = new Map<string, Set<string>>();
 
-  constructor(names: readonly string[], others: readonly string[] = []) {
+  constructor(names: readonly string[], { others = [] as readonly string[], quorum = 1 } = {}) {
     for (const self of names) {
       const failed = new Set<string>();
       const viewOf = (role: string) => (name: string) =>
-        testMember({ name, tags: { role }, status: failed.has(name) ? 'failed' : 'alive' });
+        testMember({
+          name,
+          tags: { role, ...(this.#unfit.has(name) && { unfit: 'blocked' }) },
+          status: failed.has(name) ? 'failed' : 'alive',
+        });
+      const members = () => [...others.map(viewOf('db')), ...names.map(viewOf('web'))];
       const host = {
         self: () => ({ name: self }),
-        members: () => [...others.map(viewOf('db')), ...names.map(viewOf('web'))],
-        log: () => {},
+        members,
+        peers: new Ownership({ members, excluded: () => undefined, listenerFailed() {} }),
+        log: (_: string, text: string) => void this.log.push(text),
       };
       const next = async (event: ClusterEvent) => {
         this.runs.push(`${self}: ${'members' in event ? event.type : event.name}`);
         return true;
       };
-      const options = { name: 'job-50', from: undefined, oneOf: isWeb, journal: undefined };
+      const options = {
+        name: 'job-50',
+        from: undefined,
+        oneOf: { where: isWeb, quorum },
+        journal: undefined,
+      };
       this.#gates.set(self, new EventGate(options, next, host));
       this.#failed.set(self, failed);
     }
   }
 
   /** Delivers an event to these members. */
-  send(event: ClusterEvent, receivers: Iterable<string> = this.#gates.keys()): void {
-    for (const name of receivers) void this.#gates.get(name)?.take(event);
+  async send(event: ClusterEvent, receivers: Iterable<string> = this.#gates.keys()): Promise<void> {
+    for (const name of receivers) await this.#gates.get(name)?.take(event);
+  }
+
+  /** Tells all members that one has become unfit. */
+  block(name: string): void {
+    this.#unfit.add(name);
+    const members = [testMember({ name, tags: { role: 'web', unfit: 'blocked' } })];
+    for (const gate of this.#gates.values()) gate.takeOver({ type: 'member-update', members });
   }
 
   /** Makes the `witnesses` detect that a member has failed. */
-  fail(name: string, witnesses: readonly string[]): void {
+  async fail(name: string, witnesses: readonly string[]): Promise<void> {
     const event = change('member-failed', name);
     for (const witness of witnesses) {
       this.#failed.get(witness)?.add(name);
-      this.#gates.get(witness)?.takeOver(event.members);
+      this.#gates.get(witness)?.takeOver(event);
     }
-    this.send(event, witnesses);
+    await this.send(event, witnesses);
   }
 }
 
@@ -109,62 +132,88 @@ describe('single', () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  test('the owner among the live members that match `where` handles an event', () => {
-    const world = new World(['c', 'b', 'd'], ['a']);
+  test('the owner among the live members that match `where` handles an event', async () => {
+    const world = new World(['c', 'b', 'd'], { others: ['a'] });
 
-    world.send(userEvent('one'));
-    world.fail('b', ['c', 'd']);
+    await world.send(userEvent('one'));
+    await world.fail('b', ['c', 'd']);
     vi.advanceTimersByTime(60_000);
-    world.send(userEvent('two'), ['c', 'd']);
+    await world.send(userEvent('two'), ['c', 'd']);
 
     expect(world.runs).toEqual(['b: one', 'c: one', 'c: member-failed', 'c: two']);
   });
 
-  test('an event is not lost while a member that has failed still counts as alive', () => {
+  test('an event is not lost while a member that has failed still counts as alive', async () => {
     const world = new World(['a', 'b', 'c']);
 
     // The first two members are already dead.
-    world.send(userEvent('one'), ['c']);
+    await world.send(userEvent('one'), ['c']);
     vi.advanceTimersByTime(8_000);
-    world.fail('b', ['c']);
+    await world.fail('b', ['c']);
     expect(world.runs).toEqual([]);
     vi.advanceTimersByTime(4_000);
-    world.fail('a', ['c']);
+    await world.fail('a', ['c']);
 
     expect(world.runs).toEqual(['c: one', 'c: member-failed', 'c: member-failed']);
   });
 
-  test('old events and queries are not handled again on failover', () => {
+  test('old events and queries are not handled again on failover', async () => {
     const world = new World(['a', 'b']);
 
-    world.send(userEvent('old'));
+    await world.send(userEvent('old'));
     vi.advanceTimersByTime(31_000);
-    world.send(incomingQuery('load'));
-    world.fail('a', ['b']);
+    await world.send(incomingQuery('load'));
+    await world.fail('a', ['b']);
 
     expect(world.runs).toEqual(['a: old', 'a: load', 'b: member-failed']);
   });
 
-  test('in a partition, one member on each side handles an event', () => {
+  test('in a partition, one member on each side handles an event', async () => {
     const world = new World(['a', 'b', 'c', 'd']);
     for (const [one, other] of [
       ['ab', 'cd'],
       ['cd', 'ab'],
     ] as const)
-      for (const name of one) world.fail(name, [...other]);
+      for (const name of one) await world.fail(name, [...other]);
     world.runs.length = 0;
 
-    world.send(userEvent('one'));
+    await world.send(userEvent('one'));
 
     expect(world.runs).toEqual(['a: one', 'c: one']);
   });
 
-  test('a join is handled by an existing member', () => {
+  test('the successor of an unfit member takes over its recent events, and the later ones', async () => {
     const world = new World(['a', 'b', 'c']);
 
-    world.send(change('member-join', 'a'), ['b', 'c']);
+    await world.send(userEvent('one'), ['b', 'c']);
+    world.block('c');
+    expect(world.runs).toEqual([]);
+    world.block('a');
+    await world.send(userEvent('two'));
+
+    expect(world.runs).toEqual(['b: one', 'b: two']);
+  });
+
+  test('only the side of a partition that has the quorum handles an event', async () => {
+    const world = new World(['a', 'b', 'c'], { others: ['x', 'y'], quorum: 2 });
+    await world.fail('a', ['b', 'c']);
+    for (const name of 'bc') await world.fail(name, ['a']);
+    world.runs.length = 0;
+
+    await world.send(userEvent('one'));
+
+    expect(world.runs).toEqual(['b: one']);
+    expect(world.log.at(-1)).toBe(
+      "agent: Ignoring user-event: one for 'job-50': it needs 2 live members that match 'where', and has 1",
+    );
+  });
+
+  test('a join is handled by an existing member', async () => {
+    const world = new World(['a', 'b', 'c']);
+
+    await world.send(change('member-join', 'a'), ['b', 'c']);
     // To a new member, everyone appears to be joining.
-    world.send(change('member-join', 'a', 'b', 'c'), ['c']);
+    await world.send(change('member-join', 'a', 'b', 'c'), ['c']);
 
     expect(world.runs).toEqual(['b: member-join']);
   });
@@ -192,7 +241,7 @@ describe('once', () => {
       runs.push(run);
       return run;
     };
-    const members = { self: () => ({ name: 'self' }), members: () => [] };
+    const members = { self: () => ({ name: 'self' }), members: () => [], peers: noPeers };
     const gate = new EventGate({ name, from: undefined, oneOf: undefined, journal }, next, {
       ...members,
       log,
@@ -277,6 +326,21 @@ describe('in a cluster', () => {
     // owner may not have finished.
     expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
   }, 120_000);
+
+  test('an event that is sent to an offline agent is handled once it is online', async () => {
+    await using cluster = new HandlerCluster();
+    const source = `export default {
+      name: 'slow',
+      setup: (context) => context.event('early').then(() => new Promise((resolve) => setTimeout(resolve, 500))),
+    };`;
+    writeFileSync(join(cluster.dir, 'slow.mjs'), source);
+    const script = `echo $SERF_USER_EVENT >>${cluster.dir}/written`;
+
+    await cluster.start('a', [{ use: './slow.mjs' }, { script, on: 'user', single: true }]);
+
+    await cluster.untilLines(1);
+    expect(cluster.lines()).toEqual(['early']);
+  }, 60_000);
 
   test('an event that is replayed after a restart is not handled again with `once`', async () => {
     await using cluster = new HandlerCluster();

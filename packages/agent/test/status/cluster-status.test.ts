@@ -83,7 +83,7 @@ test.each([
   ['its only node is starting', [starting], 'starting', true],
   ['no node can check it', [unknown, unknown], 'unknown', true],
   ['it is down on the only node that can check it', [unknown, down], 'unknown', false],
-  ['the agent of its only node hangs', [{ tags: { hung: '1' } }], 'unknown', true],
+  ['the agent of its only node hangs', [{ tags: { unfit: 'hung' } }], 'unknown', true],
   ['it has no check', [unchecked], 'unchecked', false],
   ['it has no check, and one node has failed', [unchecked, failed], 'degraded', false],
   ['it is stopped', [stopped, empty], 'stopped', false],

@@ -217,13 +217,13 @@ export interface HandlerRecord {
   /** `script` or `plugin`. */
   readonly kind: string;
   /**
-   * `idle`, `running`, `hung`, or `inactive` if the handler's `where` does not select the node.
-   * Plugins can also be `starting`, `setup failed`, `problem` or `thread exited`.
+   * `idle`, `running`, `hung`, or `inactive` if the handler's `where` does not select the node, or
+   * `no quorum` if too few members match it. Plugins can also be `starting`, `setup failed`, `problem` or `thread exited`.
    */
   readonly state: string;
   /** Why `where` does not select the node, such as `role=web does not match db`. */
   readonly mismatch?: string | undefined;
-  /** Why the setup failed, or the problem that the plugin reports. */
+  /** Why the setup failed, why there is no quorum, or the problem that the plugin reports. */
   readonly problem: string | undefined;
   /**
    * For a scheduled handler, the time of its next run and the member that would currently run it.

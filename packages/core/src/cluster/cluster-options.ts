@@ -87,13 +87,12 @@ export interface NodeOptions {
    */
   readonly crashWatch?: boolean;
   /**
-   * The name of a tag that is set to `1` once the application's thread has been blocked for 15 to
-   * 20 seconds, and removed when it runs again. Other members see such a node as alive, and can't
-   * tell otherwise. It needs the engine's own thread, and room in the tags. Default: none.
-   *
-   * @experimental
+   * Once the event loop has been blocked for this long, the node sets the tag `unfit`, and other
+   * members take over its keys until it has been running for 30 seconds. Synchronous work that takes
+   * longer can therefore run on another member too. At least 100, or 0 to turn it off. It needs the
+   * engine's own thread. Default: 5,000.
    */
-  readonly hungTag?: string;
+  readonly maxBlockedMs?: number;
   /**
    * Receives log messages, including those of a failed startup. Pass `console`, or a pino or
    * winston logger. Messages match Serf's where Serf has an equivalent.
@@ -135,7 +134,7 @@ const checks: {
   rejoinAfterLeave: booleanOf,
   startOffline: booleanOf,
   crashWatch: booleanOf,
-  hungTag: textOf,
+  maxBlockedMs: blockedLimitOf,
   onEvent: functionOf,
   logger: loggerOf,
   signal: signalOf,
@@ -145,6 +144,8 @@ const checks: {
 };
 
 const labelLimitBytes = 255;
+
+const defaultMaxBlockedMs = 5_000;
 
 /**
  * Checks all options and fills in the defaults. Rejects with a ClusterError that names the option.
@@ -181,13 +182,24 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,
-    hungTag: options.hungTag,
+    maxBlockedMs: maxBlockedMsOf(options),
   };
 }
 
 function protocolOf(value: unknown): void {
   if (Number.isInteger(value)) return;
   throw badArgument(`protocol must be a whole number, got ${String(value)}`);
+}
+
+function blockedLimitOf(value: unknown, key: string): void {
+  if (value === 0 || (Number.isInteger(value) && (value as number) >= 100)) return;
+  throw badArgument(`${key} must be a whole number, 100 or more, or 0 to turn it off`);
+}
+
+function maxBlockedMsOf({ maxBlockedMs, thread = true }: NodeOptions): number {
+  if (thread) return maxBlockedMs ?? defaultMaxBlockedMs;
+  if (!maxBlockedMs) return 0;
+  throw badArgument("maxBlockedMs needs the engine's own thread: remove it, or 'thread: false'");
 }
 
 function functionOf(value: unknown, key: string): void {

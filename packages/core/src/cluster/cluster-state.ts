@@ -51,16 +51,18 @@ export class ClusterState {
     reply: (command) => this.link.reply(command),
     log: (level, text) => this.listeners.log(level, text),
   });
-  readonly ownership = new Ownership(
-    () => this.members,
-    (error) => this.listeners.failed('watchOwners', error),
-  );
+  readonly ownership = new Ownership({
+    members: () => this.members,
+    excluded: () => (this.#phase === 'online' ? undefined : this.#name),
+    listenerFailed: (error) => this.listeners.failed('watchOwners', error),
+  });
   readonly metrics = new Metrics(nodeMetrics);
   readonly #members = new Map<string, SerfMember>();
   /** Cached array of the members. Invalidated whenever one changes. */
   #memberList: readonly SerfMember[] | undefined;
   #bind: { readonly host: string; readonly port: number } | undefined;
   readonly #name: string;
+  #phase: 'offline' | 'online' | 'ending' = 'offline';
 
   /** @param thread Whether the engine runs in a worker thread. */
   constructor(name: string, listeners: Listeners, thread: boolean) {
@@ -87,6 +89,18 @@ export class ClusterState {
 
   member(name: string): SerfMember | undefined {
     return this.#members.get(name);
+  }
+
+  /** Lets this node own keys, unless it has already begun to leave or stop. */
+  startOwning(): void {
+    if (this.#phase === 'offline') this.#phase = 'online';
+    void this.ownership.membersChanged();
+  }
+
+  /** Gives up this node's keys for good. */
+  stopOwning(): void {
+    this.#phase = 'ending';
+    void this.ownership.membersChanged();
   }
 
   /** Sends a query and routes its responses to the returned object. */
@@ -152,6 +166,7 @@ export class ClusterState {
       case 'conflictLost': {
         const text = `another member is also named '${this.#name}' and won the cluster's vote`;
         const remedy = 'give each member a unique name';
+        this.stopOwning();
         this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
         break;
       }
@@ -197,6 +212,7 @@ export class ClusterState {
   }
 
   #ended(end: ClusterError): void {
+    this.stopOwning();
     const hasCrashed = end.code === 'ENGINE_DIED';
     if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);
     this.#queries.fail(end, hasCrashed);

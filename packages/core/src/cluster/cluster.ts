@@ -64,6 +64,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   readonly closed: Promise<void>;
   readonly #state: ClusterState;
+  #entering: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
   /** The `join` option of a node that is still offline. */
   #deferredJoin: readonly string[] = [];
@@ -94,7 +95,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     try {
       await abortable(signal, () => cluster.#state.link.start(resolved));
       if (resolved.startOffline) cluster.#deferredJoin = join;
-      else await cluster.#tryToJoin(join, signal);
+      else await cluster.#enter(join, signal);
     } catch (error) {
       await cluster.shutdown();
       throw error;
@@ -156,15 +157,18 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     return contacted;
   }
 
-  /** Makes the first attempt of the `join` option. The engine makes the later ones. */
-  async #tryToJoin(addresses: readonly string[], signal?: AbortSignal): Promise<void> {
-    if (addresses.length === 0) return;
+  /**
+   * Makes the first attempt of the `join` option. The engine makes the later ones. The node owns no
+   * keys before that, because it would briefly have all of them.
+   */
+  async #enter(addresses: readonly string[], signal?: AbortSignal): Promise<void> {
     try {
-      await this.join(addresses, signal && { signal });
+      if (addresses.length > 0) await this.join(addresses, signal && { signal });
     } catch (error) {
       if (!(error instanceof JoinError)) throw error;
       this.#warnAlone(error.errors);
     }
+    this.#state.startOwning();
   }
 
   #warnAlone(errors: readonly string[]): void {
@@ -176,10 +180,9 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * snapshot, and tries the addresses of the `join` option. Idempotent.
    */
   async goOnline(): Promise<void> {
-    const addresses = this.#deferredJoin;
-    this.#deferredJoin = [];
     await this.#state.link.expectOk({ type: 'goOnline' });
-    await this.#tryToJoin(addresses);
+    this.#entering ??= this.#enter(this.#deferredJoin);
+    await this.#entering;
   }
 
   /**
@@ -188,6 +191,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * `close` instead.
    */
   leave(): Promise<void> {
+    this.#state.stopOwning();
     this.#leaving ??= this.#state.link.expectOk({ type: 'leave' });
     return this.#leaving;
   }
@@ -326,10 +330,13 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Returns the live member that owns a key according to rendezvous hashing, or `undefined` if no
-   * live member has the given `tags`. The result is computed locally, and members with the same
-   * member list agree on it. They can disagree for a few seconds after a change and for the
-   * duration of a partition, so this is not a lock.
+   * Returns the live member that owns a key according to rendezvous hashing, or `undefined` if
+   * fewer than `quorum` live members have the given `tags`. Members with the tag `unfit` rank last,
+   * and this node owns nothing while it is offline, leaving or stopped.
+   *
+   * The result is computed locally, and members with the same member list agree on it. They can
+   * disagree for a few seconds after a change and for the duration of a partition, so this is not a
+   * lock.
    *
    * @example
    * ```ts
@@ -354,8 +361,9 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Calls `listener` whenever keys change owners, that is, whenever the set of live members with
-   * the given `tags` changes. Errors from the listener are logged.
+   * Calls `listener` with the current owners, soon after this call has returned, and again whenever
+   * keys may have changed owners. That includes this node's own leave or shutdown. The listener is
+   * not awaited, and its errors are logged.
    *
    * @returns A function that stops watching.
    * @example
@@ -478,6 +486,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * After a leave, it waits up to a second for its last responses to arrive. Idempotent.
    */
   shutdown(): Promise<void> {
+    this.#state.stopOwning();
     return this.#state.link.shutdown();
   }
 

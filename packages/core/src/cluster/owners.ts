@@ -1,12 +1,12 @@
-import type { SerfMember } from '../serf/member.js';
+import { isUnfit, type SerfMember, type Tags } from '../serf/member.js';
 import { byCodePoint } from '../wire/tags.js';
 import { integerOf, textOf } from './arguments.js';
 
 /**
  * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998). Each
- * pair of key and member name gets a score, and the highest score wins. The result depends only on
- * the names, and a key only ever moves to a member that was added or away from one that was
- * removed.
+ * pair of key and member name gets a score, and the highest score wins, so a key only ever moves to
+ * a member that was added or away from one that was removed. Members with the tag `unfit` rank below
+ * all others.
  *
  * @example
  * ```ts
@@ -14,23 +14,27 @@ import { integerOf, textOf } from './arguments.js';
  * const owner = new Owners(candidates).ownerOf('user:42');
  * ```
  */
-export class Owners<Member extends { readonly name: string } = SerfMember> {
+export class Owners<Member extends { readonly name: string; readonly tags?: Tags } = SerfMember> {
   /** Sorted by name. */
   readonly members: readonly Member[];
-  readonly #hashed: readonly { readonly member: Member; readonly hash: Hash }[];
+  readonly #hashed: readonly Candidate<Member>[];
 
   constructor(members: readonly Member[]) {
     this.members = Object.freeze([...members].sort((a, b) => byCodePoint(a.name, b.name)));
-    this.#hashed = this.members.map((member) => ({ member, hash: hashOf(member.name) }));
+    this.#hashed = this.members.map((member) => ({
+      member,
+      hash: hashOf(member.name),
+      handicap: isUnfit(member) ? scoreLimit : 0,
+    }));
   }
 
   /** Returns the owner of a key, or `undefined` if there are no members. */
   ownerOf(key: string): Member | undefined {
     const keyHash = hashOf(textOf(key, 'key'));
     let owner: Member | undefined;
-    let highest = -1;
-    for (const { member, hash } of this.#hashed) {
-      const score = scoreOf(keyHash, hash);
+    let highest = Number.NEGATIVE_INFINITY;
+    for (const { member, hash, handicap } of this.#hashed) {
+      const score = scoreOf(keyHash, hash) - handicap;
       if (score <= highest) continue;
       owner = member;
       highest = score;
@@ -45,12 +49,22 @@ export class Owners<Member extends { readonly name: string } = SerfMember> {
   ownersOf(key: string, replicas: number = Number.MAX_SAFE_INTEGER): Member[] {
     const keyHash = hashOf(textOf(key, 'key'));
     return this.#hashed
-      .map(({ member, hash }) => ({ member, score: scoreOf(keyHash, hash) }))
+      .map(({ member, hash, handicap }) => ({ member, score: scoreOf(keyHash, hash) - handicap }))
       .sort((a, b) => b.score - a.score)
       .slice(0, integerOf(replicas, [1, Number.MAX_SAFE_INTEGER], 'replicas'))
       .map(({ member }) => member);
   }
 }
+
+interface Candidate<Member> {
+  readonly member: Member;
+  readonly hash: Hash;
+  /** Subtracted from its scores. */
+  readonly handicap: number;
+}
+
+/** All scores are below this. */
+const scoreLimit = 2 ** 53;
 
 // Members with different versions of tserf must agree, so the functions below can never change.
 

@@ -9,6 +9,7 @@ import { networkAddresses } from '../net/interfaces.js';
 import { parseJoinAddress } from '../net/join-address.js';
 import { Resolver } from '../net/resolver.js';
 import type { Transport } from '../net/transport.js';
+import type { ThreadState } from '../serf/input.js';
 import { isAt } from '../serf/member.js';
 import { SerfNode } from '../serf/serf-node.js';
 import type { KnownPeer } from '../serf/snapshot/restored-state.js';
@@ -226,6 +227,10 @@ export class Engine {
       default:
         command satisfies never;
     }
+  }
+
+  threadChanged(state: ThreadState): void {
+    this.#guard(() => this.#shell.feed({ type: 'threadChanged', state }));
   }
 
   async #join({

@@ -1,5 +1,5 @@
 import { printable } from '../common/printable.js';
-import type { MemberEventType } from '../serf/member.js';
+import type { MemberEventType, Unfitness } from '../serf/member.js';
 import type { SerfReport } from '../serf/output.js';
 import type { LogLine } from './log.js';
 import type { LogLevel } from './protocol.js';
@@ -28,6 +28,12 @@ const stateNumbers: Readonly<Record<string, string>> = {
   left: '3',
 };
 
+const unfitReasons: Readonly<Record<Unfitness, string>> = {
+  blocked: 'its event loop was blocked',
+  hung: 'its event loop hung',
+  flapping: 'it was marked as failed twice within five minutes',
+};
+
 type Code = SerfReport['code'];
 
 /** Reports that are inherently rare and therefore not rate-limited. */
@@ -37,6 +43,7 @@ const unlimited: ReadonlySet<Code> = new Set<Code>([
   'suspecting',
   'markedDead',
   'crashDetected',
+  'fitness',
   'leaveIncomplete',
   'keyChange',
   'manyKeys',
@@ -109,6 +116,13 @@ const lines: {
     return won
       ? ['INFO', `serf: majority in name conflict resolution ${share}`]
       : ['WARN', `serf: minority in name conflict resolution, quitting ${share}`];
+  },
+  fitness({ unfitness, isAnnounced }) {
+    if (unfitness === undefined) return ['INFO', 'serf: This node is fit to own keys again'];
+    const effect = isAnnounced
+      ? 'so other members take over its keys'
+      : "but it keeps its keys, because there is no room for the tag 'unfit'";
+    return ['WARN', `serf: This node is unfit (${unfitReasons[unfitness]}), ${effect}`];
   },
   rivalSilent: ({ rival }) => [
     'WARN',

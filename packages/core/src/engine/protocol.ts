@@ -41,8 +41,8 @@ export interface EngineOptions {
   readonly rejoinAfterLeave: boolean;
   /** Whether the node stays isolated until the `goOnline` command. */
   readonly startOffline: boolean;
-  /** See `ClusterOptions.hungTag`. */
-  readonly hungTag?: string | undefined;
+  /** See `ClusterOptions.maxBlockedMs`. It is 0 if the engine has no thread of its own. */
+  readonly maxBlockedMs: number;
 }
 
 /** Serf's log levels, from most to least verbose. */
@@ -106,9 +106,6 @@ export type EngineCommand =
 
 /** The request ID reserved for shutdown. Other requests are numbered from 1. */
 export const shutdownRequest = 0;
-
-/** The request ID of the engine's own commands, whose results nobody waits for. */
-export const ownRequest = -1;
 
 /** The result of a command. A join result includes the error for each failed address. */
 export type EngineResult = Tagged<{

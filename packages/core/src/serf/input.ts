@@ -60,6 +60,9 @@ export type PortState =
   /** This node couldn't try, for example because it has no file descriptor left. */
   | 'unknown';
 
+/** What the shell has observed of the application's thread. */
+export type ThreadState = 'running' | 'blocked' | 'hung';
+
 /** An operation on the members' encryption keys. */
 export type KeyOperation = 'install' | 'use' | 'remove' | 'list';
 
@@ -83,6 +86,7 @@ export type SerfInput =
       leave: { request: RequestId };
       forceLeave: { request: RequestId; node: string; prune: boolean };
       updateTags: { request: RequestId; changes: TagChanges };
+      threadChanged: { state: ThreadState };
       userEvent: {
         request: RequestId;
         name: string;

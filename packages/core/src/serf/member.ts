@@ -18,6 +18,22 @@ export interface SerfMember {
   readonly versions: NodeVersions;
 }
 
+/** A member that has this tag, with any value, ranks last among the candidates for a key. */
+export const unfitTag = 'unfit';
+
+/** The values that a node gives its own `unfit` tag. */
+export type Unfitness =
+  /** The application's thread is blocked, or recently was. */
+  | 'blocked'
+  /** The application's thread has been blocked for at least 15 seconds, and still is. */
+  | 'hung'
+  /** The node has repeatedly been declared failed. */
+  | 'flapping';
+
+export function isUnfit({ tags }: { readonly tags?: Tags }): boolean {
+  return tags !== undefined && Object.hasOwn(tags, unfitTag);
+}
+
 /** Where a member receives packets and streams. */
 export function endpointOfMember({ address: host, port }: SerfMember): Endpoint {
   return { host, port };

@@ -3,6 +3,7 @@ import type { Random } from '../swim/random.js';
 import { Keyring } from '../wire/keyring.js';
 import { BroadcastQueues } from './broadcast-queues.js';
 import { SerfContext } from './context.js';
+import { Fitness } from './fitness.js';
 import { Healing } from './healing/healing.js';
 import { Returns } from './healing/returns.js';
 import { Intents } from './intents.js';
@@ -59,6 +60,7 @@ export class NodeParts {
   readonly router: MessageRouter;
   readonly exchange: StateExchange;
   readonly tags: OwnTags;
+  readonly fitness: Fitness;
 
   constructor(
     options: SerfOptions,
@@ -101,6 +103,7 @@ export class NodeParts {
     this.intents = intents;
     this.events = events;
     this.tags = new OwnTags(context);
+    this.fitness = new Fitness(context, this.tags);
     this.replies = replies;
     this.coordinates = new MemberCoordinates(context, restored?.coordinate);
     this.healing = new Healing(context, members);

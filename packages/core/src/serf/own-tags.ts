@@ -1,15 +1,23 @@
 import type { SwimNotice } from '../swim/output.js';
-import { changeTags, encodeTags, type TagChanges } from '../wire/tags.js';
+import { changeTags, encodeTags, metaLimitBytes, type TagChanges } from '../wire/tags.js';
 import type { SerfContext } from './context.js';
 import type { RequestId } from './input.js';
 import { withMarker } from './marker.js';
-import type { Tags } from './member.js';
+import { type Tags, type Unfitness, unfitTag } from './member.js';
 import { tagsProblem } from './options-problem.js';
+
+/** The token of an update that no request waits for. Requests have positive IDs. */
+const unrequested = -1;
+
+/** Older protocols send only the role. */
+const firstProtocolWithTags = 3;
 
 /** Holds this node's tags and announces changes to them (protocol/serf §5, §10.5). */
 export class OwnTags {
   readonly #context: SerfContext;
+  /** The tags that the application has set. */
   #tags: Tags;
+  #unfitness: Unfitness | undefined;
   /** Updates that the membership layer is announcing. */
   readonly #updates = new Set<RequestId>();
 
@@ -18,14 +26,30 @@ export class OwnTags {
     this.#tags = { ...context.options.tags };
   }
 
+  /** The tags as announced. The application's own take precedence if `unfit` doesn't fit. */
   get tags(): Tags {
-    return this.#tags;
+    const { protocol } = this.#context.options;
+    if (this.#unfitness === undefined || protocol < firstProtocolWithTags) return this.#tags;
+    const tags = changeTags(this.#tags, { set: { [unfitTag]: this.#unfitness } });
+    // The marker needs the last byte.
+    return encodeTags(tags, protocol).length < metaLimitBytes ? tags : this.#tags;
+  }
+
+  /** Announces or withdraws the `unfit` tag. Returns false if it cannot be sent. */
+  setUnfitness(unfitness: Unfitness | undefined): boolean {
+    const before = this.tags[unfitTag];
+    this.#unfitness = unfitness;
+    const after = this.tags[unfitTag];
+    const timeoutMs = this.#context.options.broadcastTimeoutMs;
+    if (after !== before)
+      this.#context.feedSwim({ type: 'updateMeta', token: unrequested, timeoutMs });
+    return unfitness === undefined || after === unfitness;
   }
 
   /** Encodes the tags as metadata for the membership layer. */
   meta(): Uint8Array {
     const { protocol, disableBursts, crashWatch } = this.#context.options;
-    const meta = encodeTags(this.#tags, protocol);
+    const meta = encodeTags(this.tags, protocol);
     return disableBursts ? meta : withMarker(meta, { crashWatch });
   }
 

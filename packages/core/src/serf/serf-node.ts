@@ -190,6 +190,9 @@ export class SerfNode {
       case 'updateTags':
         this.#parts.tags.update(input.request, input.changes);
         break;
+      case 'threadChanged':
+        this.#parts.fitness.threadChanged(input.state);
+        break;
       case 'userEvent':
         this.#parts.events.send(input.request, input);
         break;
@@ -256,6 +259,9 @@ export class SerfNode {
       case 'silence':
         this.#parts.spreader.silenceDue();
         break;
+      case 'fitness':
+        this.#parts.fitness.reconcile();
+        break;
       case 'leavePropagated':
         leaves.propagated();
         break;
@@ -300,6 +306,9 @@ export class SerfNode {
         break;
       case 'broadcastFinished':
         if (!this.#parts.tags.announced(notice)) this.#parts.leaves.membershipLeft(notice);
+        break;
+      case 'outageReported':
+        this.#parts.fitness.outageReported();
         break;
       case 'pingComplete':
         this.#parts.coordinates.measured(notice);

@@ -17,6 +17,8 @@ export type SerfTimer = Tagged<{
   leavePropagated: object;
   burst: object;
   silence: object;
+  /** This node may have become fit again. */
+  fitness: object;
   queryDeadline: { query: number };
   /** A delayed reply to a query is due. */
   reply: { reply: number };

@@ -53,6 +53,8 @@ export type SwimNotice = Tagged<{
     isAnswer: boolean;
     ignoreOld: boolean;
   };
+  /** This node was declared dead while its own probes went unanswered. */
+  outageReported: object;
   /** A direct ack arrived in time. */
   pingComplete: { member: Member; rttMs: number; payload: Uint8Array | undefined };
   /**

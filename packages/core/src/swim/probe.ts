@@ -221,6 +221,7 @@ export class Prober {
     // Leave this node's health score unchanged if the direct ping could not be sent and only other
     // members reached the target.
     if (!round.sendFailed) this.#state.awareness.apply(-1);
+    this.#state.silence.probeAnswered(this.#state.nowMs);
     this.#end(round);
   }
 

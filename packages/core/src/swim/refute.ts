@@ -32,6 +32,7 @@ export function noteDeclaredDead(state: SwimState, incarnation: number): void {
   state.declaredDeadIncarnation = incarnation;
   state.metrics.add('declared_failed');
   if (state.mayReport('declaredDead')) state.emit({ type: 'report', code: 'declaredDead' });
+  if (state.silence.isRecent(state.nowMs)) state.emit({ type: 'outageReported' });
 }
 
 /** Builds an alive message for a member. */

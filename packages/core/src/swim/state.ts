@@ -17,6 +17,7 @@ import type { SwimOptions } from './options.js';
 import type { SwimNotice, SwimOutput } from './output.js';
 import type { Random } from './random.js';
 import { RateTable } from './rate-table.js';
+import { Silence } from './silence.js';
 import { Stalls } from './stalls.js';
 import type { Suspicion } from './suspicion.js';
 import type { SwimTimer } from './timer.js';
@@ -44,6 +45,7 @@ export class SwimState {
   readonly members: MemberList;
   readonly queue: BroadcastQueue;
   readonly awareness: Awareness;
+  readonly silence: Silence;
   /** The networks allowed for member addresses (protocol/membership §20). Undefined allows all. */
   readonly #networks: Networks | undefined;
   readonly incarnations = new IncarnationCounter();
@@ -78,6 +80,7 @@ export class SwimState {
     this.packetOverheadBytes = options.packetOverheadBytes;
     this.members = new MemberList(random);
     this.awareness = new Awareness(options.awarenessMaxMultiplier);
+    this.silence = new Silence(options);
     const { allowedNetworks } = options;
     this.#networks = allowedNetworks.length === 0 ? undefined : new Networks(allowedNetworks);
     this.openPings = new OpenPings(random);

@@ -42,6 +42,27 @@ describe('rendezvous hashing', () => {
     expect(keys.map((key) => after.ownerOf(key))).toEqual(expected);
   });
 
+  test('ranks unfit members last, in their usual order, and moves no other key', () => {
+    const isUnfit = ({ name }: { name: string }) => name < 'cache-3';
+    const owners = new Owners(
+      names.map((name) => ({ name, tags: isUnfit({ name }) ? { unfit: 'blocked' } : {} })),
+    );
+
+    for (const key of keys.slice(0, 500)) {
+      const usual = ownersAmong(names).ownersOf(key);
+      const expected = namesOf([
+        ...usual.filter((each) => !isUnfit(each)),
+        ...usual.filter(isUnfit),
+      ]);
+      expect(namesOf(owners.ownersOf(key))).toEqual(expected);
+      expect(owners.ownerOf(key)?.name).toBe(expected[0]);
+    }
+  });
+
+  test('gives a key to an unfit member if there is no other', () => {
+    expect(new Owners([{ name: 'a', tags: { unfit: 'hung' } }]).ownerOf('key')?.name).toBe('a');
+  });
+
   test('returns fewer replicas than requested if there are not enough members', () => {
     expect(ownersAmong(['a']).ownersOf('key', 3)).toEqual([{ name: 'a' }]);
     expect(ownersAmong([]).ownerOf('key')).toBeUndefined();
@@ -54,7 +75,11 @@ describe('key owners in a cluster', () => {
   function open(...first: SerfMember[]) {
     let members = first;
     const failed = vi.fn();
-    const ownership = new Ownership(() => members, failed);
+    const ownership = new Ownership({
+      members: () => members,
+      excluded: () => undefined,
+      listenerFailed: failed,
+    });
     const change = (...next: SerfMember[]) => {
       members = next;
       void ownership.membersChanged();
@@ -74,13 +99,15 @@ describe('key owners in a cluster', () => {
     expect(ownership.ownerOf('key', { tags })).toBeUndefined();
   });
 
-  test('are reported once for changes that arrive together, and only if keys move', async () => {
+  test('are reported at first, and then once for changes that arrive together and move keys', async () => {
     const { ownership, change } = open(member('a'));
     const seen: string[] = [];
     const stop = ownership.watchOwners({ tags }, (current, previous) =>
       seen.push(`${namesOf(previous.members)} to ${namesOf(current.members)}`),
     );
 
+    expect(seen).toEqual([]);
+    await settled();
     change(member('a'), member('b'));
     change(member('a'), member('b'), member('c'));
     await settled();
@@ -92,7 +119,39 @@ describe('key owners in a cluster', () => {
     change();
     await settled();
 
-    expect(seen).toEqual(['a to a,b,c', 'a,b,c to a,c']);
+    expect(seen).toEqual([' to a', 'a to a,b,c', 'a,b,c to a,c']);
+  });
+
+  test('are reported when a member becomes unfit, and when it recovers', async () => {
+    const { ownership, change } = open(member('a'), member('b'));
+    const key = keys.find((each) => ownership.ownerOf(each)?.name === 'a') ?? '';
+    const seen: unknown[] = [];
+    ownership.watchOwners({}, (current) => seen.push(current.ownerOf(key)?.name));
+
+    for (const unfit of [{}, { unfit: 'blocked' }, { unfit: 'hung' }, {}]) {
+      change(member('a', { tags: unfit }), member('b'));
+      await settled();
+    }
+
+    expect(seen).toEqual(['a', 'b', 'a']);
+  });
+
+  test('do not exist without a quorum, toward which unfit members count', async () => {
+    const { ownership, change } = open(member('a'), member('b', { tags: {} }));
+    const options = { tags, quorum: 2 };
+    const seen: string[] = [];
+    ownership.watchOwners(options, (current) => seen.push(namesOf(current.members).join()));
+    expect(ownership.ownerOf('key', options)).toBeUndefined();
+    expect(ownership.ownersOf('key', options)).toEqual([]);
+    await settled();
+
+    change(member('a'), member('b', { tags: { ...tags, unfit: 'blocked' } }));
+    expect(ownership.ownerOf('key', options)?.name).toBe('a');
+    await settled();
+    change(member('a'), member('b', { status: 'failed' }));
+    await settled();
+
+    expect(seen).toEqual(['', 'a,b', '']);
   });
 
   test('are still reported to the other listeners when one throws', async () => {
@@ -114,5 +173,6 @@ describe('key owners in a cluster', () => {
     expect(() => ownership.ownerOf('key', { tag: tags } as never)).toThrow("did you mean 'tags'");
     expect(() => ownership.ownerOf(7 as never)).toThrow('key must be a string');
     expect(() => ownership.ownersOf('key', { replicas: 0 })).toThrow('replicas must be');
+    expect(() => ownership.watchOwners({ quorum: 1.5 }, () => {})).toThrow('quorum must be');
   });
 });

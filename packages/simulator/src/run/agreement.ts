@@ -1,4 +1,4 @@
-import type { MemberStatus, SerfMember, Tags } from '@tserf/core/pure';
+import { type MemberStatus, type SerfMember, type Tags, unfitTag } from '@tserf/core/pure';
 import type { Host } from '../host/host.js';
 
 /**
@@ -53,8 +53,10 @@ function problemWith(viewer: Host, subject: Host): string | undefined {
   if (seen.address !== address || seen.port !== port) {
     return `at ${seen.address}:${seen.port}, but it is at ${address}:${port}`;
   }
-  if (!haveSameTags(seen.tags, subject.tags)) {
-    return `tags ${JSON.stringify(seen.tags)}, but they are ${JSON.stringify(subject.tags)}`;
+  const unfitness = subject.node.local.tags[unfitTag];
+  const tags = { ...subject.tags, ...(unfitness && { [unfitTag]: unfitness }) };
+  if (!haveSameTags(seen.tags, tags)) {
+    return `tags ${JSON.stringify(seen.tags)}, but they are ${JSON.stringify(tags)}`;
   }
   const held = viewer.node.membership.member(subject.name);
   const own = subject.node.membership.member(subject.name);

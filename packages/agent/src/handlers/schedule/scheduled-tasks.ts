@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { reasonLimit } from '../../health/protocol.js';
 import { checkName } from '../../health/services.js';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
+import { isCandidate } from '../../node/peers.js';
 import type { HandlerContext } from '../../plugins/handler-context.js';
 import { listFormat } from '../../state/format.js';
 import type { StateFile } from '../../state/state-file.js';
@@ -24,7 +25,10 @@ export interface ScheduledTask {
    * order. It is called every second while a run is due.
    */
   nodes(): readonly string[];
-  /** While this returns false, the node starts no run, but keeps its place in the order. */
+  /**
+   * While this returns false, such as without a quorum, a run that is due waits, and the node keeps
+   * its place in the order. In contrast, a node that is missing from `nodes` skips the run.
+   */
   isReady?(): boolean;
   /**
    * Does the work. An error becomes the message of the task's warning, which all members see. If it
@@ -205,7 +209,9 @@ export class ScheduledTasks {
       schedule: entry.schedule,
       isSingle: true,
       candidates: () => task.nodes(),
-      isReady: () => task.isReady?.() ?? true,
+      // An offline node is missing from its own `nodes`, and would skip the run that it has missed.
+      isReady: () =>
+        isCandidate(this.#context, this.#context.self.name) && (task.isReady?.() ?? true),
       run: (event) => this.#run(task, event),
       options: {
         label: `the scheduled task '${name}'`,

@@ -56,6 +56,7 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     ...(handler.signed && { signed: true }),
     once: handler.once,
     single: handler.single,
+    ...(handler.single && { quorum: handler.quorum }),
     ...(timeoutMs === undefined ? {} : { timeout: formatGoDuration(timeoutMs) }),
     concurrency: handler.concurrency,
     queue: handler.queueLimit,

@@ -36,6 +36,54 @@ test('the next agent runs a script for the occurrence that its crashed owner mis
   expect(cluster.lines()).toEqual([`${successor} schedule ${at.toISOString()}`]);
 }, 120_000);
 
+test('a run waits for the quorum, and the list of handlers says so', async () => {
+  await using cluster = new HandlerCluster();
+  await parseSchedule({ type: 'cron', expression: '@daily', timezone: 'UTC' });
+  const first = await cluster.start('a');
+  const at = new Date(Math.ceil(Date.now() / 1_000 + 2) * 1_000);
+  const cron = [at.getUTCSeconds(), at.getUTCMinutes(), at.getUTCHours(), '* * *'].join(' ');
+  const script = `echo $TSERF_SCHEDULED_AT >>${cluster.dir}/written`;
+  const handlers = [{ name: 'report', script, cron, single: true, quorum: 2 }];
+  await cluster.reload('a', handlers);
+  await eventually(() => Date.now() > at.getTime() + 1_500);
+  expect(cluster.lines()).toEqual([]);
+  expect(first.handlers()).toMatchObject([
+    { state: 'no quorum', problem: "it needs 2 live members that match 'where', and has 1" },
+  ]);
+
+  await cluster.start('b', handlers);
+
+  await cluster.untilLines(1);
+  expect(cluster.lines()).toEqual([at.toISOString()]);
+  expect(first.handlers()[0]?.problem).toBeUndefined();
+}, 120_000);
+
+test.each([false, true])(
+  'a plugin owns nothing until its agent is online, and is then told (thread: %s)',
+  async (thread) => {
+    await using cluster = new HandlerCluster();
+    const plugin = `export default {
+      name: 'watcher',
+      async setup({ watchOwners, log }) {
+        await new Promise((resolve) => watchOwners({}, (owners) => {
+          log.info('owner: ' + owners.ownerOf('key')?.name);
+          resolve();
+        }));
+      },
+    };`;
+    writeFileSync(join(cluster.dir, 'watcher.mjs'), plugin);
+
+    await cluster.start('a', [{ use: './watcher.mjs', thread }]);
+
+    await cluster.untilLogged('owner: a');
+    expect(cluster.log.flatMap((line) => /owner: (.*)/.exec(line)?.[1] ?? [])).toEqual([
+      'undefined',
+      'a',
+    ]);
+  },
+  60_000,
+);
+
 test.each([false, true])(
   'a scheduled plugin has the usual timeout, retries and counters (thread: %s)',
   async (thread) => {

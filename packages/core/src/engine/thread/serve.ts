@@ -2,7 +2,7 @@ import { remedyOf } from '../../common/remedy.js';
 import { after, type Timer } from '../../common/timer.js';
 import { Engine } from '../engine.js';
 import { EngineStartError } from '../engine-parts.js';
-import { type EngineCommand, type EngineNotice, ownRequest, shutdownRequest } from '../protocol.js';
+import { type EngineCommand, type EngineNotice, shutdownRequest } from '../protocol.js';
 import { gatherMs, LoadMeter } from './load-meter.js';
 import { Outbox } from './outbox.js';
 import { Watchdog } from './watchdog.js';
@@ -66,7 +66,7 @@ export class EngineServer {
       metrics.observe('dropped_events', () => this.#outbox.eventsDropped);
       metrics.observe('dropped_log_lines', () => this.#outbox.logsDropped);
       metrics.observe('dropped_query_answers', () => this.#outbox.answersDropped);
-      if (options.hungTag !== undefined) this.#startWatchdog(options.hungTag);
+      if (options.maxBlockedMs > 0) this.#startWatchdog(options.maxBlockedMs);
     } catch (error) {
       if (error instanceof EngineStartError) {
         const { code, message } = error;
@@ -79,13 +79,10 @@ export class EngineServer {
     }
   }
 
-  #startWatchdog(tag: string): void {
-    this.#watchdog = new Watchdog({
+  #startWatchdog(limitMs: number): void {
+    this.#watchdog = new Watchdog(limitMs, {
       ping: () => this.#notify({ type: 'ping' }),
-      setHung: (isHung) => {
-        const changes = isHung ? { set: { [tag]: '1' } } : { delete: [tag] };
-        this.#engine?.execute({ type: 'updateTags', request: ownRequest, changes });
-      },
+      changed: (state) => this.#engine?.threadChanged(state),
     });
   }
 

@@ -1,26 +1,38 @@
-const tickMs = 5_000;
+import type { ThreadState } from '../../serf/input.js';
 
-/** Ticks are counted instead of time, so that a suspended machine doesn't wake up as hung. */
-const hungTicks = 4;
+/** The longest time between pings, and so the longest that a verdict is late. */
+const longestTickMs = 1_000;
+
+const hungMs = 15_000;
 
 export interface WatchdogHost {
   ping(): void;
-  setHung(isHung: boolean): void;
+  changed(state: ThreadState): void;
 }
 
 /** Notices from the engine's thread that the application's thread has stopped running. */
 export class Watchdog {
   readonly #host: WatchdogHost;
-  readonly #timer = setInterval(() => this.#tick(), tickMs);
-  #ticksSincePong = 0;
+  readonly #limitMs: number;
+  readonly #tickMs: number;
+  readonly #timer: NodeJS.Timeout;
+  /**
+   * How long the last ping has gone unanswered, if it has. It adds up ticks instead of reading the
+   * clock, so that a suspended machine doesn't wake up as blocked.
+   */
+  #waitedMs: number | undefined;
+  #state: ThreadState = 'running';
 
-  constructor(host: WatchdogHost) {
+  constructor(limitMs: number, host: WatchdogHost) {
     this.#host = host;
+    this.#limitMs = limitMs;
+    this.#tickMs = Math.min(longestTickMs, Math.ceil(limitMs / 5));
+    this.#timer = setInterval(() => this.#tick(), this.#tickMs);
   }
 
   pong(): void {
-    if (this.#ticksSincePong >= hungTicks) this.#host.setHung(false);
-    this.#ticksSincePong = 0;
+    this.#waitedMs = undefined;
+    this.#enter('running');
   }
 
   stop(): void {
@@ -28,8 +40,18 @@ export class Watchdog {
   }
 
   #tick(): void {
-    this.#ticksSincePong += 1;
-    if (this.#ticksSincePong === 1) this.#host.ping();
-    if (this.#ticksSincePong === hungTicks) this.#host.setHung(true);
+    if (this.#waitedMs === undefined) {
+      this.#waitedMs = 0;
+      this.#host.ping();
+      return;
+    }
+    this.#waitedMs += this.#tickMs;
+    if (this.#waitedMs >= this.#limitMs) this.#enter(this.#waitedMs >= hungMs ? 'hung' : 'blocked');
+  }
+
+  #enter(state: ThreadState): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#host.changed(state);
   }
 }

@@ -27,6 +27,7 @@ const options: EngineOptions = {
   snapshotFile: undefined,
   rejoinAfterLeave: false,
   startOffline: false,
+  maxBlockedMs: 0,
 };
 
 const longTimeout = { timeout: 30_000, interval: 10 };

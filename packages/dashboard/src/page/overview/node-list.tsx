@@ -24,7 +24,7 @@ const legendEntries: readonly (readonly [MarkName, string])[] = [
 ];
 
 /** Agents set these themselves, so they would regroup the nodes with every fault or deploy. */
-const agentTags = ['down', 'drain', 'maintenance', 'hung', 'ports'];
+const agentTags = ['down', 'drain', 'maintenance', 'unfit', 'ports'];
 
 /** Shows all nodes both as a compact grid and as a table, with a shared filter. */
 export function NodeList() {

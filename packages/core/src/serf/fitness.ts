@@ -1,0 +1,64 @@
+import type { SerfContext } from './context.js';
+import type { ThreadState } from './input.js';
+import type { Unfitness } from './member.js';
+import type { OwnTags } from './own-tags.js';
+
+/** How long the application's thread must have been running before the node is fit again. */
+const recoveryMs = 30_000;
+
+/** A node is unfit after two outages within this time, until it has passed without another. */
+const flapWindowMs = 300_000;
+
+/** Members may disagree on the incarnation that failed, so reports this close are of one outage. */
+const sameOutageMs = 10_000;
+
+/** Decides whether this node is unfit to own keys, and says so in its tags (protocol/serf §26.4). */
+export class Fitness {
+  readonly #context: SerfContext;
+  readonly #tags: OwnTags;
+  #thread: ThreadState = 'running';
+  #unfitness: Unfitness | undefined;
+  #lastOutageMs = Number.NEGATIVE_INFINITY;
+  readonly #untilMs = { blocked: Number.NEGATIVE_INFINITY, flapping: Number.NEGATIVE_INFINITY };
+
+  constructor(context: SerfContext, tags: OwnTags) {
+    this.#context = context;
+    this.#tags = tags;
+  }
+
+  threadChanged(thread: ThreadState): void {
+    this.#thread = thread;
+    if (thread === 'running') this.#stayUnfit('blocked', recoveryMs);
+    this.reconcile();
+  }
+
+  /** Called when this node learns that it was declared failed while it was out of contact. */
+  outageReported(): void {
+    const { nowMs } = this.#context;
+    const sinceMs = nowMs - this.#lastOutageMs;
+    if (sinceMs < sameOutageMs) return;
+    this.#lastOutageMs = nowMs;
+    if (sinceMs < flapWindowMs) this.#stayUnfit('flapping', flapWindowMs);
+    this.reconcile();
+  }
+
+  reconcile(): void {
+    const unfitness = this.#current();
+    if (unfitness === this.#unfitness || this.#context.state !== 'alive') return;
+    this.#unfitness = unfitness;
+    const isAnnounced = this.#tags.setUnfitness(unfitness);
+    this.#context.emit({ type: 'report', code: 'fitness', unfitness, isAnnounced });
+  }
+
+  #stayUnfit(reason: 'blocked' | 'flapping', forMs: number): void {
+    this.#untilMs[reason] = this.#context.nowMs + forMs;
+    this.#context.schedule({ type: 'fitness' }, forMs);
+  }
+
+  #current(): Unfitness | undefined {
+    const { nowMs } = this.#context;
+    if (this.#thread !== 'running') return this.#thread;
+    if (nowMs < this.#untilMs.flapping) return 'flapping';
+    return nowMs < this.#untilMs.blocked ? 'blocked' : undefined;
+  }
+}
