@@ -16,11 +16,9 @@ beforeAll(() => {
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 afterEach(killAll);
 
-const programs = blocksOf('docs/guides/embedding.md').filter(({ language }) => language === 'ts');
-
-test('docs/guides/embedding.md has at least six programs', () => {
-  expect(programs.length).toBeGreaterThanOrEqual(6);
-});
+const programs = ['docs/guides/embedding.md', 'docs/reference/library.md']
+  .flatMap(blocksOf)
+  .filter(({ language }) => language === 'ts');
 
 const printed: Readonly<Record<string, RegExp>> = {
   'Start and stop': /api-1 is alive[\s\S]*api-2 is alive|api-2 is alive[\s\S]*api-1 is alive/,
@@ -28,7 +26,9 @@ const printed: Readonly<Record<string, RegExp>> = {
   'Events: broadcast to all members': /^deploy v1\.2\n100$/m,
   'Events for some members': /^invalidate user:42 from cache-1$/m,
   'Requests: call one member': /^400\nREMOTE_ERROR .*: we don't sell gold$/m,
-  'Owners: share keys among members': /^moved: \[ '\w+'[\s\S]*^moved: \[ '\w+'/m,
+  'Owners: share keys among members': /(^new owners for: \[ '\w+'[\s\S]*){3}/m,
+  'Keep long-running work on one instance': /^started\nstopped\n$/,
+  'Invalidate a cache on all instances': /^400\n450\n$/,
   'Events during startup': /^member-join 1$/m,
   'Test your handlers': /^deploying v1\.2\n0\.7$/m,
   'Queries: ask all members': /^api-1: .* over 1m$[\s\S]*answered: 1, early: true/m,
@@ -37,6 +37,10 @@ const printed: Readonly<Record<string, RegExp>> = {
   'Iterating over events': /event hello/,
   'Encryption and key rotation': /^1 1$/m,
 };
+
+test('the pages have all of these programs', () => {
+  expect(programs.map(({ heading }) => heading).sort()).toEqual(Object.keys(printed).sort());
+});
 
 test.each(programs)('the program under "$heading" runs as printed', async ({ heading, text }) => {
   const file = join(home, 'try.mts');

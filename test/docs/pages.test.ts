@@ -231,6 +231,7 @@ const testedElsewhere = {
   'packages/signing/README.md': 'test/packaging/install.test.ts',
   'packages/command/README.md': 'test/packaging/install.test.ts',
   'docs/guides/embedding.md': 'test/docs/embedding.test.ts',
+  'docs/reference/library.md': 'test/docs/embedding.test.ts',
   'docs/guides/dashboard.md': 'test/dashboard/real-agent.test.ts',
   'packages/dashboard/README.md': 'test/packaging/install.test.ts',
   'docs/guides/secrets.md': 'test/apps/rollouts/secrets.test.ts',
