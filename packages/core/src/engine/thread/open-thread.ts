@@ -1,6 +1,6 @@
 import module from 'node:module';
 import { dirname } from 'node:path';
-import { Worker } from 'node:worker_threads';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { engineProgram } from './engine-program.js';
 
 /** This is below V8's default, which saves 20 MB under load with no measurable slowdown. */
@@ -50,7 +50,7 @@ function startThread(): Worker {
     name: 'tserf-engine',
     resourceLimits: { maxYoungGenerationSizeMb },
     workerData: { compileCache: compileCache() },
-    ...inheritedArguments(),
+    ...nodeOptions(),
   });
 }
 
@@ -65,9 +65,20 @@ function compileCache(): string | undefined {
 }
 
 /**
- * A worker inherits the process's Node.js options, such as loaders. `--input-type` only applies to
- * `-e` and standard input, and would stop the worker from loading a file.
+ * A worker inherits the process's Node.js options, so it would run the application's preloads, such
+ * as a tracer, once more. The bundled engine gets no options at all, because Node.js can't list the
+ * ones in effect: they may also come from `--env-file` or a configuration file.
  */
+function nodeOptions(): WorkerOptions {
+  const needsLoaders = typeof engineProgram !== 'string';
+  // Without the process's options, the thread would escape from the permission model.
+  const isRestricted = process.permission !== undefined;
+  if (needsLoaders || isRestricted) return inheritedArguments();
+  const { NODE_OPTIONS: _, ...env } = process.env;
+  return { execArgv: [], env };
+}
+
+/** `--input-type` only applies to `-e` and standard input, and stops a worker from loading a file. */
 function inheritedArguments(): { execArgv?: string[] } {
   const { execArgv } = process;
   const kept = execArgv.filter((argument) => !argument.startsWith('--input-type'));
