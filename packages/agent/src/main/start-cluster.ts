@@ -1,5 +1,5 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
-import { joinHostPort } from '@tserf/core/internal';
+import { errorText, joinHostPort } from '@tserf/core/internal';
 import { isProviderAddress } from '../node/provider-address.js';
 import { portRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
@@ -65,10 +65,10 @@ export async function startCluster(
       cause.code === 'BAD_KEYRING_FILE'
         ? (['SETUP_FAILED', 'Failed to setup the Serf agent'] as const)
         : (['GOSSIP_FAILED', 'Failed to start the Serf agent: Error creating Serf'] as const);
-    const remedy =
-      cause.code === 'ADDRESS_IN_USE'
-        ? await portRemedy(config.bind, '-bind', ['tcp', 'udp'])
-        : undefined;
-    throw new AgentStartError(code, `${failed}: ${cause.message}`, { cause, remedy });
+    if (cause.code !== 'ADDRESS_IN_USE')
+      throw new AgentStartError(code, `${failed}: ${cause.message}`, { cause });
+    // This error's message is advice for programmers. Its own cause has Serf's wording.
+    const remedy = await portRemedy(config.bind, '-bind', ['tcp', 'udp']);
+    throw new AgentStartError(code, `${failed}: ${errorText(cause.cause)}`, { cause, remedy });
   }
 }

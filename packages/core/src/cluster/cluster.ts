@@ -19,6 +19,7 @@ import {
 } from './cluster-events.js';
 import { type NodeOptions, resolveOptions } from './cluster-options.js';
 import { ClusterState } from './cluster-state.js';
+import { startEngine } from './collisions.js';
 import { type Command, unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
@@ -93,7 +94,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
     try {
-      await abortable(signal, () => cluster.#state.link.start(resolved));
+      await abortable(signal, () => startEngine(cluster.#state, resolved, options.logger));
       if (resolved.startOffline) cluster.#deferredJoin = join;
       else await cluster.#enter(join, signal);
     } catch (error) {

@@ -34,7 +34,7 @@ type CommandWithout<C> = C extends { request: number } ? Omit<C, 'request'> : ne
  */
 export type ClusterNotice = Exclude<
   EngineNotice,
-  { type: 'startFailed' } | { type: 'died' } | { type: 'done' } | { type: 'ping' }
+  { type: 'startFailed' | 'died' | 'done' | 'ping' | 'nameClaimed' }
 >;
 
 export interface EngineListener {
@@ -55,6 +55,8 @@ interface Request {
 export class EngineLink {
   /** Resolves after a requested shutdown. Rejects when the engine failed or was evicted. */
   readonly closed: Promise<void>;
+  /** Called with the address of the first other node that claims this node's name. */
+  onNameClaimed: ((rival: string) => void) | undefined;
   readonly #host: EngineHost;
   readonly #listener: EngineListener;
   readonly #requests = new Map<number, Request>();
@@ -177,6 +179,9 @@ export class EngineLink {
         this.#finish(engineDiedError(cause));
         break;
       }
+      case 'nameClaimed':
+        this.onNameClaimed?.(notice.rival);
+        break;
       case 'ping':
         this.#host.send({ type: 'pong' });
         break;

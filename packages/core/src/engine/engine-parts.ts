@@ -28,7 +28,7 @@ export class EngineStartError extends Error {
 export type EngineStartErrorCode =
   /** An option has the wrong type or an invalid value. The message names it. */
   | 'BAD_OPTION'
-  /** The gossip port is already in use. Choose another `bind` address. */
+  /** The gossip port is already in use. The message says by whom, and what to write instead. */
   | 'ADDRESS_IN_USE'
   /** The gossip address cannot be bound. Choose another `bind` address. */
   | 'BIND_FAILED'

@@ -86,6 +86,7 @@ export class Shell {
         readonly packet: Uint8Array;
       }
     | undefined;
+  #isNameClaimed = false;
 
   /** `failed` is called when background work throws an unexpected error, which indicates a bug. */
   constructor(options: ShellOptions, core: Core, world: World, failed: (error: unknown) => void) {
@@ -293,6 +294,7 @@ export class Shell {
         break;
       }
       case 'report':
+        if (output.code === 'nameConflict' && output.own) this.#nameClaimed(output.other);
         // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
         this.log.write(reportLine(output));
@@ -300,6 +302,12 @@ export class Shell {
       default:
         output satisfies never; // fails to compile if an output is unhandled
     }
+  }
+
+  #nameClaimed(rival: string): void {
+    if (this.#isNameClaimed) return;
+    this.#isNameClaimed = true;
+    this.#world.notify({ type: 'nameClaimed', rival });
   }
 
   #timerDue(timer: SerfTimer): void {

@@ -157,8 +157,8 @@ function bindError(
   return withRemedy(error, bindRemedies.get(code));
 }
 
+/** `EADDRINUSE` has none, because only the caller can tell who has the port. */
 const bindRemedies: ReadonlyMap<string, string> = new Map([
-  ['EADDRINUSE', 'another process is using this port: stop it, or choose another port'],
   ['EADDRNOTAVAIL', 'this host has no such address: check the bind address'],
   ['EACCES', 'ports below 1024 require elevated privileges: choose a higher port'],
 ]);

@@ -241,11 +241,11 @@ test('an unhandled engine failure does not crash the process', async () => {
 });
 
 test('a failed startup rejects with its code and stops the thread', async () => {
-  startWith({ type: 'startFailed', code: 'ADDRESS_IN_USE', message: 'in use' });
+  startWith({ type: 'startFailed', code: 'BIND_FAILED', message: 'no such address' });
 
   await expect(Cluster.start({ node: 'me' })).rejects.toMatchObject({
-    code: 'ADDRESS_IN_USE',
-    message: 'in use',
+    code: 'BIND_FAILED',
+    message: 'no such address',
   });
   expect(hosts[0]?.stopped).toBe(true);
 });

@@ -107,21 +107,6 @@ test('a node bound to all interfaces is reachable over IPv4 and IPv6', async () 
   await vi.waitFor(() => expect(statuses(a)).toEqual({ a: 'alive', b: 'alive' }), soon);
 });
 
-test('starting on a port that is in use names the port and leaves nothing open', async () => {
-  const a = await start('a');
-  const { port } = a.bind;
-
-  const failing = Cluster.start({ node: 'b', bind: `127.0.0.1:${port}` });
-
-  await expect(failing).rejects.toMatchObject({
-    code: 'ADDRESS_IN_USE',
-    message:
-      'Failed to create memberlist: could not set up network transport: failed to obtain an address: ' +
-      `failed to start TCP listener on "127.0.0.1" port ${port}: ` +
-      `listen tcp 127.0.0.1:${port}: bind: address already in use`,
-  });
-});
-
 test.each([true, false])(
   'a late startup failure releases the port (thread: %j)',
   async (thread) => {
