@@ -76,6 +76,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
     join(dir, 'hostile.mjs'),
     `import { defineHandler } from '@tserf/agent/plugin';
      setInterval(() => {}, 1_000); // never cleared
+     setTimeout(() => { throw new Error('thrown after loading'); });
      export default defineHandler({
        name: 'hostile',
        onUser({ name }) {
@@ -83,6 +84,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
          if (name === 'throw') throw new Error('thrown');
          if (name === 'later') setTimeout(() => { throw new Error('thrown later'); }, 1);
          if (name === 'reject') void Promise.reject(new Error('rejected'));
+         if (name === 'socket') process.getBuiltinModule('node:net').connect(1, '127.0.0.1');
          if (name === 'hang') return new Promise(() => {});
        },
      });`,
@@ -99,16 +101,20 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
     flags: [`-config-file=${join(dir, 'agent.yaml')}`],
   });
 
-  for (const name of ['exit', 'throw', 'later', 'reject', 'hang'])
+  for (const name of ['exit', 'throw', 'later', 'reject', 'socket', 'hang'])
     await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${agent.rpc}`, name);
 
   for (const line of [
     "Error invoking plugin 'hostile': a plugin must not call process.exit",
     "Error invoking plugin 'hostile': thrown",
-    'Uncaught error, probably in a plugin: Error: thrown later',
-    'Uncaught error, probably in a plugin: Error: rejected',
+    "Uncaught error in plugin 'hostile': Error: thrown later",
+    "Uncaught error in plugin 'hostile': Error: rejected",
+    "Uncaught error in plugin 'hostile': Error: connect ECONNREFUSED",
+    'Uncaught error, probably in a plugin: Error: thrown after loading',
   ])
     await eventually(() => expect(agent.process.stdout).toContain(line), { withinMs: 60_000 });
+  const handlers = await call(tserf, 'handlers', `-rpc-addr=${agent.rpc}`);
+  expect(handlers.stdout).toMatch(/uncaught_errors\D+3/);
   const load = await call(
     tserf,
     'query',

@@ -30,6 +30,7 @@ import { PluginResources, type ResourceHost, type ResourceProblem } from './plug
 import type { RequestData } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { problemText } from './problem-text.js';
+import { withErrorListener } from './process-guard.js';
 import { SignedCall } from './signed-call.js';
 
 /** The parts of the agent that plugins need. */
@@ -162,7 +163,7 @@ export class PluginRunner {
         signal: limited,
       });
       const startMs = performance.now();
-      const run = handleEvent(this.#functions, event, context);
+      const run = this.#asPlugin(() => handleEvent(this.#functions, event, context));
       this.#warnIfBlocked(performance.now() - startMs);
       this.#runs.add(run);
       try {
@@ -212,11 +213,13 @@ export class PluginRunner {
       return failure('BUSY', `the query expired while ${this.#label} was starting`);
     signal?.throwIfAborted();
     return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
-      this.#dispatch(call, {
-        signal: limited,
-        disconnected,
-        authorize: (resource) => signed.authorize(resource),
-      }),
+      this.#asPlugin(() =>
+        this.#dispatch(call, {
+          signal: limited,
+          disconnected,
+          authorize: (resource) => signed.authorize(resource),
+        }),
+      ),
     );
   }
 
@@ -230,7 +233,7 @@ export class PluginRunner {
     if (isExpired(request))
       throw new RequestRefusal('REFUSED', `the request expired while ${this.#label} was starting`);
     const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
-      this.resources.peers.responders.respond(request, limit),
+      this.#asPlugin(() => this.resources.peers.responders.respond(request, limit)),
     );
     this.#runs.add(run);
     return run.finally(() => this.#runs.delete(run));
@@ -270,7 +273,7 @@ export class PluginRunner {
     this.#setup = (async () => {
       await before;
       try {
-        await reconfigure();
+        await this.#asPlugin(reconfigure);
         this.#reconfigureAgain = undefined;
         this.#report('options', undefined);
       } catch (error) {
@@ -290,7 +293,7 @@ export class PluginRunner {
     this.#ending.abort();
     // Services that are stopped on purpose must not be reported as down.
     await this.resources.services.stop();
-    const notes = await onRetire();
+    const notes = await this.#asPlugin(onRetire);
     return Array.isArray(notes) ? notes : [];
   }
 
@@ -327,6 +330,17 @@ export class PluginRunner {
     }
   }
 
+  /** Runs the plugin's code, so that errors which it leaves uncaught are attributed to it. */
+  #asPlugin<T>(work: () => T): T {
+    return withErrorListener((error) => this.#reportUncaught(error), work);
+  }
+
+  #reportUncaught(error: unknown): void {
+    this.resources.context.count('uncaught_errors');
+    for (const line of stackOf(error))
+      this.#host.log('ERR', `agent: Uncaught error in ${this.#label}: ${line}`);
+  }
+
   #warnIfBlocked(blockedMs: number): void {
     if (blockedMs <= blockedLimitMs) return;
     this.resources.context.count('blocked');
@@ -348,7 +362,7 @@ export class PluginRunner {
     try {
       await this.settled();
       await within(abortLimitMs, Promise.allSettled(this.#runs), undefined);
-      if (this.#isReady) await this.#functions.stop?.();
+      if (this.#isReady) await this.#asPlugin(() => this.#functions.stop?.());
     } catch (error) {
       const reason = reasonOf(withPlace(error, this.#plugin.file));
       this.#host.log('ERR', `agent: Error stopping ${this.#label}: ${reason}`);
@@ -363,7 +377,8 @@ export class PluginRunner {
         await previous;
         if (this.#ending.signal.aborted) return;
         const { definition } = this.#plugin;
-        const returned = (await definition.setup?.(this.resources.context as never)) ?? {};
+        const setup = () => definition.setup?.(this.resources.context as never);
+        const returned = (await this.#asPlugin(setup)) ?? {};
         this.#functions = allFunctions(definition, returned);
         this.shape = { ...this.shape, functions: namesOf(this.#functions) };
         const { [forwardCalls]: forward } = returned as { [forwardCalls]?: Dispatch };

@@ -1,8 +1,25 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { stackOf } from '../system/reason-of.js';
 
 /** The active guards against `process.exit`. */
 const guards = new Set<symbol>();
 let exit = process.exit;
+
+type ErrorListener = (error: unknown) => void;
+
+/**
+ * Who is told about an uncaught error in the current asynchronous context. It only exists in a
+ * guarded process, because before Node.js 24, using it adds about 0.1 µs to every `await`.
+ */
+let errorListeners: AsyncLocalStorage<ErrorListener> | undefined;
+
+/**
+ * Runs a plugin's code. In a guarded process, `listener` gets the uncaught errors of the timers,
+ * sockets and promises that this code creates.
+ */
+export function withErrorListener<T>(listener: ErrorListener, work: () => T): T {
+  return errorListeners === undefined ? work() : errorListeners.run(listener, work);
+}
 
 /**
  * Makes `process.exit` throw until the returned function is called and all other guards have been
@@ -31,7 +48,10 @@ export function forbidExit(): () => void {
  * errors are still handled after that, because they would change the exit code.
  */
 export function guardProcess(logError: (text: string) => void): () => void {
+  errorListeners ??= new AsyncLocalStorage();
   const onError = (error: unknown) => {
+    const listener = errorListeners?.getStore();
+    if (listener !== undefined) return listener(error);
     for (const line of stackOf(error))
       logError(`agent: Uncaught error, probably in a plugin: ${line}`);
   };
