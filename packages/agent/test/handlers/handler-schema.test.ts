@@ -15,6 +15,7 @@ describe('an entry of handlers:', () => {
       once: false,
       signed: false,
       single: false,
+      quorum: 1,
       timeoutMs: undefined,
       concurrency: 1,
       queueLimit: 1_024,
@@ -33,6 +34,7 @@ describe('an entry of handlers:', () => {
       once: true,
       signed: true,
       single: true,
+      quorum: 2,
       timeout: '1m30s',
       concurrency: 4,
       queue: 10,
@@ -49,6 +51,7 @@ describe('an entry of handlers:', () => {
       once: true,
       signed: true,
       single: true,
+      quorum: 2,
       timeoutMs: 90_000,
       concurrency: 4,
       queueLimit: 10,
@@ -80,6 +83,7 @@ describe('an entry of handlers:', () => {
     [{ script: 'x', every: '24h', timezone: 'UTC' }, 'timezone'],
     [{ script: 'x', every: '5m', signed: true }, 'signed'],
     [{ script: 'x', on: '*', thread: true }, 'thread'],
+    [{ script: 'x', on: '*', quorum: 2 }, 'quorum'],
     [{ script: 'x', on: '*', time_out: '5s' }, undefined],
   ])('%j is refused, and the error names the key', (entry, key) => {
     const { error } = handlerSchema.safeParse(entry);

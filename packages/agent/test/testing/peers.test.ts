@@ -50,7 +50,7 @@ test('a membership change resolves once the watchOwners listeners have run', asy
 
   await handler.fail('other');
 
-  expect(handler.log).toEqual(['INFO 1 caches']);
+  expect(handler.log).toEqual(['INFO 2 caches', 'INFO 1 caches']);
   await expect(handler.update('self', {})).rejects.toThrow('no cache is left');
 });
 

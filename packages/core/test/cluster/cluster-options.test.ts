@@ -25,6 +25,7 @@ test("by default a node listens on Serf's port on all interfaces and is named af
     snapshotFile: undefined,
     rejoinAfterLeave: false,
     startOffline: false,
+    maxBlockedMs: 5_000,
   });
 });
 

@@ -403,5 +403,10 @@ test('members agree on owners, and are notified when keys move', async () => {
 
   await Promise.all([once(a, 'member-update'), owner.updateTags({ delete: ['role'] })]);
 
-  await vi.waitFor(() => expect(moves).toEqual([[successor?.name, owner.name]]));
+  await vi.waitFor(() =>
+    expect(moves).toEqual([
+      [owner.name, undefined],
+      [successor?.name, owner.name],
+    ]),
+  );
 });
