@@ -239,6 +239,7 @@ const testedElsewhere = {
   'docs/reference/stability.md': 'has no blocks',
   'examples/README.md': 'test/docs/examples.test.ts',
   'examples/cache-pool/README.md': 'test/docs/examples.test.ts',
+  'examples/chat/README.md': 'test/docs/examples.test.ts',
   'examples/compose/README.md': 'test/docker/compose.test.ts',
   'examples/swarm/README.md': 'test/docker/swarm.test.ts',
   'examples/kubernetes/README.md': 'test/docker/kubernetes.test.ts',
