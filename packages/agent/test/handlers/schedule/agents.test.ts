@@ -1,5 +1,5 @@
 // @module-tag ci
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Owners } from '@tserf/core';
 import { expect, test } from 'vitest';
@@ -57,6 +57,29 @@ test('a run waits for the quorum, and the list of handlers says so', async () =>
   expect(cluster.lines()).toEqual([at.toISOString()]);
   expect(first.handlers()[0]?.problem).toBeUndefined();
 }, 120_000);
+
+test("a plugin's task makes up for a missed run, although its agent owns nothing at first", async () => {
+  await using cluster = new HandlerCluster();
+  const plugin = `
+    import { ScheduledTasks } from '${new URL('../../../src/experimental.ts', import.meta.url)}';
+    export default { name: 'tasks', async setup(context) {
+      const tasks = await ScheduledTasks.open(context, 'tasks');
+      const nodes = () => context.ownersOf('backup').map(({ name }) => name);
+      const run = ({ scheduledAt }) => context.log.info('ran for ' + scheduledAt);
+      tasks.set([{ name: 'backup', cron: '0 0 1 1 *', nodes, run }]);
+      await new Promise((resolve) => setTimeout(resolve, 1_500));
+    } };`;
+  writeFileSync(join(cluster.dir, 'tasks.mjs'), plugin);
+  const records = join(cluster.dir, 'data/a/tasks/tasks.schedule.json');
+  await cluster.start('a', [{ use: './tasks.mjs' }]);
+  await eventually(() => existsSync(records));
+  await cluster.stop('a');
+  writeFileSync(records, readFileSync(records, 'utf8').replace(/"sinceMs": ?\d+/, '"sinceMs":0'));
+
+  await cluster.start('a', [{ use: './tasks.mjs' }]);
+
+  await cluster.untilLogged(`ran for ${Date.UTC(new Date().getUTCFullYear())}`);
+}, 60_000);
 
 test.each([false, true])(
   'a plugin owns nothing until its agent is online, and is then told (thread: %s)',
