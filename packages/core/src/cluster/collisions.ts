@@ -113,13 +113,13 @@ function workerAdvice({ host, port }: BindAddress): string {
 
 function ownNameAndPort({ host, port }: BindAddress): string {
   const bind = joinHostPort(host, port + 1);
-  return `its own name and port, such as { node: 'second', bind: '${bind}' }.`;
+  return `its own name and port, such as { node: 'second', bind: '${bind}' }, and include the ports in \`join\`.`;
 }
 
 function sameNameText(name: string, rival: string): string {
   return (
-    `cluster: The node at ${rival} is also named '${name}', so the two can't be in one cluster. ` +
-    'The default name is the host name. Give each node its own, such as ' +
+    `cluster: The node at ${rival} is also named '${name}'. If it is still running, the two can't ` +
+    'be in one cluster. The default name is the host name. Give each node its own, such as ' +
     `{ node: \`\${os.hostname()}-\${port}\` }.`
   );
 }

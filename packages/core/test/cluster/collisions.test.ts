@@ -43,7 +43,7 @@ test('a node that has stopped, or has failed to start, is not blamed for its por
 
   const message =
     `${bind} is already in use by another process on this machine.\nStop it, or give this node ` +
-    `its own name and port, such as { node: 'second', bind: '127.0.0.1:${port + 1}' }.`;
+    `its own name and port, such as { node: 'second', bind: '127.0.0.1:${port + 1}' }, and include the ports in \`join\`.`;
   expect(outcomes).toMatchObject([{ reason: { message } }, { reason: { message } }]);
 });
 
