@@ -71,6 +71,28 @@ test("a plugin that allocates a lot doesn't make the agent's young generation gr
   expect(Number(report.exec(agent.process.stdout)?.[1])).toBeLessThanOrEqual(16 * 2 ** 20);
 });
 
+test("an uncaught error from a listener of watchOwners names that listener's plugin", async () => {
+  const plugin = (name: string, listener: string) => {
+    const file = join(dir, `${name}.mjs`);
+    const setup = `setup: ({ watchOwners }) => void watchOwners({}, () => { ${listener} })`;
+    writeFileSync(file, `export default { name: '${name}', ${setup} };`);
+    return { use: file };
+  };
+  const handlers = [
+    plugin('innocent', ''),
+    plugin('guilty', "void Promise.reject(new Error('no'));"),
+  ];
+  writeFileSync(join(dir, 'watchers.json'), JSON.stringify({ data_dir: dir, handlers }));
+
+  const agent = await Agent.start(tserf, {
+    node: 'watchers',
+    flags: [`-config-file=${join(dir, 'watchers.json')}`],
+  });
+
+  const [line] = await agent.process.printed(/Uncaught error.*/);
+  expect(line).toBe("Uncaught error in plugin 'guilty': Error: no");
+});
+
 test('a misbehaving plugin stops neither the agent nor the other plugins', async () => {
   writeFileSync(
     join(dir, 'hostile.mjs'),

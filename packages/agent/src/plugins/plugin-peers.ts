@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import type { RequestResponder } from '@tserf/core';
 import type { Peers } from '../node/peers.js';
 import { jsonPayload } from './handle-event.js';
@@ -39,7 +40,9 @@ export class PluginPeers {
       ownersOf: (key, options) => peers.ownersOf(key, options),
       watchOwners: (options, listener) => {
         if (this.#isClosed) return () => {};
-        const stop = peers.watchOwners(options, listener);
+        // All listeners are called together, but an uncaught error must name this one's plugin.
+        const own = typeof listener === 'function' ? AsyncResource.bind(listener) : listener;
+        const stop = peers.watchOwners(options, own);
         this.#watches.add(stop);
         return () => {
           this.#watches.delete(stop);
