@@ -1,34 +1,57 @@
+import type { Awareness } from './awareness.js';
 import type { SwimProfile } from './options.js';
 
 /** How long after a silence the news of its consequences may still arrive. */
 const aftermathMs = 30_000;
 
 /**
- * Notices when none of this node's probes have been answered for long enough that the others may have
- * declared it failed. A member that is cut off declares the healthy ones failed too, so an accusation
- * alone doesn't say which side had the problem.
+ * Notices when this node was declared failed during a silence of its own, in which nobody answered
+ * its probes, not even with a nack. A member that is cut off declares the healthy ones failed too, so
+ * an accusation alone doesn't say which side had the problem (protocol/serf §26.4).
  */
-export class Silence {
-  readonly #limitMs: number;
+export class Outages {
+  readonly #profile: SwimProfile;
+  readonly #awareness: Awareness;
+  readonly #report: () => void;
   /** Undefined until the first answer, so that a process is never blamed for its predecessor. */
   #answeredMs: number | undefined;
-  #endedMs = Number.NEGATIVE_INFINITY;
+  #silenceEndedMs = Number.NEGATIVE_INFINITY;
+  /** Whether an accusation since the last answer is waiting for a silence to confirm it. */
+  #isAccused = false;
 
-  constructor({ suspicionMult, probeIntervalMs }: SwimProfile) {
-    this.#limitMs = suspicionMult * probeIntervalMs;
+  constructor(profile: SwimProfile, awareness: Awareness, report: () => void) {
+    this.#profile = profile;
+    this.#awareness = awareness;
+    this.#report = report;
+  }
+
+  accused(nowMs: number): void {
+    this.#isAccused = true;
+    this.#confirm(nowMs);
+  }
+
+  probeFailed(nowMs: number): void {
+    this.#confirm(nowMs);
   }
 
   probeAnswered(nowMs: number): void {
-    if (this.#lasts(nowMs)) this.#endedMs = nowMs;
+    if (this.#isSilent(nowMs)) this.#silenceEndedMs = nowMs;
+    this.#confirm(nowMs);
+    this.#isAccused = false;
     this.#answeredMs = nowMs;
   }
 
-  /** Whether a silence lasts, or has only just ended. */
-  isRecent(nowMs: number): boolean {
-    return this.#lasts(nowMs) || nowMs - this.#endedMs < aftermathMs;
+  #confirm(nowMs: number): void {
+    const wasSilent = this.#isSilent(nowMs) || nowMs - this.#silenceEndedMs < aftermathMs;
+    if (!this.#isAccused || !wasSilent) return;
+    this.#isAccused = false;
+    this.#report();
   }
 
-  #lasts(nowMs: number): boolean {
-    return this.#answeredMs !== undefined && nowMs - this.#answeredMs > this.#limitMs;
+  #isSilent(nowMs: number): boolean {
+    const { suspicionMult, probeIntervalMs } = this.#profile;
+    // A node with a high score probes less often, which is no silence.
+    const limitMs = (suspicionMult + this.#awareness.score) * probeIntervalMs;
+    return this.#answeredMs !== undefined && nowMs - this.#answeredMs > limitMs;
   }
 }

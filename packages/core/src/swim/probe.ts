@@ -89,7 +89,9 @@ export class Prober {
 
   nacked(sequence: number): void {
     const round = this.#current(sequence);
-    if (round?.isIndirect) round.nacks += 1;
+    if (!round?.isIndirect) return;
+    round.nacks += 1;
+    this.#state.outages.probeAnswered(this.#state.nowMs);
   }
 
   /**
@@ -218,10 +220,10 @@ export class Prober {
   }
 
   #succeed(round: Round): void {
+    this.#state.outages.probeAnswered(this.#state.nowMs);
     // Leave this node's health score unchanged if the direct ping could not be sent and only other
     // members reached the target.
     if (!round.sendFailed) this.#state.awareness.apply(-1);
-    this.#state.silence.probeAnswered(this.#state.nowMs);
     this.#end(round);
   }
 
@@ -232,6 +234,7 @@ export class Prober {
    */
   #fail(round: Round): void {
     this.#state.metrics.add('memberlist.degraded.probe');
+    this.#state.outages.probeFailed(this.#state.nowMs);
     const { nacksExpected, nacks, target } = round;
     this.#state.awareness.apply(nacksExpected > 0 ? Math.max(0, nacksExpected - nacks) : 1);
     const { incarnation, name: node } = target;

@@ -32,7 +32,7 @@ export function noteDeclaredDead(state: SwimState, incarnation: number): void {
   state.declaredDeadIncarnation = incarnation;
   state.metrics.add('declared_failed');
   if (state.mayReport('declaredDead')) state.emit({ type: 'report', code: 'declaredDead' });
-  if (state.silence.isRecent(state.nowMs)) state.emit({ type: 'outageReported' });
+  state.outages.accused(state.nowMs);
 }
 
 /** Builds an alive message for a member. */

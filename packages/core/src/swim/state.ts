@@ -14,10 +14,10 @@ import { Metrics } from './metrics.js';
 import { nodeMetrics } from './node-metrics.js';
 import { OpenPings } from './open-pings.js';
 import type { SwimOptions } from './options.js';
+import { Outages } from './outages.js';
 import type { SwimNotice, SwimOutput } from './output.js';
 import type { Random } from './random.js';
 import { RateTable } from './rate-table.js';
-import { Silence } from './silence.js';
 import { Stalls } from './stalls.js';
 import type { Suspicion } from './suspicion.js';
 import type { SwimTimer } from './timer.js';
@@ -45,7 +45,7 @@ export class SwimState {
   readonly members: MemberList;
   readonly queue: BroadcastQueue;
   readonly awareness: Awareness;
-  readonly silence: Silence;
+  readonly outages: Outages;
   /** The networks allowed for member addresses (protocol/membership §20). Undefined allows all. */
   readonly #networks: Networks | undefined;
   readonly incarnations = new IncarnationCounter();
@@ -80,7 +80,9 @@ export class SwimState {
     this.packetOverheadBytes = options.packetOverheadBytes;
     this.members = new MemberList(random);
     this.awareness = new Awareness(options.awarenessMaxMultiplier);
-    this.silence = new Silence(options);
+    this.outages = new Outages(options, this.awareness, () =>
+      this.emit({ type: 'outageReported' }),
+    );
     const { allowedNetworks } = options;
     this.#networks = allowedNetworks.length === 0 ? undefined : new Networks(allowedNetworks);
     this.openPings = new OpenPings(random);

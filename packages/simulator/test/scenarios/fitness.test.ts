@@ -52,6 +52,15 @@ test.each(outages)('a member that %s again and again makes no other unfit', (_, 
   expect(unfitAt([5 * minute], 3, steps)).toEqual(always('n2'));
 });
 
+test('a minority that is cut off again and again makes no member of the majority unfit', () => {
+  const groups = [['n4', 'n5']];
+  const steps = [10, 50, 90, 130].map(
+    (seconds): Step => ({ atMs: seconds * 1_000, do: 'partition', groups, forMs: 20_000 }),
+  );
+
+  expect(unfitAt([3 * minute], 5, steps).join()).not.toMatch(/n[123]/);
+});
+
 test('outages that are more than five minutes apart make no member unfit', () => {
   const steps = [10_000, 6 * minute].flatMap(dropsBoth);
 
