@@ -95,7 +95,7 @@ export {
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';
-export { isUnfit, type Unfitness, unfitTag } from './serf/member.js';
+export { handicapOf, type Unfitness, unfitTag } from './serf/member.js';
 export { tagsProblem } from './serf/options-problem.js';
 export { carriedEvent, onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';
 export {

@@ -1,5 +1,5 @@
 import type { ClusterEvent, IncomingRequest, MemberEvent, SerfMember } from '@tserf/core';
-import { isUnfit, type MemberMismatch, printable } from '@tserf/core/internal';
+import { handicapOf, type MemberMismatch, printable } from '@tserf/core/internal';
 import { eventText } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { eventKeyOf } from '../plugins/handle-event.js';
@@ -118,15 +118,14 @@ export class EventGate {
   }
 
   /**
-   * Reassigns the recent events of members that have just been declared failed, or have become unfit.
-   * They may have missed the events, so the next member in line handles them. An event may therefore
-   * be handled twice.
+   * Reassigns the recent events of members that have just been declared failed, or are unfit. They may
+   * have missed the events, so the member that is now first in line handles them. An event may
+   * therefore be handled twice.
    */
   takeOver({ type, members }: MemberEvent): void {
-    const names = new Set(
-      (type === 'member-failed' ? members : members.filter(isUnfit)).map(nameOf),
-    );
-    if (names.size === 0) return;
+    if (this.#held.length === 0) return;
+    const unfit = this.#host.members().filter((member) => handicapOf(member) > 0);
+    const names = new Set([...unfit, ...(type === 'member-failed' ? members : [])].map(nameOf));
     const held = this.#held;
     this.#held = held.filter(({ member }) => !names.has(member));
     const oldestMs = performance.now() - holdMs;

@@ -117,6 +117,11 @@ class World {
     for (const gate of this.#gates.values()) gate.takeOver({ type: 'member-update', members });
   }
 
+  recover(name: string): void {
+    this.#unfit.delete(name);
+    for (const gate of this.#gates.values()) gate.takeOver(change('member-update', name));
+  }
+
   /** Makes the `witnesses` detect that a member has failed. */
   async fail(name: string, witnesses: readonly string[]): Promise<void> {
     const event = change('member-failed', name);
@@ -192,6 +197,16 @@ describe('single', () => {
     await world.send(userEvent('two'));
 
     expect(world.runs).toEqual(['b: one', 'b: two']);
+  });
+
+  test('a member that recovers takes over the recent events of one that is still unfit', async () => {
+    const world = new World(['a', 'b']);
+    for (const name of 'ab') world.block(name);
+    await world.send(userEvent('one'), ['b']);
+
+    world.recover('b');
+
+    expect(world.runs).toEqual(['b: one']);
   });
 
   test('only the side of a partition that has the quorum handles an event', async () => {

@@ -31,7 +31,7 @@ export interface NodeOptions {
   readonly advertise?: string;
   /**
    * The addresses of other members, as in `Cluster.join`. The list may include this node's own.
-   * Startup waits for the first attempt. If nobody responds, the node warns, starts alone and
+   * Startup waits until one has responded, or all have failed. If nobody responds, the node warns, starts alone and
    * keeps trying, so instances can start in any order. To fail instead, also call `Cluster.join`.
    */
   readonly join?: readonly string[];

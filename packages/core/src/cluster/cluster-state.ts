@@ -57,6 +57,11 @@ export class ClusterState {
     listenerFailed: (error) => this.listeners.failed('watchOwners', error),
   });
   readonly metrics = new Metrics(nodeMetrics);
+  #meetOthers = (): void => {};
+  /** Resolves once the list has another member. */
+  readonly metOthers = new Promise<void>((resolve) => {
+    this.#meetOthers = resolve;
+  });
   readonly #members = new Map<string, SerfMember>();
   /** Cached array of the members. Invalidated whenever one changes. */
   #memberList: readonly SerfMember[] | undefined;
@@ -182,6 +187,7 @@ export class ClusterState {
     const { name, status } = member;
     this.#members.set(name, member);
     this.#memberList = undefined;
+    if (name !== this.#name) this.#meetOthers();
     if (status === 'left' || status === 'failed') this.sentRequests.memberGone(name, status);
     void this.ownership.membersChanged();
   }

@@ -29,6 +29,9 @@ import type { RequestResponder } from './received-requests.js';
 import type { QueryResponder } from './responders.js';
 import { closeLimitMs, type RequestOptions } from './sent-requests.js';
 
+/** How long startup waits for the other addresses, once this node has met a member. */
+const joinGraceMs = 250;
+
 /** Options for `Cluster.start`. */
 export interface ClusterOptions extends NodeOptions {
   /**
@@ -163,11 +166,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * keys before that, because it would briefly have all of them.
    */
   async #enter(addresses: readonly string[], signal?: AbortSignal): Promise<void> {
-    try {
-      if (addresses.length > 0) await this.join(addresses, signal && { signal });
-    } catch (error) {
-      if (!(error instanceof JoinError)) throw error;
-      this.#warnAlone(error.errors);
+    if (addresses.length > 0) {
+      const joining = this.join(addresses, signal && { signal }).catch((error) => {
+        if (!(error instanceof JoinError)) throw error;
+        if (this.members.length === 1) this.#warnAlone(error.errors);
+      });
+      // Other members rely on this node as soon as they know it, so a silent address must not wait.
+      const hasJoined = this.#state.metOthers.then(() => within(joinGraceMs, joining, undefined));
+      await Promise.race([joining, hasJoined]);
     }
     this.#state.startOwning();
   }

@@ -1,4 +1,4 @@
-import { isUnfit, type SerfMember, type Tags } from '../serf/member.js';
+import { handicapOf, type SerfMember, type Tags } from '../serf/member.js';
 import { byCodePoint } from '../wire/tags.js';
 import { integerOf, textOf } from './arguments.js';
 
@@ -6,7 +6,7 @@ import { integerOf, textOf } from './arguments.js';
  * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998). Each
  * pair of key and member name gets a score, and the highest score wins, so a key only ever moves to
  * a member that was added or away from one that was removed. Members with the tag `unfit` rank below
- * all others.
+ * all others, and those that hang lowest.
  *
  * @example
  * ```ts
@@ -24,7 +24,7 @@ export class Owners<Member extends { readonly name: string; readonly tags?: Tags
     this.#hashed = this.members.map((member) => ({
       member,
       hash: hashOf(member.name),
-      handicap: isUnfit(member) ? scoreLimit : 0,
+      handicap: handicapOf(member) * scoreLimit,
     }));
   }
 

@@ -1,4 +1,4 @@
-import { isUnfit, type SerfMember, type Tags } from '../serf/member.js';
+import { handicapOf, type SerfMember, type Tags } from '../serf/member.js';
 import { badArgument, integerOf, refuseUnknown, tagsOf } from './arguments.js';
 import { Owners } from './owners.js';
 
@@ -144,7 +144,7 @@ function isSameRanking(one: Owners, other: Owners): boolean {
     one.members.length === other.members.length &&
     one.members.every((member, index) => {
       const counterpart = other.members[index];
-      return member.name === counterpart?.name && isUnfit(member) === isUnfit(counterpart);
+      return member.name === counterpart?.name && handicapOf(member) === handicapOf(counterpart);
     })
   );
 }

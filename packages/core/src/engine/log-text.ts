@@ -1,5 +1,5 @@
 import { printable } from '../common/printable.js';
-import type { MemberEventType, Unfitness } from '../serf/member.js';
+import type { MemberEventType } from '../serf/member.js';
 import type { SerfReport } from '../serf/output.js';
 import type { LogLine } from './log.js';
 import type { LogLevel } from './protocol.js';
@@ -28,10 +28,12 @@ const stateNumbers: Readonly<Record<string, string>> = {
   left: '3',
 };
 
-const unfitReasons: Readonly<Record<Unfitness, string>> = {
-  blocked: 'its event loop was blocked',
-  hung: 'its event loop hung',
-  flapping: 'it was marked as failed twice within five minutes',
+const unfitTexts = {
+  blocked: { why: 'its event loop was blocked', until: 'it has been running for 30 s' },
+  flapping: {
+    why: 'it was marked as failed twice within five minutes',
+    until: 'five minutes have passed without that',
+  },
 };
 
 type Code = SerfReport['code'];
@@ -117,12 +119,13 @@ const lines: {
       ? ['INFO', `serf: majority in name conflict resolution ${share}`]
       : ['WARN', `serf: minority in name conflict resolution, quitting ${share}`];
   },
-  fitness({ unfitness, isAnnounced }) {
-    if (unfitness === undefined) return ['INFO', 'serf: This node is fit to own keys again'];
+  fitness({ cause, isAnnounced }) {
+    if (cause === undefined) return ['INFO', 'serf: This node is fit to own keys again'];
+    const { why, until } = unfitTexts[cause];
     const effect = isAnnounced
-      ? 'so other members take over its keys'
-      : "but it keeps its keys, because there is no room for the tag 'unfit'";
-    return ['WARN', `serf: This node is unfit (${unfitReasons[unfitness]}), ${effect}`];
+      ? `It ranks last for keys until ${until}`
+      : "It keeps its keys, because there is no room for the tag 'unfit'";
+    return ['WARN', `serf: This node is unfit, because ${why}. ${effect}`];
   },
   rivalSilent: ({ rival }) => [
     'WARN',

@@ -45,9 +45,11 @@ export class Fitness {
   reconcile(): void {
     const unfitness = this.#current();
     if (unfitness === this.#unfitness || this.#context.state !== 'alive') return;
+    const cause = causeOf(unfitness);
+    const isNews = cause !== causeOf(this.#unfitness);
     this.#unfitness = unfitness;
     const isAnnounced = this.#tags.setUnfitness(unfitness);
-    this.#context.emit({ type: 'report', code: 'fitness', unfitness, isAnnounced });
+    if (isNews) this.#context.emit({ type: 'report', code: 'fitness', cause, isAnnounced });
   }
 
   #stayUnfit(reason: 'blocked' | 'flapping', forMs: number): void {
@@ -61,4 +63,9 @@ export class Fitness {
     if (nowMs < this.#untilMs.flapping) return 'flapping';
     return nowMs < this.#untilMs.blocked ? 'blocked' : undefined;
   }
+}
+
+/** A hang is only a long block. */
+function causeOf(unfitness: Unfitness | undefined) {
+  return unfitness === 'hung' ? 'blocked' : unfitness;
 }

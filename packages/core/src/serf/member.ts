@@ -30,8 +30,10 @@ export type Unfitness =
   /** The node has repeatedly been declared failed. */
   | 'flapping';
 
-export function isUnfit({ tags }: { readonly tags?: Tags }): boolean {
-  return tags !== undefined && Object.hasOwn(tags, unfitTag);
+/** Returns 0 for a fit member, 1 for an unfit one, and 2 for one that certainly can't work now. */
+export function handicapOf({ tags }: { readonly tags?: Tags }): number {
+  if (tags === undefined || !Object.hasOwn(tags, unfitTag)) return 0;
+  return tags[unfitTag] === ('hung' satisfies Unfitness) ? 2 : 1;
 }
 
 /** Where a member receives packets and streams. */

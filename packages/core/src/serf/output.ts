@@ -3,7 +3,7 @@ import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { SerfEvent } from './event.js';
 import type { KeyringChangeId, RequestId, WatchId } from './input.js';
-import type { MemberEvent, SerfMember, Unfitness } from './member.js';
+import type { MemberEvent, SerfMember } from './member.js';
 import type { SerfTimer } from './timer.js';
 
 /** Side effects that the shell must perform for a node. */
@@ -134,7 +134,7 @@ export type SerfReport =
       /** A member that is listed as failed has sent a ping. */
       failedMemberHeard: { node: string; address: string };
       /** This node has become unfit, or fit again. Its tags may have no room to say so. */
-      fitness: { unfitness: Unfitness | undefined; isAnnounced: boolean };
+      fitness: { cause: 'blocked' | 'flapping' | undefined; isAnnounced: boolean };
       reconnecting: { node: string; address: string };
       queueDepth: { queue: 'Intent' | 'Event' | 'Query'; depth: number; dropped: number };
       /**

@@ -55,7 +55,10 @@ export class OwnTags {
 
   update(request: RequestId, changes: TagChanges): void {
     const { options, emit } = this.#context;
-    const tags = changeTags(this.#tags, changes);
+    const changed = changeTags(this.#tags, changes);
+    // An application that copies its announced tags must not make this node unfit for good.
+    const isCopied = this.#unfitness !== undefined && changes.set?.[unfitTag] === this.#unfitness;
+    const tags = isCopied ? changeTags(changed, { delete: [unfitTag] }) : changed;
     const error = tagsProblem(tags, options.protocol);
     if (error !== undefined) {
       emit({ type: 'done', request, error });

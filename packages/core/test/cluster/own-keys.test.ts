@@ -1,4 +1,6 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { addressOf, shutDownAll, soon, start } from './nodes.js';
 
@@ -23,6 +25,18 @@ test('an offline node owns nothing, and never has all keys on its way into a clu
   expect(seen.at(0)).toBe('');
   expect(seen.at(-1)).toBe('a,b');
   expect(seen).not.toContain('b');
+});
+
+test('a node that has joined does not wait for a silent address before it takes its keys', async () => {
+  const silent = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const a = await start('a');
+  const join = [`127.0.0.1:${(silent.address() as AddressInfo).port}`, addressOf(a)];
+
+  const b = await start('b', { join, swim: { streamTimeoutMs: 600_000 } });
+
+  expect(b.ownersOf('leader')).toHaveLength(2);
 });
 
 test('a newcomer is told of the keys that it has taken by joining', async () => {

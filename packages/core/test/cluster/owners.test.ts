@@ -59,6 +59,16 @@ describe('rendezvous hashing', () => {
     }
   });
 
+  test('prefers a member that has recovered, or drops out at times, to one that hangs', () => {
+    const members = ['hung', 'blocked', 'flapping'].map((name) => ({
+      name,
+      tags: { unfit: name },
+    }));
+
+    for (const key of keys.slice(0, 50))
+      expect(new Owners(members).ownersOf(key)[2]?.name).toBe('hung');
+  });
+
   test('gives a key to an unfit member if there is no other', () => {
     expect(new Owners([{ name: 'a', tags: { unfit: 'hung' } }]).ownerOf('key')?.name).toBe('a');
   });
@@ -128,7 +138,7 @@ describe('key owners in a cluster', () => {
     const seen: unknown[] = [];
     ownership.watchOwners({}, (current) => seen.push(current.ownerOf(key)?.name));
 
-    for (const unfit of [{}, { unfit: 'blocked' }, { unfit: 'hung' }, {}]) {
+    for (const unfit of [{}, { unfit: 'blocked' }, { unfit: 'flapping' }, {}]) {
       change(member('a', { tags: unfit }), member('b'));
       await settled();
     }

@@ -24,6 +24,9 @@ test('a node is unfit while its thread is blocked, and for 30 s afterward', () =
   alpha.feed({ type: 'threadChanged', state: 'running' });
   expect(tagsAfter(29_000)).toEqual({ unfit: 'blocked' });
   expect(tagsAfter(2_000)).toEqual({});
+  expect(
+    alpha.outputs.filter((each) => each.type === 'report' && each.code === 'fitness'),
+  ).toMatchObject([{ cause: 'blocked' }, { cause: undefined }]);
 });
 
 test('a thread that blocks again starts the wait anew', () => {
@@ -53,6 +56,17 @@ test("the application's changes neither remove the tag nor make it last", () => 
   expect(tagsAfter(30_000)).toEqual({ a: '1' });
 });
 
+test('an application that copies its tags does not stay unfit', () => {
+  const { alpha, tagsAfter } = pair();
+  alpha.feed({ type: 'threadChanged', state: 'blocked' });
+  alpha.feed({ type: 'threadChanged', state: 'running' });
+
+  const set = { ...alpha.node.local.tags, a: '1' };
+  alpha.feed({ type: 'updateTags', request: 1, changes: { set } });
+
+  expect(tagsAfter(33_000)).toEqual({ a: '1' });
+});
+
 test.each<[string, Partial<SerfOptions>]>([
   ['whose tags are full', { tags: { role: 'x'.repeat(495) } }],
   ['whose protocol has only a role', { tags: { role: 'web' }, protocol: 2 }],
@@ -64,6 +78,6 @@ test.each<[string, Partial<SerfOptions>]>([
   expect({ ...node.local.tags }).toEqual(options.tags);
   expect(node.isTserf('alpha', under.endpoint)).toBe(options.protocol === undefined);
   expect(outputs).toEqual([
-    { type: 'report', code: 'fitness', unfitness: 'blocked', isAnnounced: false },
+    { type: 'report', code: 'fitness', cause: 'blocked', isAnnounced: false },
   ]);
 });
