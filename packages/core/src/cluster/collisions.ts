@@ -118,8 +118,8 @@ function ownNameAndPort({ host, port }: BindAddress): string {
 
 function sameNameText(name: string, rival: string): string {
   return (
-    `cluster: The node at ${rival} is also named '${name}'. If it is still running, the two can't ` +
-    'be in one cluster. The default name is the host name. Give each node its own, such as ' +
+    `cluster: The node at ${rival} is also named '${name}', so the two can't be in one cluster. ` +
+    'The default name is the host name. Give each node its own, such as ' +
     `{ node: \`\${os.hostname()}-\${port}\` }.`
   );
 }

@@ -133,7 +133,7 @@ export type EngineNotice =
       event: { event: MemberEvent | IncomingEvent | QueryNotice };
       /** An outgoing query was sent. `deadline` is in milliseconds since the epoch. */
       queryStarted: { request: number; deadline: number };
-      /** Another node claims this node's name. Sent only the first time. */
+      /** Another node has this node's name, which keeps this one out. Sent only the first time. */
       nameClaimed: { rival: string };
       /** This node lost a name conflict and must shut down. */
       conflictLost: object;

@@ -294,7 +294,10 @@ export class Shell {
         break;
       }
       case 'report':
-        if (output.code === 'nameConflict' && output.own) this.#nameClaimed(output.other);
+        // A claim alone may be a memory of this node's previous process. A vote is only lost to a
+        // rival that is running, and has no responses if both are alone.
+        if (output.code === 'conflictVote' && (!output.won || output.responses === 0))
+          this.#nameClaimed(output.rival);
         // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
         this.log.write(reportLine(output));

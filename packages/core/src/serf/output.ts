@@ -112,7 +112,7 @@ export type SerfReport =
       manyKeys: { count: number };
       keyListTruncated: { shown: number; total: number };
       /** The result of the vote on this node's name. */
-      conflictVote: { won: boolean; matching: number; responses: number };
+      conflictVote: { won: boolean; matching: number; responses: number; rival: string };
       /** This node lost the vote but keeps its name, because the rival did not respond. */
       rivalSilent: { rival: string };
       /** A response was sent, but was too large to relay. */

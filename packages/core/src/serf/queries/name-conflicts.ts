@@ -124,8 +124,9 @@ export class NameConflicts {
     if (vote.isWon) this.#reportVote(vote);
   }
 
-  #reportVote({ isWon: won, matching, responses }: ConflictVote): void {
-    this.#context.emit({ type: 'report', code: 'conflictVote', won, matching, responses });
+  #reportVote({ isWon: won, matching, responses, rival: at }: ConflictVote): void {
+    const rival = formatEndpoint(at);
+    this.#context.emit({ type: 'report', code: 'conflictVote', won, matching, responses, rival });
   }
 }
 
