@@ -1,4 +1,4 @@
-import type { ClusterEvent, IncomingRequest, MemberEvent, SerfMember } from '@tserf/core';
+import type { ClusterEvent, IncomingRequest, SerfMember } from '@tserf/core';
 import { handicapOf, type MemberMismatch, printable } from '@tserf/core/internal';
 import { eventText } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
@@ -50,6 +50,10 @@ interface Held {
  * How long events are held for failover. A member's failure is usually detected within this time.
  */
 const holdMs = 30_000;
+
+/** A member stops handling events when it begins to leave, and the others hear of it within this time. */
+const leaveMs = 1_000;
+
 const heldLimit = 1_000;
 
 /** Filters one handler's events according to `from`, `single` and `once`. */
@@ -118,19 +122,19 @@ export class EventGate {
   }
 
   /**
-   * Reassigns the recent events of members that have just been declared failed, or are unfit. They may
-   * have missed the events, so the member that is now first in line handles them. An event may
-   * therefore be handled twice.
+   * Reassigns the recent events of members that have failed, are leaving or are unfit. They may have
+   * missed the events, so the member that is now first in line handles them. An event may therefore
+   * be handled twice. Call it whenever the owners change.
    */
-  takeOver({ type, members }: MemberEvent): void {
+  takeOver(): void {
     if (this.#held.length === 0) return;
-    const unfit = this.#host.members().filter((member) => handicapOf(member) > 0);
-    const names = new Set([...unfit, ...(type === 'member-failed' ? members : [])].map(nameOf));
-    const held = this.#held;
-    this.#held = held.filter(({ member }) => !names.has(member));
-    const oldestMs = performance.now() - holdMs;
-    for (const { event, member, atMs } of held)
-      if (names.has(member) && atMs > oldestMs) void this.#handleIfFirst(event, atMs);
+    const members = new Map(this.#host.members().map((member) => [member.name, member]));
+    const nowMs = performance.now();
+    for (const held of this.#held.splice(0)) {
+      const missedMs = mayHaveMissedMs(members.get(held.member));
+      if (missedMs === undefined) this.#held.push(held);
+      else if (nowMs - held.atMs < missedMs) void this.#handleIfFirst(held.event, held.atMs);
+    }
   }
 
   #refusal(event: ClusterEvent | IncomingRequest, mismatchOf: MemberMismatch): string | undefined {
@@ -185,6 +189,14 @@ export class EventGate {
     this.#host.log('INFO', text);
     return false;
   }
+}
+
+/** For how long a member may have been missing its events. Undefined if it is working. */
+function mayHaveMissedMs(
+  member: Pick<SerfMember, 'status' | 'tags'> | undefined,
+): number | undefined {
+  if (member === undefined || member.status === 'failed' || handicapOf(member) > 0) return holdMs;
+  return member.status === 'alive' ? undefined : leaveMs;
 }
 
 function nameOf({ name }: { readonly name: string }): string {

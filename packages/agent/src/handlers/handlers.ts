@@ -112,6 +112,8 @@ export class Handlers {
   readonly #journals = new Map<string, EventJournal>();
   /** Keyed by the handler's serialized configuration. */
   #runners: ReadonlyMap<string, Runner> = new Map();
+  /** Set once there has been a `single` handler. Other agents need not compute owners. */
+  #stopWatchingOwners: (() => void) | undefined;
 
   constructor(host: HandlersHost) {
     this.#host = host;
@@ -198,6 +200,7 @@ export class Handlers {
       };
     });
     this.#runners = runners;
+    if (config.handlers.some(({ single }) => single)) this.#watchOwners();
     this.schedules.configure(
       this.#handlers.flatMap((handler, index) =>
         this.#scheduled(handler, config.handlers[index], schedules[index]),
@@ -270,7 +273,6 @@ export class Handlers {
     const signed: Handler[] = [];
     for (const handler of this.#handlers) {
       const { queue, gate, isFor, isSigned } = handler;
-      if ('members' in event) gate.takeOver(event);
       if (!isFor(event)) continue;
       if (isSigned && !('members' in event)) signed.push(handler);
       else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
@@ -351,12 +353,19 @@ export class Handlers {
    */
   async stop(): Promise<void> {
     this.#ending.abort();
+    this.#stopWatchingOwners?.();
     this.schedules.stop();
     const plugins = [...this.#runners.values()].map(({ plugin }) =>
       plugin?.stop(stopLimits.shutdownMs),
     );
     const removed = within(stopLimits.shutdownMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
+  }
+
+  #watchOwners(): void {
+    this.#stopWatchingOwners ??= this.#host.peers.watchOwners({}, () => {
+      for (const { gate } of this.#handlers) gate.takeOver();
+    });
   }
 
   #scheduled(

@@ -72,6 +72,7 @@ class World {
   readonly #gates = new Map<string, EventGate>();
   readonly log: string[] = [];
   readonly #unfit = new Set<string>();
+  readonly #leaving = new Set<string>();
   readonly #failed = new Map<string, Set<string>>();
 
   constructor(names: readonly string[], { others = [] as readonly string[], quorum = 1 } = {}) {
@@ -81,7 +82,7 @@ class World {
         testMember({
           name,
           tags: { role, ...(this.#unfit.has(name) && { unfit: 'blocked' }) },
-          status: failed.has(name) ? 'failed' : 'alive',
+          status: failed.has(name) ? 'failed' : this.#leaving.has(name) ? 'leaving' : 'alive',
         });
       const members = () => [...others.map(viewOf('db')), ...names.map(viewOf('web'))];
       const host = {
@@ -113,13 +114,18 @@ class World {
   /** Tells all members that one has become unfit. */
   block(name: string): void {
     this.#unfit.add(name);
-    const members = [testMember({ name, tags: { role: 'web', unfit: 'blocked' } })];
-    for (const gate of this.#gates.values()) gate.takeOver({ type: 'member-update', members });
+    for (const gate of this.#gates.values()) gate.takeOver();
   }
 
   recover(name: string): void {
     this.#unfit.delete(name);
-    for (const gate of this.#gates.values()) gate.takeOver(change('member-update', name));
+    for (const gate of this.#gates.values()) gate.takeOver();
+  }
+
+  /** Tells all members that one is leaving. */
+  leave(name: string): void {
+    this.#leaving.add(name);
+    for (const gate of this.#gates.values()) gate.takeOver();
   }
 
   /** Makes the `witnesses` detect that a member has failed. */
@@ -127,7 +133,7 @@ class World {
     const event = change('member-failed', name);
     for (const witness of witnesses) {
       this.#failed.get(witness)?.add(name);
-      this.#gates.get(witness)?.takeOver(event);
+      this.#gates.get(witness)?.takeOver();
     }
     await this.send(event, witnesses);
   }
@@ -171,6 +177,19 @@ describe('single', () => {
     await world.fail('a', ['b']);
 
     expect(world.runs).toEqual(['a: old', 'a: load', 'b: member-failed']);
+  });
+
+  test('the successor of a member that leaves takes over only the events of its last second', async () => {
+    const world = new World(['a', 'b', 'c']);
+
+    await world.send(userEvent('one'));
+    vi.advanceTimersByTime(2_000);
+    // The owner has begun to leave, but the others don't know it yet.
+    await world.send(userEvent('two'), ['b', 'c']);
+    vi.advanceTimersByTime(200);
+    world.leave('a');
+
+    expect(world.runs).toEqual(['a: one', 'b: two']);
   });
 
   test('in a partition, one member on each side handles an event', async () => {
