@@ -22,13 +22,11 @@ export interface ScheduledTask {
   readonly timezone?: string | undefined;
   /**
    * Returns the live nodes that may run the task, in failover order. All nodes must compute the same
-   * order. It is called every second while a run is due.
+   * order. It is called every second while a run is due. A node that is missing from it skips the
+   * run. While it is empty, such as without a quorum, the run waits.
    */
   nodes(): readonly string[];
-  /**
-   * While this returns false, such as without a quorum, a run that is due waits, and the node keeps
-   * its place in the order. In contrast, a node that is missing from `nodes` skips the run.
-   */
+  /** While this returns false, a run that is due waits, and the node keeps its place in the order. */
   isReady?(): boolean;
   /**
    * Does the work. An error becomes the message of the task's warning, which all members see. If it
@@ -211,7 +209,9 @@ export class ScheduledTasks {
       candidates: () => task.nodes(),
       // An offline node is missing from its own `nodes`, and would skip the run that it has missed.
       isReady: () =>
-        isCandidate(this.#context, this.#context.self.name) && (task.isReady?.() ?? true),
+        isCandidate(this.#context, this.#context.self.name) &&
+        task.nodes().length > 0 &&
+        (task.isReady?.() ?? true),
       run: (event) => this.#run(task, event),
       options: {
         label: `the scheduled task '${name}'`,

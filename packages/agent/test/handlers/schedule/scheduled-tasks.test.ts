@@ -26,6 +26,30 @@ test('a task with an invalid schedule is a warning, and does not hold up the oth
   expect(handler.warnings).toMatchObject([{ name: 'bad', message: expect.stringMatching(/Mars/) }]);
 });
 
+test('a run waits while no node may do it, as without a quorum', async () => {
+  const second = (new Date().getUTCSeconds() + 2) % 60;
+  let nodes: string[] = [];
+  let askedWhileDue = 0;
+  let runs = 0;
+  const plugin = defineHandler({
+    name: 'tasks',
+    async setup(context) {
+      const tasks = await ScheduledTasks.open(context, 'tasks');
+      const ask = () => {
+        askedWhileDue++;
+        return nodes;
+      };
+      tasks.set([{ name: 'report', cron: `${second} * * * * *`, nodes: ask, run: () => runs++ }]);
+    },
+  });
+  await using _ = await TestHandler.start(plugin);
+  await waitFor(() => askedWhileDue > 0);
+
+  nodes = ['self'];
+
+  await waitFor(() => runs > 0);
+});
+
 test('in threads, a failure is a warning until another node has run the task', {
   tags: ['ci'],
   timeout: 180_000,
