@@ -285,6 +285,7 @@ export class SerfNode {
       case 'joined':
         spreader.found(notice.member);
         crashWatch.found(notice.member);
+        this.#parts.returns.found(notice.member);
         members.joined(notice.member, context.nowMs);
         break;
       case 'departed':

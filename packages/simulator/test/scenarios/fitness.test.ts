@@ -52,6 +52,14 @@ test.each(outages)('a member that %s again and again makes no other unfit', (_, 
   expect(unfitAt([5 * minute], 3, steps)).toEqual(always('n2'));
 });
 
+test('outages count even if they are so long that the membership layer forgets the member', () => {
+  const steps = [10_000, 150_000].map(
+    (atMs): Step => ({ atMs, do: 'partition', groups: [['n2']], forMs: 70_000 }),
+  );
+
+  expect(unfitAt([149_000, 5 * minute], 5, steps)).toEqual(always('', 'n2'));
+});
+
 test('a minority that is cut off again and again makes no member of the majority unfit', () => {
   const groups = [['n4', 'n5']];
   const steps = [10, 50, 90, 130].map(

@@ -1,7 +1,9 @@
+import type { Member } from '../../swim/member.js';
 import { RateTable } from '../../swim/rate-table.js';
 import { endpointOf, formatEndpoint } from '../../wire/endpoint.js';
 import type { Ping } from '../../wire/messages.js';
 import type { SerfContext } from '../context.js';
+import { hasMarker } from '../marker.js';
 import { isAt } from '../member.js';
 import type { Members } from '../members.js';
 
@@ -25,10 +27,24 @@ export class Returns {
     limit: perMemberIntervalMs / intervalMs,
   });
   #lastRepairMs = Number.NEGATIVE_INFINITY;
+  #lastToldMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: SerfContext, members: Members) {
     this.#context = context;
     this.#members = members;
+  }
+
+  /**
+   * Called before a member is revived. After a long outage, the membership layer has forgotten that
+   * it was dead, and accepts it without a refutation. It would never learn of that outage (§26.4).
+   */
+  found({ name: node, incarnation, endpoint: to, meta }: Member): void {
+    const failure = this.#members.failureOf(node);
+    if (failure === undefined || incarnation > failure.incarnation || !hasMarker(meta)) return;
+    const { nowMs } = this.#context;
+    if (nowMs - this.#lastToldMs < intervalMs) return;
+    this.#lastToldMs = nowMs;
+    this.#context.feedSwim({ type: 'tellDead', to, node, incarnation: failure.incarnation });
   }
 
   /** Called for every ping. */
