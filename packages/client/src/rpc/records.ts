@@ -217,8 +217,9 @@ export interface HandlerRecord {
   /** `script` or `plugin`. */
   readonly kind: string;
   /**
-   * `idle`, `running`, `hung`, or `inactive` if the handler's `where` does not select the node, or
-   * `no quorum` if too few members match it. Plugins can also be `starting`, `setup failed`, `problem` or `thread exited`.
+   * `idle`, `running` or `hung`; `inactive` if the handler's `where` does not select the node; or
+   * `no quorum` if too few members match it. Plugins can also be `starting`, `setup failed`,
+   * `problem` or `thread exited`.
    */
   readonly state: string;
   /** Why `where` does not select the node, such as `role=web does not match db`. */

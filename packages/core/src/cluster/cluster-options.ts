@@ -31,8 +31,9 @@ export interface NodeOptions {
   readonly advertise?: string;
   /**
    * The addresses of other members, as in `Cluster.join`. The list may include this node's own.
-   * Startup waits until one has responded, or all have failed. If nobody responds, the node warns, starts alone and
-   * keeps trying, so instances can start in any order. To fail instead, also call `Cluster.join`.
+   * Startup waits until one has responded, or all have failed. If nobody responds, the node warns,
+   * starts alone and keeps trying, so instances can start in any order. To fail instead, also call
+   * `Cluster.join`.
    */
   readonly join?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */
@@ -199,7 +200,9 @@ function blockedLimitOf(value: unknown, key: string): void {
 function maxBlockedMsOf({ maxBlockedMs, thread = true }: NodeOptions): number {
   if (thread) return maxBlockedMs ?? defaultMaxBlockedMs;
   if (!maxBlockedMs) return 0;
-  throw badArgument("maxBlockedMs needs the engine's own thread: remove it, or 'thread: false'");
+  throw badArgument(
+    "maxBlockedMs needs the engine's own thread, so it can't be combined with 'thread: false'",
+  );
 }
 
 function functionOf(value: unknown, key: string): void {

@@ -14,6 +14,7 @@ import {
   QueryEvent,
   UserEvent,
 } from './cluster-events.js';
+import { sameNameText } from './collisions.js';
 import { type ClusterNotice, EngineLink } from './engine-link.js';
 import type { Listeners } from './listeners.js';
 import { Ownership } from './ownership.js';
@@ -167,6 +168,11 @@ export class ClusterState {
       case 'queryResponse':
       case 'queryDone':
         this.#queries.handleNotice(notice);
+        break;
+      case 'nameClaimed':
+        // A logger already gets Serf's message about this.
+        if (!this.listeners.hasLogger)
+          this.listeners.report('WARN', sameNameText(this.#name, notice.rival));
         break;
       case 'conflictLost': {
         const text = `another member is also named '${this.#name}' and won the cluster's vote`;

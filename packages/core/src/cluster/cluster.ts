@@ -97,7 +97,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
     try {
-      await abortable(signal, () => startEngine(cluster.#state, resolved, options.logger));
+      await abortable(signal, () => startEngine(cluster.#state, resolved));
       if (resolved.startOffline) cluster.#deferredJoin = join;
       else await cluster.#enter(join, signal);
     } catch (error) {

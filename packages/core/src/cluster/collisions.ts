@@ -2,9 +2,9 @@ import { isMainThread } from 'node:worker_threads';
 import { joinHostPort } from '../common/host-port.js';
 import type { EngineOptions } from '../engine/protocol.js';
 import type { BindAddress } from '../net/bind-address.js';
+import { isUnspecifiedHost } from '../wire/networks.js';
 import { ClusterError } from './cluster-error.js';
-import type { ClusterState } from './cluster-state.js';
-import type { Logger } from './listeners.js';
+import type { EngineLink } from './engine-link.js';
 
 /** A node of this process. Other versions of the library read this shape too. */
 interface LocalNode {
@@ -17,20 +17,15 @@ interface LocalNode {
 const localNodesKey = Symbol.for('tserf.localNodes');
 
 /**
- * Starts a node's engine. If the node collides with another one, over its port now or over its name
- * later, this says which case it is and what to write instead. The advice is part of the message,
- * because many launchers and frameworks print nothing of an error but its stack.
+ * Starts a node's engine. If another node has its port, the error says which case it is and what to
+ * write instead. The advice is part of the message, because many launchers and frameworks print
+ * nothing of an error but its stack.
  */
 export async function startEngine(
-  state: ClusterState,
+  state: { readonly link: EngineLink; readonly bind: BindAddress | undefined },
   options: EngineOptions,
-  logger: Logger | undefined,
 ): Promise<void> {
-  const { link, listeners } = state;
-  // A logger already gets Serf's message about this.
-  if (logger === undefined)
-    link.onNameClaimed = (rival) => listeners.report('WARN', sameNameText(options.node, rival));
-
+  const { link } = state;
   const nodes = localNodes();
   // A node that is closing may be gone by the time this one learns that it had the port.
   const earlierNodes = [...nodes];
@@ -98,7 +93,7 @@ function workerAdvice({ host, port }: BindAddress): string {
   return `Each needs its own \`node\` and \`bind\`. Let each take the first free port of a list:
 
   const ports = [${ports.join(', ')}]; // Two per process, because old and new overlap in a reload.
-  const join = ports.map((port) => ${addressCode(isWildcard(host) ? '127.0.0.1' : host)});
+  const join = ports.map((port) => ${addressCode(isUnspecifiedHost(host) ? '127.0.0.1' : host)});
   let cluster;
   for (const port of ports) {
     try {
@@ -116,7 +111,8 @@ function ownNameAndPort({ host, port }: BindAddress): string {
   return `its own name and port, such as { node: 'second', bind: '${bind}' }, and include the ports in \`join\`.`;
 }
 
-function sameNameText(name: string, rival: string): string {
+/** Says what to write instead when the node at `rival` has this node's name. */
+export function sameNameText(name: string, rival: string): string {
   return (
     `cluster: The node at ${rival} is also named '${name}', so the two can't be in one cluster. ` +
     'The default name is the host name. Give each node its own, such as ' +
@@ -125,9 +121,8 @@ function sameNameText(name: string, rival: string): string {
 }
 
 function overlap(a: BindAddress, b: BindAddress): boolean {
-  return a.port === b.port && (a.host === b.host || isWildcard(a.host) || isWildcard(b.host));
-}
-
-function isWildcard(host: string): boolean {
-  return ['', '0.0.0.0', '::'].includes(host);
+  return (
+    a.port === b.port &&
+    (a.host === b.host || isUnspecifiedHost(a.host) || isUnspecifiedHost(b.host))
+  );
 }

@@ -34,7 +34,7 @@ type CommandWithout<C> = C extends { request: number } ? Omit<C, 'request'> : ne
  */
 export type ClusterNotice = Exclude<
   EngineNotice,
-  { type: 'startFailed' | 'died' | 'done' | 'ping' | 'nameClaimed' }
+  { type: 'startFailed' | 'died' | 'done' | 'ping' }
 >;
 
 export interface EngineListener {
@@ -55,8 +55,6 @@ interface Request {
 export class EngineLink {
   /** Resolves after a requested shutdown. Rejects when the engine failed or was evicted. */
   readonly closed: Promise<void>;
-  /** Called with the address of the first other node that claims this node's name. */
-  onNameClaimed: ((rival: string) => void) | undefined;
   readonly #host: EngineHost;
   readonly #listener: EngineListener;
   readonly #requests = new Map<number, Request>();
@@ -179,9 +177,6 @@ export class EngineLink {
         this.#finish(engineDiedError(cause));
         break;
       }
-      case 'nameClaimed':
-        this.onNameClaimed?.(notice.rival);
-        break;
       case 'ping':
         this.#host.send({ type: 'pong' });
         break;

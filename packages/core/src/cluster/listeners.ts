@@ -70,6 +70,10 @@ export class Listeners {
     }
   }
 
+  get hasLogger(): boolean {
+    return this.#logger !== undefined;
+  }
+
   /** Logs a problem that must not go unnoticed. Without a logger, it is a process warning. */
   report(level: LogLevel, text: string): void {
     if (this.#logger === undefined) process.emitWarning(text, 'ClusterWarning');

@@ -6,7 +6,7 @@ import { integerOf, textOf } from './arguments.js';
  * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998). Each
  * pair of key and member name gets a score, and the highest score wins, so a key only ever moves to
  * a member that was added or away from one that was removed. Members with the tag `unfit` rank below
- * all others, and those that hang lowest.
+ * all others, and hung ones last of all.
  *
  * @example
  * ```ts

@@ -124,7 +124,7 @@ const lines: {
     const { why, until } = unfitTexts[cause];
     const effect = isAnnounced
       ? `It ranks last for keys until ${until}`
-      : "It keeps its keys, because there is no room for the tag 'unfit'";
+      : "It keeps its keys, because its tags can't carry the tag 'unfit'";
     return ['WARN', `serf: This node is unfit, because ${why}. ${effect}`];
   },
   rivalSilent: ({ rival }) => [

@@ -86,7 +86,6 @@ export class Shell {
         readonly packet: Uint8Array;
       }
     | undefined;
-  #isNameClaimed = false;
 
   /** `failed` is called when background work throws an unexpected error, which indicates a bug. */
   constructor(options: ShellOptions, core: Core, world: World, failed: (error: unknown) => void) {
@@ -283,6 +282,7 @@ export class Shell {
       }
       case 'queryAck':
       case 'queryDone':
+      case 'nameClaimed':
       case 'conflictLost':
       case 'memberForgotten':
         this.#world.notify(output);
@@ -294,10 +294,6 @@ export class Shell {
         break;
       }
       case 'report':
-        // A claim alone may be a memory of this node's previous process. A vote is only lost to a
-        // rival that is running, and has no responses if both are alone.
-        if (output.code === 'conflictVote' && (!output.won || output.responses === 0))
-          this.#nameClaimed(output.rival);
         // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
         this.log.write(reportLine(output));
@@ -305,12 +301,6 @@ export class Shell {
       default:
         output satisfies never; // fails to compile if an output is unhandled
     }
-  }
-
-  #nameClaimed(rival: string): void {
-    if (this.#isNameClaimed) return;
-    this.#isNameClaimed = true;
-    this.#world.notify({ type: 'nameClaimed', rival });
   }
 
   #timerDue(timer: SerfTimer): void {

@@ -65,6 +65,8 @@ export type SerfNotice = Tagged<{
   keysDone: { request: RequestId; report: KeyReport };
   /** This node lost the vote on its name and must shut down (protocol/serf §15.4). */
   conflictLost: object;
+  /** Another node has this node's name, which keeps this one out. Emitted only the first time. */
+  nameClaimed: { rival: string };
   /** A member is new, or one of its visible fields has changed, with or without an event. */
   memberChanged: { member: SerfMember };
   /**

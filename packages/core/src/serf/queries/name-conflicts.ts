@@ -45,6 +45,7 @@ export class NameConflicts {
   #nextVoteMs = Number.NEGATIVE_INFINITY;
   /** The last unresponsive rival that was reported. */
   #silentRival: string | undefined;
+  #isNameClaimed = false;
 
   constructor(context: SerfContext, parts: NameConflictsParts) {
     this.#context = context;
@@ -126,7 +127,13 @@ export class NameConflicts {
 
   #reportVote({ isWon: won, matching, responses, rival: at }: ConflictVote): void {
     const rival = formatEndpoint(at);
-    this.#context.emit({ type: 'report', code: 'conflictVote', won, matching, responses, rival });
+    const { emit } = this.#context;
+    emit({ type: 'report', code: 'conflictVote', won, matching, responses, rival });
+    // A claim alone may be a memory of this node's previous process. A vote is only lost to a rival
+    // that is running, and has no responses if both are alone.
+    if (this.#isNameClaimed || (won && responses > 0)) return;
+    this.#isNameClaimed = true;
+    emit({ type: 'nameClaimed', rival });
   }
 }
 
