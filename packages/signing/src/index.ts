@@ -45,6 +45,7 @@ export {
 export { isTrustFiles, parseTrust, readTrustFiles, type TrustFiles } from './trust/trust-files.js';
 export {
   checkKey,
+  requireLasting,
   type SignerExpiry,
   type Trust,
   type Verdict,

@@ -30,7 +30,7 @@ export const addCommand = (push: Command): Command =>
       ),
       until: text(
         'TIME',
-        'When the key expires: a date such as 2030-12-31 (at 00:00 UTC), an RFC 3339 time, or a duration such as 8h.',
+        'When the key expires: a date such as 2030-12-31 (at 00:00 UTC), an RFC 3339 time, or a duration such as 8h. Such a key can run commands, read logs, restart apps and start a maintenance, but not deploy, push, set secrets or change the operators.',
       ),
       'cert-authority': bool(
         'Add the key as a certificate authority. The name is then a pattern that certificate principals must match.',
@@ -132,7 +132,7 @@ export const signCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators sign [options]',
     description: [
-      "Re-signs and distributes this agent's operators file without changing it. Use it after a manual edit, or when the key that last signed the file has expired or was removed.",
+      "Re-signs and distributes this agent's operators file without changing it. Use it after a manual edit, or when the key that last signed the file was removed.",
       effect,
     ],
     flags: { 'revoked-keys': bool('Send revoked_keys instead.', false), ...changeFlags },

@@ -9,4 +9,11 @@
 export { configDir, systemConfigDir } from './config-dir.js';
 export { findIdentities } from './identities.js';
 export { askAllOperators, type NodeReport } from './operator-reports.js';
-export { askOperators, findSigner, NoKeyError, signCommand, type Unsigned } from './signer.js';
+export {
+  askOperators,
+  type FindSignerOptions,
+  findSigner,
+  NoKeyError,
+  signCommand,
+  type Unsigned,
+} from './signer.js';

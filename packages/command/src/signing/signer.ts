@@ -10,8 +10,10 @@ import {
   parseOperatorsReport,
   parseTrust,
   readKeyLine,
+  requireLasting,
   roleFor,
   type SignedCommand,
+  type SshKey,
   type Subject,
   type Trust,
   type Verdict,
@@ -31,23 +33,34 @@ export type Unsigned = Subject &
 /** Thrown when none of the user's keys has the required role. */
 export class NoKeyError extends CommandError {}
 
+/** Options for {@link findSigner}. */
+export interface FindSignerOptions {
+  /** Whether a key given with `-identity` must have the role. Otherwise, the nodes check that. */
+  readonly checksRole?: boolean;
+  /** Whether the commands become desired state, which only a key without an expiry can sign. */
+  readonly isLasting?: boolean;
+}
+
+/** What a key must be able to sign. */
+interface Need {
+  readonly role: string;
+  readonly isLasting: boolean;
+}
+
 /**
  * Finds one of the user's SSH keys that can sign commands for `subject`. Returns a function that
  * signs a command and resolves to the signed text. The agent is only consulted to select the key
- * and the trust domain. If the key that signed will lose the role, the function passes that time to
- * `onExpiring`, in milliseconds since the epoch.
+ * and the trust domain.
  *
- * @param options With `checksRole`, a key given with `-identity` must also have the role.
- *   Otherwise, that check is left to the nodes.
- * @throws {NoKeyError} If no key has the role.
+ * @throws {NoKeyError} If no key can sign them.
  * @throws {CommandError} If the trust domain is unknown, or the given key cannot be read.
  */
 export async function findSigner(
   { flags, io }: SignerContext,
   client: RpcClient,
   subject: Subject,
-  { checksRole = false } = {},
-): Promise<(fields: Unsigned, onExpiring?: (expiresMs: number) => void) => Promise<string>> {
+  { checksRole = false, isLasting = false }: FindSignerOptions = {},
+): Promise<(fields: Unsigned) => Promise<string>> {
   const report = await askOperators(client);
   const trustDomain = namedTrustDomain(flags['trust-domain'], io.env) ?? report?.trustDomain;
   if (trustDomain === undefined)
@@ -55,18 +68,22 @@ export async function findSigner(
       "the agent has no 'operators' setting: connect to another agent, or pass -trust-domain",
     );
   const role = roleFor(subject);
+  const need = { role, isLasting };
   const path = flags.identity || expandHome(io.env['TSERF_IDENTITY'] ?? '');
   const address = rpcAddress(flags['rpc-addr'], io.env);
   const keys: Keys = path
     ? {
-        identities: [keyOrCertificate(await identitiesIn(path, io, address), role, report)],
+        identities: [keyOrCertificate(await identitiesIn(path, io, address), need, report)],
         locked: [],
         problems: [],
       }
     : await findIdentities(io, address);
-  const candidates =
-    path && !checksRole ? keys.identities : await withRole(keys, role, trustOf(report));
-  return async (fields, onExpiring) => {
+  const isLeftToNodes =
+    path &&
+    !checksRole &&
+    !(isLasting && keys.identities.some((key) => expires(key, need, report)));
+  const candidates = isLeftToNodes ? keys.identities : await withRole(keys, need, trustOf(report));
+  return async (fields) => {
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;
     const id = randomBytes(9).toString('base64url');
@@ -77,10 +94,7 @@ export async function findSigner(
       expiresMs: atMs + commandLifetimeMs,
       ...fields,
     });
-    const { identity, signature } = await signWithAny(candidates, { message, role }, io);
-    const expiresMs = expiryOf(identity, role, report);
-    if (expiresMs !== undefined) onExpiring?.(expiresMs);
-    return joinSignedText(message, signature);
+    return joinSignedText(message, await signWithAny(candidates, { message, role }, io));
   };
 }
 
@@ -138,14 +152,14 @@ function trustOf(report: OperatorsReport | undefined): Trust | undefined {
  */
 function keyOrCertificate(
   [named, certified]: readonly [Identity, ...Identity[]],
-  role: string,
+  need: Need,
   report: OperatorsReport | undefined,
 ): Identity {
   if (certified === undefined) return named;
   try {
     const trust = trustOf(report);
     readKeyLine(certified.line);
-    return trust && verdictOn(named, role, trust).refusal === undefined ? named : certified;
+    return trust && verdictOn(named, need, trust).refusal === undefined ? named : certified;
   } catch {
     // Fall back to the plain key, because the nodes would be unable to verify this certificate.
     return named;
@@ -157,10 +171,10 @@ function keyOrCertificate(
  *
  * @throws {NoKeyError} If there are none. The message lists every key and why it cannot be used.
  */
-async function withRole(keys: Keys, role: string, trust: Trust | undefined): Promise<Identity[]> {
+async function withRole(keys: Keys, need: Need, trust: Trust | undefined): Promise<Identity[]> {
   const identities = [...keys.identities];
   const problems = [...keys.problems];
-  const hasRole = (identity: Identity) => verdictOn(identity, role, trust).refusal === undefined;
+  const hasRole = (identity: Identity) => verdictOn(identity, need, trust).refusal === undefined;
   for (const { name, unlock } of keys.locked) {
     if (identities.some(hasRole)) break;
     await unlock().then(
@@ -170,30 +184,46 @@ async function withRole(keys: Keys, role: string, trust: Trust | undefined): Pro
   }
   if (identities.some(hasRole)) return identities.filter(hasRole);
   const refusals = identities.map(
-    (each) => `${each.name}: ${verdictOn(each, role, trust).refusal}`,
+    (each) => `${each.name}: ${verdictOn(each, need, trust).refusal}`,
   );
   const summary =
     identities.length === 0
       ? 'the command needs a signature, but no usable SSH key was found (specify one with -identity)'
-      : `none of your keys can sign for ${role} (see "tserf operators", or specify another key with -identity)`;
-  throw new NoKeyError([summary, ...refusals, ...problems].join('\n  '));
+      : `none of your keys can sign for ${need.role} (see "tserf operators", or specify another key with -identity)`;
+  const hasExpiring = identities.some((each) => verdictOn(each, need, trust).signerExpiry);
+  const others = hasExpiring && trust ? [lastingKeysText(need, trust)] : [];
+  throw new NoKeyError([summary, ...refusals, ...problems, ...others].join('\n  '));
 }
 
-function verdictOn({ line }: Identity, role: string, trust: Trust | undefined): Verdict {
+/** Says which keys to use instead of one that expires. */
+function lastingKeysText(need: Need, trust: Trust): string {
+  const names = trust.signers.flatMap(({ key, principals, isAuthority }) =>
+    !isAuthority && keyVerdict(key, need, trust).refusal === undefined ? principals : [],
+  );
+  if (names.length > 0) return `use the key of ${[...new Set(names)].join(' or ')} instead`;
+  return 'ask an admin to add a key for you with "tserf operators add", without -until';
+}
+
+function verdictOn({ line }: Identity, need: Need, trust: Trust | undefined): Verdict {
   try {
     const key = readKeyLine(line);
-    return trust === undefined ? {} : checkKey(key, role, Date.now(), trust);
+    return trust === undefined ? {} : keyVerdict(key, need, trust);
   } catch (error) {
     return { refusal: errorText(error) };
   }
 }
 
-function expiryOf(identity: Identity, role: string, report: OperatorsReport | undefined) {
+function keyVerdict(key: SshKey, { role, isLasting }: Need, trust: Trust): Verdict {
+  const verdict = checkKey(key, role, Date.now(), trust);
+  return isLasting ? requireLasting(verdict) : verdict;
+}
+
+function expires(identity: Identity, need: Need, report: OperatorsReport | undefined): boolean {
   try {
-    return verdictOn(identity, role, trustOf(report)).signerExpiry?.atMs;
+    return verdictOn(identity, need, trustOf(report)).signerExpiry !== undefined;
   } catch {
     // A key given with `-identity` can sign even if this agent's operators file is invalid.
-    return undefined;
+    return false;
   }
 }
 
@@ -202,13 +232,13 @@ async function signWithAny(
   candidates: readonly Identity[],
   content: { readonly message: string; readonly role: string },
   io: SignerContext['io'],
-): Promise<{ identity: Identity; signature: Buffer }> {
+): Promise<Buffer> {
   const failures: string[] = [];
   for (const identity of candidates) {
     try {
       const signature = await signWith(identity, content, io);
       for (const failure of failures) printLine(io.stderr, `Warning: ${showValue(failure)}`);
-      return { identity, signature };
+      return signature;
     } catch (error) {
       failures.push(`cannot sign with ${identity.name}: ${errorText(error)}`);
     }

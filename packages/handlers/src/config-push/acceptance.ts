@@ -1,3 +1,4 @@
+import { requireLasting } from '@tserf/signing';
 // Decides which pushes a node accepts.
 
 import { basename } from 'node:path';
@@ -92,15 +93,9 @@ export async function requireRoles(
 ): Promise<void> {
   if (options.unsigned || operators?.policy.signatures !== 'require') return;
   const text = signedText(envelope.spec);
-  const expected = { action: kind.action, resource };
-  const own = await operators.verify(text, expected);
-  const { refusal, signerExpiry } = await operators.verify(text, { ...expected, alsoFor: paths });
+  const expected = { action: kind.action, resource, alsoFor: paths };
+  const { refusal } = requireLasting(await operators.verify(text, expected));
   if (refusal !== undefined) throw new TserfError('DENIED', refusal);
-  // The engine only checks the expiry of the directory's role, so make sure that no file's role
-  // expired earlier.
-  const limitMs = Math.min(Date.now(), own.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
-  if (signerExpiry !== undefined && signerExpiry.atMs < limitMs)
-    throw new TserfError('DENIED', signerExpiry.message);
 }
 
 function notAllowed(path: string, context: Context): TserfError {

@@ -9,6 +9,7 @@ import {
   preconditionOf,
   readStamp,
   readTrustFiles,
+  requireLasting,
   type TrustFiles,
   verifyCommand,
   withoutStamps,
@@ -65,7 +66,7 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
-  const { refusal } = verifyCommand(signedText(spec.envelope.spec), trust);
+  const { refusal } = requireLasting(verifyCommand(signedText(spec.envelope.spec), trust));
   if (refusal !== undefined)
     throw new TserfError('DENIED', `the new file would lock you out: ${refusal}`);
 }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import type { Protocol, StateFormat, z } from '@tserf/agent/plugin';
 import { agentProtocol } from '../../../agent/src/main/agent-queries.js';
 import { maintenanceProtocol } from '../../../agent/src/maintenance/protocol.js';
-import { controlSchema, renewalSchema } from '../../../rollout/src/protocol/control.js';
+import { controlSchema } from '../../../rollout/src/protocol/control.js';
 import { specSchema } from '../../../rollout/src/protocol/spec.js';
 import { fileContentSchema } from '../../src/config-push/file-content.js';
 import { filesContentSchema, imageContentSchema } from '../../src/deploy/app/release.js';
@@ -40,7 +40,6 @@ export const storeLimits = { maxEntries: 100, maxBytes: 10_000_000 };
 export const commandSchemas: Readonly<Record<string, z.ZodType<object>>> = {
   spec: specSchema,
   control: controlSchema,
-  renewal: renewalSchema,
   exec: execTerms,
   run: runTerms,
   logs: logsTerms,

@@ -25,13 +25,13 @@ function all(guard: Guard, names: string): Record<string, Guard> {
 const rolloutGuards = {
   ...all(
     'signature',
-    `request.start request.dryRun request.control request.declare request.renew query.admit
+    `request.start request.dryRun request.control request.declare query.admit
      query.commit query.preview query.promote query.cancel query.unlock`,
   ),
   ...all('rollout', 'query.step query.halt query.migrated query.abort'),
   ...all(
     'read-only',
-    `request.signing request.proposeRollback request.progress request.managed request.expiring
+    `request.signing request.proposeRollback request.progress request.managed
      request.status request.statusWithOutput request.limits request.missing request.history
      request.key request.keys query.inspect query.poll query.progress query.specIds query.specs
      query.find query.status query.historyDigests query.historyIds query.historyEntries

@@ -226,7 +226,6 @@ function rolloutFields({ plugin, name }: Call, resource: string, sign: Sign) {
     step: 'apply',
     type: 'halt',
     command: signed({ verb, rollout, by: 'evil' }),
-    renewal: signed({ renews: specIdOf({ command: own.at(-1)?.command ?? '' }) }),
     change: { type: 'restart', resource, to: {} },
     entry: name === 'abort' ? { id: rollout, resource, version, ...outcome, ...times } : undefined,
   };

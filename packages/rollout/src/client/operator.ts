@@ -224,13 +224,6 @@ export class Operator {
     await this.#declare({ resource, ...stopSubject }, draft, options);
   }
 
-  /** Signs a committed spec again, so that nodes accept it for as long as this key is valid. */
-  async renew(resource: string, specId: string) {
-    const atMs = Math.floor(this.#environment.clockMs());
-    const renewal = await this.#sign({ resource, renews: specId, to: {}, atMs });
-    return this.#options.requests.renew({ renewal });
-  }
-
   /** Signs and commits a spec that needs no rollout. */
   async #declare(
     subject: Pick<SpecFields, 'resource' | 'version' | 'to' | 'isStop'>,

@@ -24,7 +24,6 @@ import { dryRunResult } from './dry-run.js';
 import { migrateFlag, paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { submitRollback } from './rollback.js';
-import { signAgain } from './sign.js';
 import { stageUpdate } from './stage-update.js';
 import {
   askPauses,
@@ -41,7 +40,7 @@ type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
 /**
  * Defines `tserf COMMAND RESOURCE VERSION` for a rollout kind, with the subcommands `rollback`,
- * `status`, `promote`, `cancel`, `unlock`, `sign` and `forget`. All of them include help, signing,
+ * `status`, `promote`, `cancel`, `unlock` and `forget`. All of them include help, signing,
  * progress output and `-format=json`. Export the result as `command` from the module listed under
  * `tserf.commands` in package.json.
  *
@@ -78,7 +77,6 @@ export function defineRolloutCommand<
       'Revokes the leases of a stuck rollout',
       async () => controlCommand('unlock', kind, untyped),
     ],
-    sign: ['Signs again what an expiring key has signed', async () => signCommand(kind, untyped)],
     forget: [`Stops managing one ${kind.noun}`, async () => forgetCommand(kind, untyped)],
   });
   return defineCommandGroup({
@@ -191,7 +189,8 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
     async run(context, client) {
       const [resource = ''] = context.args;
       const { flags } = context;
-      const submitter = await openSubmitter(kind, definition, { context, client, resource });
+      const call = { context, client, resource, allowsExpiringKey: true };
+      const submitter = await openSubmitter(kind, definition, call);
       const pace = { plan: planOf(flags), waits: !flags['no-queue'] };
       try {
         const rollout = await submitter
@@ -251,26 +250,13 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
     async run(context, client) {
       const request = { verb, resource: context.args[0] ?? '', id: context.flags.rollout };
       const { resource, rollout } = await findRollout(client, kind, request);
-      const submitter = await openSubmitter(kind, definition, { context, client, resource });
+      const call = { context, client, resource, allowsExpiringKey: true };
+      const submitter = await openSubmitter(kind, definition, call);
       const reply = await submitter.operator.control(verb, resource, rollout);
       if (verb === 'unlock') return unlockResult(resource, rollout, reply);
       const { review } = definition;
       return followRollout(submitter, rollout, { review, isCanceling: verb === 'cancel' });
     },
-  });
-}
-
-function signCommand(kind: RolloutKind, definition: Definition): Command {
-  const { otherActions } = definition;
-  return defineAgentCommand({
-    usage: `${kind.command} sign [options] ${kind.noun}`,
-    description: `Signs the desired state of this ${kind.noun} again, so that new and returning nodes accept it after its signer's key has expired. It needs no files or secret values, and changes nothing on the nodes that are up to date.`,
-    flags: signerFlags,
-    examples: example(kind, definition, 'sign', 'Sign it again with your key.'),
-    failure: 'Error signing',
-    scope: 'cluster',
-    run: (context, client) =>
-      signAgain({ context, client, kind, otherActions, resource: context.args[0] ?? '' }),
   });
 }
 
@@ -310,7 +296,7 @@ function withHint({ options: { client, kind, resource } }: Submitter) {
 function openSubmitter(
   kind: RolloutKind,
   { otherActions }: Definition,
-  call: Pick<SubmitterOptions, 'context' | 'client' | 'resource'>,
+  call: Pick<SubmitterOptions, 'context' | 'client' | 'resource' | 'allowsExpiringKey'>,
 ): Promise<Submitter> {
   return Submitter.open({ ...call, kind, otherActions });
 }

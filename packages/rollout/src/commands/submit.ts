@@ -42,6 +42,8 @@ export interface SubmitterOptions {
    * a command that makes several changes does not stop halfway.
    */
   readonly checksRole?: boolean;
+  /** Set for a command that leaves the desired state as it is, such as a restart or `cancel`. */
+  readonly allowsExpiringKey?: boolean;
 }
 
 interface Signer {
@@ -84,11 +86,9 @@ export class Submitter {
     if (rule === null) return new Submitter(options, undefined);
     const action = otherActions.includes(rule.action) ? rule.action : actionFor(kind, resource);
     try {
-      const signer = await findSigner(context, client, { action, resource }, { checksRole });
-      const sign = (fields: CommandFields) =>
-        signer({ action, ...fields }, (expiresMs) => {
-          if (isLasting(fields)) report(context, expiryNote(options, expiresMs));
-        });
+      const needs = { checksRole, isLasting: !options.allowsExpiringKey };
+      const signer = await findSigner(context, client, { action, resource }, needs);
+      const sign = (fields: CommandFields) => signer({ action, ...fields });
       return new Submitter(options, { action, sign });
     } catch (error) {
       if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
@@ -211,13 +211,6 @@ export class Submitter {
   }
 }
 
-/** Whether a command becomes part of the desired state, which nodes may need much later. */
-function isLasting(fields: CommandFields): boolean {
-  const { content, renews, isDryRun, isRestart, isStop, isStart } = fields;
-  if (isStop || isStart) return true;
-  return (content ?? renews) !== undefined && !isDryRun && !isRestart;
-}
-
 /** Whether a request has failed without a reply, so that the agent may still have acted on it. */
 function isUnanswered(error: unknown): error is Error {
   if (!(error instanceof Error) || error.name !== 'RpcError') return false;
@@ -234,11 +227,6 @@ function lostAgentText(
     ? `The change may have started, and may still take effect: see "${status}" on any agent`
     : 'The change was not started: repeat the command on any agent';
   return `the agent stopped responding (${message}). ${outcome}`;
-}
-
-function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): string {
-  const command = `tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}`;
-  return `Note: your key expires at ${new Date(expiresMs).toISOString()}. After that, new and returning nodes will not get this change until someone runs "${command}"`;
 }
 
 function report({ io }: SignerContext, text: string): void {

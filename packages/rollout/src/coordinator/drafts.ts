@@ -12,7 +12,6 @@ import {
   compare,
   currentVersion,
   isSame,
-  readSpec,
   type Signed,
   type Spec,
   startSubject,
@@ -105,14 +104,14 @@ export class Drafts {
 
   async #updateSubject(change: Extract<Change, { type: 'update' }>) {
     const { resource, version, content, to, isKept } = change;
-    const original = isKept ? await this.#keptOriginal(resource, change) : undefined;
+    const original = isKept ? await this.#original(resource, change) : undefined;
     return { version, content, to, evidence: { original } };
   }
 
   async #rollbackSubject(change: Extract<Change, { type: 'rollback' }>, census: Census) {
     const { resource, version } = change;
     const { content, undoes, keepers } = await this.rollback(change, census);
-    const original = await this.#keptOriginal(resource, { version, content });
+    const original = await this.#original(resource, { version, content });
     const evidence = { original, undoes: undoes?.envelope.spec };
     return {
       version,
@@ -153,21 +152,6 @@ export class Drafts {
   #targets({ nodes, unknown }: Census): Member[] {
     const names = nodes.flatMap(({ name, role }) => (role === 'bystander' ? [] : name));
     return [...names, ...unknown].flatMap((name) => this.#host.member(name) ?? []);
-  }
-
-  /**
-   * Finds the original for content that a member proposed. That member could have forged one with
-   * an expired key, so such an original counts only if this node already knows the version.
-   */
-  async #keptOriginal(resource: string, version: Version): Promise<Signed | undefined> {
-    const kept = this.#store.originals.of(resource, version.version);
-    const own = await this.#verifier.originalOf(resource, version, kept);
-    if (own !== undefined) return own;
-    const original = await this.#original(resource, version);
-    const known = this.#store.of(resource).flatMap((spec) => [spec, ...(spec.before ?? [])]);
-    if (known.some((each) => isSame(each, version))) return original;
-    const spec = original && readSpec({ spec: original });
-    return spec && (await this.#verifier.rejection(spec)) === undefined ? original : undefined;
   }
 
   async #original(resource: string, version: Version): Promise<Signed | undefined> {

@@ -364,7 +364,6 @@ export class Rollout {
   async #endUncommitted(outcome: Outcome): Promise<HistoryEntry> {
     const { resource, id: rollout } = this.spec;
     const proof = this.#key.prove(rollout, { type: 'abort' });
-    this.#store.abortExpired(resource, proof);
     const entry = this.#entryOf(outcome);
     await this.#roster.broadcast(
       (name) => this.#host.ask(name, 'abort', { resource, rollout, proof, entry }),

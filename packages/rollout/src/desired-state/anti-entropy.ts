@@ -11,7 +11,6 @@ import {
   shuffled,
 } from '../host/host.js';
 import { pageSizes } from '../protocol/messages.js';
-import { revisionOf } from '../protocol/spec.js';
 import type { SpecStore } from './spec-store.js';
 
 /** Average interval between two rounds. */
@@ -258,7 +257,7 @@ export class SpecAntiEntropy {
     for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
       const ids = await fetchPage(name, () => this.#host.ask(name, 'specIds', { offset }));
       if (ids === undefined) return false;
-      const known = new Set(this.#store.all.map(revisionOf));
+      const known = new Set(this.#store.all.map(({ id }) => id));
       const missing = ids.filter((id) => !known.has(id));
       for (let start = 0; start < missing.length; start += pageSizes.specs) {
         const page = missing.slice(start, start + pageSizes.specs);

@@ -12,10 +12,8 @@ import {
   isStopOrStart,
   readSpec,
   remember,
-  revisionOf,
   type Spec,
   storedEnvelopeSchema,
-  withRenewal,
 } from '../protocol/spec.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
@@ -49,7 +47,7 @@ interface SavedState {
 }
 
 /** A committed spec that this node rejects because of its signer. */
-export interface RejectedSpec {
+interface RejectedSpec {
   readonly spec: Spec;
   readonly message: string;
 }
@@ -72,15 +70,9 @@ export class SpecStore {
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
   /**
-   * The newest spec with an expired signer that targets this node, by resource. Not persisted,
-   * because anti-entropy delivers these specs again after a restart.
+   * The newest spec for this node whose signer it doesn't trust, by resource. Any member can forge
+   * such a spec. Not persisted, because anti-entropy delivers these specs again after a restart.
    */
-  readonly #expired = new Map<string, RejectedSpec>();
-  /** Like `#expired`, for the specs that target only other nodes. */
-  readonly #expiredElsewhere = new Map<string, RejectedSpec>();
-  /** Like `#expired`, for stops and starts. */
-  readonly #expiredStopsAndStarts = new Map<string, RejectedSpec>();
-  /** Like `#expired`, for signers that were removed or revoked. Any member can forge such a spec. */
   readonly #untrusted = new Map<string, RejectedSpec>();
   #digest: string | undefined;
   /** The digest of the specs that are on disk. */
@@ -145,7 +137,7 @@ export class SpecStore {
   /** A hash that is equal on members that store the same specs. */
   get digest(): string {
     if (this.#digest === undefined) {
-      const ids = this.all.map(revisionOf);
+      const ids = this.all.map(({ id }) => id);
       this.#digest = sha256Of(ids.sort().join(' '));
     }
     return this.#digest;
@@ -203,34 +195,6 @@ export class SpecStore {
     return this.#selectors.get(spec)?.(member) ?? false;
   }
 
-  /** The resources for which `expiredFor` may have a spec. */
-  get expiredResources(): readonly string[] {
-    return [...this.#expired.keys()];
-  }
-
-  /** The spec that would be this node's desired state if its signer had not expired. */
-  async expiredFor(resource: string): Promise<RejectedSpec | undefined> {
-    const expired = this.#expired.get(resource);
-    if (expired === undefined) return undefined;
-    const desired = this.desiredFor(this.#host.self, resource);
-    // There is nothing to forget on a node that does not manage the resource.
-    if ((expired.spec.content ?? desired?.content) === undefined) return undefined;
-    const isReplaced = desired !== undefined && compare(desired, expired.spec) >= 0;
-    const isRevoked = (await this.#verifier.signatureRejection(expired.spec)) !== undefined;
-    if (!isReplaced && !isRevoked) return expired;
-    this.#expired.delete(resource);
-    return undefined;
-  }
-
-  /** The stop or start that would change this node if its signer had not expired. */
-  async expiredStopOrStart(resource: string): Promise<RejectedSpec | undefined> {
-    const expired = this.#expiredStopsAndStarts.get(resource);
-    if (expired === undefined || !this.#wouldBeLatest(expired.spec)) return undefined;
-    const isStopped = this.stopFor(this.#host.self, resource) !== undefined;
-    if (isStopped === (expired.spec.isStop ?? false)) return undefined;
-    return (await this.#verifier.signatureRejection(expired.spec)) ? undefined : expired;
-  }
-
   /** The specs that would be this node's desired state if it trusted their signers. */
   get untrusted(): readonly RejectedSpec[] {
     return [...this.#untrusted.values()].filter(({ spec }) => this.#wouldBeLatest(spec));
@@ -242,30 +206,6 @@ export class SpecStore {
       ? this.latestFor(self, spec.resource)
       : this.desiredFor(self, spec.resource);
     return known === undefined || compare(known, spec) < 0;
-  }
-
-  /** The specs, for any node, that this store lacks only because their signers have expired. */
-  async missed(): Promise<RejectedSpec[]> {
-    for (const [resource, { spec }] of this.#expiredElsewhere) {
-      const known = this.allOf(resource);
-      const isReplaced = remember(known, spec) === known;
-      if (isReplaced || (await this.#verifier.signatureRejection(spec)) !== undefined)
-        this.#expiredElsewhere.delete(resource);
-    }
-    const own = await Promise.all(this.expiredResources.map((name) => this.expiredFor(name)));
-    return [...own.flatMap((each) => each ?? []), ...this.#expiredElsewhere.values()];
-  }
-
-  /**
-   * Forgets a spec with an expired signer if `proof` aborts its rollout, because there is then
-   * nothing to sign again. If a member did store the spec, anti-entropy delivers it again.
-   */
-  abortExpired(resource: string, proof: string): void {
-    for (const specs of [this.#expired, this.#expiredElsewhere, this.#expiredStopsAndStarts]) {
-      const spec = specs.get(resource)?.spec;
-      if (spec !== undefined && authorize({ type: 'abort', proof }, { spec }) === undefined)
-        specs.delete(resource);
-    }
   }
 
   /**
@@ -296,7 +236,7 @@ export class SpecStore {
     if (spec.isRestart && !spec.isStart)
       return rejected('malformed', 'a restart cannot be stored as desired state');
     const known = this.allOf(spec.resource);
-    if (remember(known, spec) === known) return this.#renew(spec);
+    if (remember(known, spec) === known) return { status: 'ok' };
     const verdict = await this.#verifier.rejection(spec);
     const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
     if (rejection !== undefined) {
@@ -306,35 +246,12 @@ export class SpecStore {
     }
     if (!this.#hasRoomFor(spec.resource))
       return rejected('refused', `this node already stores ${resourcesLimit} resources`);
-    const renewal = await this.#verifier.renewalOf(spec);
-    const reply = await this.#add(renewal.status === 'valid' ? spec : withRenewal(spec, undefined));
+    const reply = await this.#add(spec);
     if (reply.status !== 'ok' || isStopOrStart(spec)) return reply;
     await this.originals.add(spec);
     if (this.newest(spec.resource)?.content === undefined)
       await this.migrations.forget(spec.resource);
     return reply;
-  }
-
-  /** Replaces the renewal of a stored spec if the offered one lasts longer. */
-  async #renew(offered: Spec): Promise<Acknowledgment> {
-    const { id, resource, envelope } = offered;
-    const stored = this.allOf(resource).find((each) => each.id === id);
-    if (stored === undefined || envelope.renewal === undefined) return { status: 'ok' };
-    const next = await this.#verifier.renewalOf(offered);
-    if (next.status === 'rejected') return next;
-    const current = await this.#verifier.renewalOf(stored);
-    const isBetter =
-      current.status === 'rejected' ||
-      next.untilMs > current.untilMs ||
-      (next.untilMs === current.untilMs && revisionOf(offered) > revisionOf(stored));
-    if (!isBetter) return { status: 'ok' };
-    const renewed = withRenewal(stored, envelope.renewal);
-    this.#selectors.set(renewed, await memberSelector(renewed.to));
-    const specs = this.allOf(resource).map((each) => (each.id === id ? renewed : each));
-    this.#specs.set(resource, specs);
-    this.#digest = undefined;
-    await this.#verifier.recordRenewal(resource, envelope.renewal);
-    return { status: 'ok' };
   }
 
   #hasRoomFor(resource: string): boolean {
@@ -347,22 +264,12 @@ export class SpecStore {
   }
 
   async #noteRejected(spec: Spec, { code, message }: Rejection): Promise<void> {
-    const specs = code === 'clock-skew' ? undefined : await this.#rejectedLike(spec);
-    if (specs === undefined) return;
-    const other = specs.get(spec.resource)?.spec;
-    if (other ? compare(spec, other) > 0 : specs.size < rejectedLimit)
-      specs.set(spec.resource, { spec, message });
-  }
-
-  /** Where to remember a spec that was rejected because of its signer, if anywhere. */
-  async #rejectedLike(spec: Spec): Promise<Map<string, RejectedSpec> | undefined> {
-    const isTarget = await this.#isTarget(spec);
-    const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
-    if (isAuthentic && isStopOrStart(spec))
-      return isTarget ? this.#expiredStopsAndStarts : undefined;
-    if (isAuthentic) return isTarget ? this.#expired : this.#expiredElsewhere;
     // An operator could not replace a forged spec that is dated in the future.
-    return isTarget && spec.atMs <= this.#host.clockMs() ? this.#untrusted : undefined;
+    if (code === 'clock-skew' || spec.atMs > this.#host.clockMs()) return;
+    if (!(await this.#isTarget(spec))) return;
+    const other = this.#untrusted.get(spec.resource)?.spec;
+    if (other ? compare(spec, other) > 0 : this.#untrusted.size < rejectedLimit)
+      this.#untrusted.set(spec.resource, { spec, message });
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {

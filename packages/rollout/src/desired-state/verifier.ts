@@ -3,19 +3,15 @@ import {
   type AuditEntry,
   type Expected,
   featureRefusal,
-  type SignerExpiry,
+  requireLasting,
   type Verdict,
 } from '@tserf/signing';
 import type { RolloutHost } from '../host/host.js';
 import { rejected } from '../protocol/authorize.js';
-import {
-  type Control,
-  type ControlVerb,
-  controlSchema,
-  renewalSchema,
-} from '../protocol/control.js';
+import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
 import type { Rejection } from '../protocol/messages.js';
 import {
+  actionOf,
   hasSameTargets,
   isSame,
   readSpec,
@@ -31,12 +27,6 @@ import {
  */
 const unsignedLeadLimitMs = 365 * 86_400_000;
 
-/** A renewal that is valid now. `untilMs` is infinite if its signer never expires. */
-interface ValidRenewal {
-  readonly status: 'valid';
-  readonly untilMs: number;
-}
-
 /**
  * Checks operators' signatures. Coordinators and other members are not trusted. Without
  * `host.operators`, or with `signatures: log`, everything passes. See
@@ -49,21 +39,16 @@ export class Verifier {
     this.#host = host;
   }
 
-  /** Checks whether this node may accept a spec now. Does not write to the audit log. */
-  async rejection(spec: Spec): Promise<Rejection | undefined> {
-    const verdict = await this.#judge(spec);
-    const expired = this.#ifExpired(verdict.signerExpiry);
-    const isRenewed = expired !== undefined && (await this.renewalOf(spec)).status === 'valid';
-    return rejectionOf(verdict) ?? (isRenewed ? undefined : expired);
-  }
-
   /**
-   * Checks each of a spec's signatures as of its own timestamp. That is enough only for a spec that
-   * this node has already stored, because the owner of an expired key can backdate a new one.
+   * Checks whether this node trusts a spec now. The code is `clock-skew` only if nothing but its date
+   * is wrong. Does not write to the audit log.
    */
-  async signatureRejection(spec: Spec): Promise<Rejection | undefined> {
-    const verdict = await this.#verifyIfRequired(spec);
-    return verdict.isTooEarly ? undefined : rejectionOf(verdict);
+  async rejection(spec: Spec): Promise<Rejection | undefined> {
+    const isRequired = this.#host.operators?.policy.signatures === 'require';
+    const rejection = isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
+    if (rejection !== undefined || spec.atMs <= this.#host.clockMs() + unsignedLeadLimitMs)
+      return rejection;
+    return rejected('clock-skew', 'the spec is over a year in the future');
   }
 
   /**
@@ -77,28 +62,6 @@ export class Verifier {
   /** Checks that this node understands everything that a spec requires, apart from its content. */
   unsupported(spec: Spec): Rejection | undefined {
     return this.#unsupported(spec.envelope.spec, spec);
-  }
-
-  /** Whether nodes will stop accepting a spec at some time, or already have. */
-  async expires(spec: Spec): Promise<boolean> {
-    if ((await this.#judge(spec)).signerExpiry === undefined) return false;
-    const renewal = await this.renewalOf(spec);
-    return renewal.status === 'rejected' || Number.isFinite(renewal.untilMs);
-  }
-
-  /** Checks the renewal in a spec's envelope. */
-  async renewalOf(spec: Spec): Promise<ValidRenewal | Rejection> {
-    const { renewal } = spec.envelope;
-    const fields = renewal && readJson(renewalSchema, renewal.command);
-    if (renewal === undefined || fields?.renews !== spec.id)
-      return rejected('malformed', 'there is no renewal for this spec');
-    const verdict = await this.#verdictOn(renewal, spec);
-    const untilMs = verdict.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY;
-    const rejection =
-      rejectionOf(verdict) ??
-      this.#ifExpired(verdict.signerExpiry) ??
-      this.#unsupported(renewal, fields);
-    return rejection ?? { status: 'valid', untilMs };
   }
 
   /** Returns the operator's verified name, falling back to the name that the spec claims. */
@@ -146,17 +109,24 @@ export class Verifier {
    * Writes to the audit log. Errors are logged rather than thrown, because the event being recorded
    * has already happened.
    */
-  record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
-    return this.#record(spec.resource, spec.envelope.spec, { result, reason });
-  }
-
-  recordRenewal(resource: string, renewal: Signed): Promise<void> {
-    return this.#record(resource, renewal, { result: 'succeeded', reason: 'signed again' });
+  async record({ resource, envelope }: Spec, result: AuditEntry['result'], reason?: string) {
+    try {
+      const { signer, key } = await this.#verdictOn(envelope.spec, { resource });
+      const entry = {
+        ...this.#subject({ resource }),
+        text: signedText(envelope.spec),
+        signer,
+        key,
+      };
+      await this.#host.operators?.record({ ...entry, result, reason });
+    } catch (error) {
+      this.#host.log.error(`${resource}: cannot write to the audit log: ${reasonOf(error)}`);
+    }
   }
 
   /**
    * Returns the first of these untrusted specs that is an original of this version, meaning that an
-   * operator signed it while in possession of the content. That operator may since have expired.
+   * operator signed it while in possession of the content.
    */
   originalOf(
     resource: string,
@@ -166,34 +136,9 @@ export class Verifier {
     return this.#firstSigned(resource, candidates, (spec) => !spec.isKept && isSame(spec, version));
   }
 
-  async #record(resource: string, signed: Signed, outcome: Pick<AuditEntry, 'result' | 'reason'>) {
-    try {
-      const { signer, key } = await this.#verdictOn(signed, { resource });
-      const entry = { ...this.#subject({ resource }), text: signedText(signed), signer, key };
-      await this.#host.operators?.record({ ...entry, ...outcome });
-    } catch (error) {
-      this.#host.log.error(`${resource}: cannot write to the audit log: ${reasonOf(error)}`);
-    }
-  }
-
-  async #judge(spec: Spec): Promise<Verdict> {
-    if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
-      return { refusal: 'the spec is over a year in the future', isTooEarly: true };
-    return this.#verifyIfRequired(spec);
-  }
-
-  async #verifyIfRequired(spec: Spec): Promise<Verdict> {
-    return this.#host.operators?.policy.signatures === 'require' ? this.#verify(spec) : {};
-  }
-
   #unsupported({ command }: Signed, understood: object): Rejection | undefined {
     const refusal = featureRefusal(this.#host.self.name, command, understood);
     return refusal === undefined ? undefined : rejected('unsupported', refusal);
-  }
-
-  #ifExpired(expiry: SignerExpiry | undefined): Rejection | undefined {
-    const hasExpired = expiry !== undefined && this.#host.clockMs() >= expiry.atMs;
-    return hasExpired ? rejected('unauthorized', expiry.message) : undefined;
   }
 
   async #verdictOn(signed: Signed, about: Pick<Spec, 'resource'>): Promise<Verdict> {
@@ -210,7 +155,12 @@ export class Verifier {
 
   async #verify(spec: Spec): Promise<Verdict> {
     const text = signedText(spec.envelope.spec);
-    return (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
+    const verdict = (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
+    if (actionOf(spec) !== 'restart') return requireLasting(verdict);
+    // The signer chooses the date, so only this node's clock can tell whether the key has expired.
+    const { signerExpiry } = verdict;
+    if (signerExpiry === undefined || this.#host.clockMs() < signerExpiry.atMs) return verdict;
+    return { ...verdict, refusal: signerExpiry.message, isTooEarly: false };
   }
 
   /**
@@ -239,7 +189,7 @@ export class Verifier {
       const spec = signed && readSpec({ spec: signed });
       if (signed === undefined || spec?.resource !== resource) continue;
       if (spec.isRestart || spec.isStop || !isWanted(spec)) continue;
-      const { refusal, isTooEarly } = await this.#verdictOn(signed, spec);
+      const { refusal, isTooEarly } = requireLasting(await this.#verdictOn(signed, spec));
       if (refusal === undefined || isTooEarly) return signed;
     }
     return undefined;

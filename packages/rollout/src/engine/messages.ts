@@ -10,7 +10,7 @@ import {
   pageSizes,
 } from '../protocol/messages.js';
 import { progressPageSize } from '../protocol/progress.js';
-import { revisionOf, type Signed } from '../protocol/spec.js';
+import type { Signed } from '../protocol/spec.js';
 import type { EngineParts } from './parts.js';
 import { localStatus } from './status.js';
 import { verifyLocally } from './verify.js';
@@ -77,9 +77,9 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
       digest: antiEntropy.handleDigest(from, digest),
       isPartial: store.problem === undefined ? undefined : true,
     }),
-    specIds: ({ offset }) => store.all.slice(offset, offset + pageSizes.specIds).map(revisionOf),
-    specs: ({ ids }) =>
-      store.all.flatMap((spec) => (ids.includes(revisionOf(spec)) ? spec.envelope : [])),
+    specIds: ({ offset }) =>
+      store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
+    specs: ({ ids }) => store.all.flatMap((spec) => (ids.includes(spec.id) ? spec.envelope : [])),
     async find({ resource: name, version }) {
       const resource = host.resource(name);
       const originals = takeFitting(

@@ -13,7 +13,6 @@ import { isProven } from '../protocol/rollout-key.js';
 import { currentVersion, type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
-import { expiringSpecs, renew } from './renewals.js';
 import { clusterStatus } from './status.js';
 import { verifyEverywhere } from './verify.js';
 
@@ -58,8 +57,6 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       return { version, ...signingOrder(host, store, resource, reported) };
     },
     declare: ({ envelope }) => declare(parts, envelope),
-    expiring: ({ resource }) => expiringSpecs(parts, resource),
-    renew: ({ renewal }) => renew(parts, renewal),
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
     statusWithOutput: (input) => clusterStatus(parts, input, { withOutput: true }),
   };

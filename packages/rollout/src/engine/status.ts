@@ -29,8 +29,6 @@ interface Selection {
 interface ResourceFacts {
   readonly resource: string;
   readonly holders: ReadonlySet<string>;
-  /** A newer spec that this node has rejected because its signer has expired. */
-  readonly missed: Spec | undefined;
   /** The last stop. It doesn't apply to the nodes that a newer spec selects. */
   readonly lastStop: ServiceStop | undefined;
 }
@@ -92,7 +90,6 @@ export async function clusterStatus(
     .slice(0, limit);
 
   const expected = await expectedNodes(host);
-  const allMissed = await store.missed();
   const resources: Status = [];
   for (const resource of names) {
     const states = replies.flatMap((reply) =>
@@ -103,10 +100,9 @@ export async function clusterStatus(
       host.kind.plugin,
       states.map(({ service }) => service),
     );
-    const missed = allMissed.find(({ spec }) => spec.resource === resource)?.spec;
     const stop = store.allOf(resource).findLast(({ isStop }) => isStop);
     const lastStop = stop && (await parts.verifier.describeStop(stop));
-    const facts = { resource, holders, missed, lastStop };
+    const facts = { resource, holders, lastStop };
     const lines = expected.flatMap(
       (node) => lineOf(parts, facts, node, answers.get(node.name)) ?? [],
     );
@@ -134,7 +130,7 @@ export async function clusterStatus(
  */
 function lineOf(
   { host, store }: EngineParts,
-  { resource, holders, missed, lastStop }: ResourceFacts,
+  { resource, holders, lastStop }: ResourceFacts,
   member: ExpectedNode,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -146,8 +142,6 @@ function lineOf(
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
     const { resource: _resource, service: _service, ...reported } = state;
-    // In this case, it is this node's store that is behind, and not the member's.
-    if (missed !== undefined && state.desired === missed.version) return { name, ...reported };
     const hasVersion = stop !== undefined || (desired ?? state.version) === state.version;
     const isCurrent = state.isCurrent && hasVersion && state.stop?.atMs === stop?.atMs;
     return { name, ...reported, desired: desired ?? state.desired, stop, isCurrent };
@@ -199,7 +193,10 @@ async function withRemovedSigners(
   for (const spec of store.of(resource)) {
     const rejection = await verifier.rejection(spec);
     if (rejection?.code === 'unauthorized')
-      problems.set(spec, clipReason(`${spec.version} must be signed again: ${rejection.message}`));
+      problems.set(
+        spec,
+        clipReason(`${spec.version} must be rolled out again: ${rejection.message}`),
+      );
   }
   return lines.map((line) => {
     const member = isUnexplained(line) ? host.member(line.name) : undefined;

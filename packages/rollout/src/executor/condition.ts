@@ -28,7 +28,7 @@ export interface ConditionParts {
   readonly store: SpecStore;
   readonly verifier: Verifier;
   /** Describes an auxiliary resource or a stop that this node has rejected because of its signer. */
-  rejectedPrerequisite(owner: string): Promise<string | undefined>;
+  rejectedPrerequisite(owner: string): string | undefined;
   /** Updates the condition of a resource's owner, if it is an auxiliary resource. */
   updateOwner(resource: string): Promise<void>;
 }
@@ -151,7 +151,7 @@ export class Condition {
   async missingPrerequisite(): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
-    const rejected = await this.#parts.rejectedPrerequisite(this.#name);
+    const rejected = this.#parts.rejectedPrerequisite(this.#name);
     return rejected ?? this.#host.leases.prerequisites.missingFor(service);
   }
 

@@ -1,6 +1,6 @@
 import { reasonOf, serviceKey } from '@tserf/agent/experimental';
 import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
-import type { RejectedSpec, SpecStore } from '../desired-state/spec-store.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import type { ManagedService, RolloutHost } from '../host/host.js';
@@ -10,7 +10,7 @@ import { rejected } from '../protocol/authorize.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
-import { actionOf, isStopOrStart, type Spec } from '../protocol/spec.js';
+import { actionOf, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
@@ -53,8 +53,8 @@ export class Executors {
       verifier,
       store,
       files,
-      rejectedPrerequisite: async (owner) =>
-        (await this.#waitForRejectedStop(owner)) ??
+      rejectedPrerequisite: (owner) =>
+        this.#waitForRejectedStop(owner) ??
         this.waitForRejected((name) => ownerOf(host.kind, name) === owner),
       updateOwner: async (resource) => {
         const owner = ownerOf(host.kind, resource);
@@ -143,7 +143,7 @@ export class Executors {
       host.resource(resource) !== undefined;
     const isNew = (resource: string) => !this.#byName.has(resource);
     const desired = this.#store.resources.filter((name) => isNew(name) && isExpected(name));
-    const others = [...host.resources(), ...this.#store.expiredResources].filter(isNew);
+    const others = host.resources().filter(isNew);
     return [...new Set([...others, ...desired])].map((name) => this.open(name));
   }
 
@@ -199,14 +199,11 @@ export class Executors {
    */
   async whyBehind(executor: Executor): Promise<string | undefined> {
     const { name, actual, desired, condition } = executor;
-    const stopProblem = await this.#stopProblem(executor);
+    const stopProblem = stopProblemOf(executor);
     if (stopProblem !== undefined) return `${name}: ${stopProblem}`;
-    const expired = await this.#store.expiredFor(name);
-    const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const lag = lagOf(executor, this.#store.of(name));
-    if (missed === undefined && (lag === undefined || lag === 'unleased')) return undefined;
+    if (lag === undefined || lag === 'unleased') return undefined;
     if (this.#host.resource(name) === undefined) return undefined;
-    if (missed !== undefined) return `${name}: ${this.#expiredText(missed)}`;
     const reason = await this.#problemOf(executor, false);
     if (executor.has(desired))
       return `${name}: ${reason ?? (await condition.drift()) ?? 'restart pending'}`;
@@ -242,12 +239,9 @@ export class Executors {
     const holder = host.leases.holderOf([resourceKey(host, name)]);
     const resource = host.resource(name);
     if (executor === undefined || resource === undefined) return undefined;
-    const expired = await this.#store.expiredFor(name);
-    const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const { stateProblem, stop } = executor;
-    if (isForgotten && (holder ?? missed ?? stateProblem ?? stop) === undefined) return undefined;
-    const stopProblem = await this.#stopProblem(executor);
-    const obstacle = stateProblem ?? stopProblem ?? (missed && this.#expiredText(missed));
+    if (isForgotten && (holder ?? stateProblem ?? stop) === undefined) return undefined;
+    const obstacle = stateProblem ?? stopProblemOf(executor);
     const isReached = stop ? executor.hasStopped : desired === undefined || executor.has(desired);
     const isCurrent = obstacle === undefined && isReached;
     const auxiliary = await this.#auxiliaryState(executor);
@@ -271,7 +265,7 @@ export class Executors {
     return {
       resource: name,
       version: executor.actual?.version,
-      desired: (missed?.spec ?? desired)?.version,
+      desired: desired?.version,
       stop: stop && (await this.#parts.verifier.describeStop(stop)),
       isCurrent,
       phase: executor.phase,
@@ -289,14 +283,9 @@ export class Executors {
 
   /**
    * Explains that a first release must wait, if this node has rejected the spec of a resource that
-   * it needs because the signer has expired or is not trusted.
+   * it needs because the signer is not trusted.
    */
-  async waitForRejected(isNeeded: (resource: string) => boolean): Promise<string | undefined> {
-    for (const name of this.#store.expiredResources.filter(isNeeded)) {
-      const expired = await this.#store.expiredFor(name);
-      if (expired?.spec.content !== undefined)
-        return clipReason(`waiting for ${name}: ${this.#expiredText(expired)}`);
-    }
+  waitForRejected(isNeeded: (resource: string) => boolean): string | undefined {
     const untrusted = this.#store.untrusted.find(
       ({ spec }) => isNeeded(spec.resource) && spec.content !== undefined,
     );
@@ -306,31 +295,11 @@ export class Executors {
   }
 
   /** A new node must not start what the others keep stopped, even if it can't accept the stop. */
-  async #waitForRejectedStop(resource: string): Promise<string | undefined> {
-    const expired = await this.#store.expiredStopOrStart(resource);
-    if (expired?.spec.isStop) return clipReason(this.#expiredText(expired));
+  #waitForRejectedStop(resource: string): string | undefined {
     const untrusted = this.#store.untrusted.find(
       ({ spec }) => spec.resource === resource && spec.isStop,
     );
     return untrusted && clipReason(`it must be stopped or started again: ${untrusted.message}`);
-  }
-
-  /** Says why a stop or a start has not taken effect on this node, if something is in its way. */
-  async #stopProblem({ name, stop, failure }: Executor): Promise<string | undefined> {
-    if (stop && failure) return `it has not stopped: ${failure.error.message}`;
-    const expired = await this.#store.expiredStopOrStart(name);
-    return expired && this.#expiredText(expired);
-  }
-
-  #expiredText({ spec, message }: RejectedSpec): string {
-    const version = spec.content === undefined ? '"forget"' : spec.version;
-    const what = isStopOrStart(spec) ? `its ${spec.version}` : version;
-    return `${what} must be signed again: ${message}${this.#signHint(spec)}`;
-  }
-
-  #signHint({ resource }: Spec): string {
-    const { kind } = this.#host;
-    return ` (run "tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}")`;
   }
 
   #auxiliariesOf(owner: string): string[] {
@@ -364,11 +333,7 @@ export class Executors {
     const { verifier } = this.#parts;
     const rejection = desired && (await verifier.rejection(desired));
     if (desired === undefined || rejection === undefined) return undefined;
-    if (rejection.code === 'clock-skew')
-      return `new nodes will not get it until it is rolled out again: ${rejection.message}`;
-    const isOnlyExpired = (await verifier.signatureRejection(desired)) === undefined;
-    const hint = isOnlyExpired ? this.#signHint(desired) : '';
-    return `new nodes will not get it until it is signed again: ${rejection.message}${hint}`;
+    return `new nodes will not get it until it is rolled out again: ${rejection.message}`;
   }
 
   /**
@@ -411,11 +376,17 @@ export class Executors {
     if (resource === undefined) return this.#host.whyMissing(name);
     if (desired === undefined) return undefined;
     const { verifier } = this.#parts;
-    const rejection = (await verifier.signatureRejection(desired)) ?? verifier.unsupported(desired);
+    const verdict = await verifier.rejection(desired);
+    // The date was plausible when this node stored the spec.
+    const rejection = verdict?.code === 'unauthorized' ? verdict : verifier.unsupported(desired);
     return (
       rejection?.message ??
       (await resource.unsupported?.(desired, this.#host.self.name).catch(reasonOf)) ??
       resource.refuses(desired).catch(reasonOf)
     );
   }
+}
+
+function stopProblemOf({ stop, failure }: Executor): string | undefined {
+  return stop && failure && `it has not stopped: ${failure.error.message}`;
 }

@@ -165,7 +165,6 @@ export class Target {
   }
 
   async abort(message: MessageInput<'abort'>): Promise<Acknowledgment> {
-    this.#parts.store.abortExpired(message.resource, message.proof);
     const executor = this.#executorOf(message);
     const spec = executor?.admission?.spec;
     if (executor === undefined || spec === undefined) return unknownRollout;

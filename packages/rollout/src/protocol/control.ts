@@ -18,9 +18,3 @@ export const controlSchema = z.object({
 });
 
 export type Control = Readonly<z.output<typeof controlSchema>>;
-
-/**
- * The fields of a renewal, with which an operator signs a committed spec again. It requires the
- * same role as the spec.
- */
-export const renewalSchema = z.object({ resource: resourceSchema, renews: idSchema });

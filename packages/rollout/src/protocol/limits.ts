@@ -6,9 +6,6 @@ import { printable, z } from '@tserf/agent/plugin';
 /** Maximum size of an envelope as JSON. A message is limited to 60,000 bytes. */
 export const envelopeLimitBytes = 40_000;
 
-/** Maximum size of a renewal as JSON. It doesn't count toward the size of its envelope. */
-export const renewalLimitBytes = 8_000;
-
 /** Maximum size of the list in a reply. The whole reply is limited to 1 MiB. */
 const pageLimitBytes = 900_000;
 

@@ -12,14 +12,7 @@ import { historyEntrySchema } from './history.js';
 import { idSchema, nodeSampleSchema, reasonSchema } from './limits.js';
 import { progressSchema } from './progress.js';
 import { rollbackProposalSchema, rollbackRefusalSchema } from './rollback.js';
-import {
-  envelopeSchema,
-  type Plan,
-  signedRenewalSchema,
-  signedSchema,
-  specSchema,
-  versionSchema,
-} from './spec.js';
+import { envelopeSchema, type Plan, signedSchema, specSchema, versionSchema } from './spec.js';
 import { rolloutRefSchema, statusSchema } from './status.js';
 import { kindNamesSchema } from './view.js';
 
@@ -227,23 +220,6 @@ export const engineRequests = {
     permission: 'plugin',
     input: z.object({ envelope: envelopeSchema }),
     output: z.null(),
-  },
-  /**
-   * Lists the specs of a resource and of its auxiliary resources that expire, or have expired. A
-   * spec with a `problem` is invalid for another reason, so a renewal would not help.
-   */
-  expiring: {
-    permission: 'plugin',
-    input: z.object({ resource }),
-    output: z.array(
-      z.object({ resource, id: idSchema, version, by, problem: reasonSchema.optional() }),
-    ),
-  },
-  /** Adds a renewal to a stored spec on all members. `refusal` is set if one of them rejects it. */
-  renew: {
-    permission: 'plugin',
-    input: z.object({ renewal: signedRenewalSchema }),
-    output: z.object({ refusal: reasonSchema.optional() }),
   },
   /**
    * Returns a page of resources, without the output of failed steps. To get the next page, pass

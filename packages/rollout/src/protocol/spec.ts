@@ -10,7 +10,6 @@ import {
   envelopeLimitBytes,
   jsonBytes,
   nameSchema,
-  renewalLimitBytes,
   resourceSchema,
   versionNameSchema,
 } from './limits.js';
@@ -186,10 +185,6 @@ export type Signed = Readonly<z.output<typeof signedSchema>>;
 /** A signature by the rollout key, in base64url. */
 export const proofSchema = z.string().max(86);
 
-export const signedRenewalSchema = signedSchema
-  .refine((signed) => jsonBytes(signed) <= renewalLimitBytes, 'is too large')
-  .refine(({ command }) => !command.includes('\n'), 'must be a single line');
-
 export const envelopeSchema = z.object({
   spec: signedSchema,
   /**
@@ -203,8 +198,6 @@ export const envelopeSchema = z.object({
   previous: signedSchema.optional(),
   /** Proves that the rollout has succeeded. */
   commit: proofSchema.optional(),
-  /** A second operator signature, which keeps the spec valid after its signer has expired. */
-  renewal: signedRenewalSchema.optional(),
 });
 
 /**
@@ -237,7 +230,7 @@ export function readDryRun(envelope: Envelope): Spec | undefined {
 
 function parseEnvelope(envelope: Envelope | undefined): Spec | undefined {
   if (envelope === undefined) return undefined;
-  if (jsonBytes({ ...envelope, renewal: undefined }) > envelopeLimitBytes) return undefined;
+  if (jsonBytes(envelope) > envelopeLimitBytes) return undefined;
   const { command } = envelope.spec;
   const fields = command.includes('\n') ? undefined : readFields(command);
   return fields && { ...fields, id: specIdOf(envelope.spec), envelope };
@@ -255,16 +248,6 @@ function readFields(command: string): SpecFields | undefined {
 
 export function specIdOf({ command }: Signed): string {
   return sha256Of(command).slice(0, 40);
-}
-
-/** Identifies a spec together with its renewal, so that anti-entropy replicates renewals too. */
-export function revisionOf({ id, envelope: { renewal } }: Spec): string {
-  return renewal === undefined ? id : specIdOf(renewal);
-}
-
-export function withRenewal(spec: Spec, renewal: Signed | undefined): Spec {
-  if (renewal === spec.envelope.renewal) return spec;
-  return { ...spec, envelope: { ...spec.envelope, renewal } };
 }
 
 /** Returns a command in the form that `@tserf/signing` verifies and records. */

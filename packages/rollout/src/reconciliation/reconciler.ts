@@ -197,11 +197,10 @@ export class Reconciler {
 
   /** Undoes an interrupted first rollout, unless this node has merely missed its commit. */
   async #discard(executor: Executor, spec: Spec): Promise<void> {
-    const { antiEntropy, store } = this.#parts;
     const progress = this.#progressFor(executor, spec);
     if (this.#host.nowMs() < progress.notBeforeMs) return;
     progress.notBeforeMs = this.#host.nowMs() + waitMs.longest;
-    if (!(await antiEntropy.catchUp()) || (await store.expiredFor(executor.name))) return;
+    if (!(await this.#parts.antiEntropy.catchUp())) return;
     if (executor.actual === spec && isOrphaned(spec, executor.desired) && isFree(executor))
       await executor.discard();
   }

@@ -28,11 +28,6 @@ async function cluster(...options: Parameters<typeof runningCluster>) {
   };
 }
 
-function validUntil({ line }: TestOperator, atMs: number): string {
-  const time = new Date(atMs).toISOString().replace(/[-:T]|\.\d+/g, '');
-  return line.replace(' ', ` valid-before="${time}",`);
-}
-
 describe('a stop', () => {
   test('outlasts reboots, and reaches nodes that were offline or are new', async () => {
     const { clock, web, stop, stopped, starts, versions, warnings, status } = await cluster(3);
@@ -140,24 +135,6 @@ describe('a stop', () => {
     expect(resources[0]?.nodes).toMatchObject([confirmed, confirmed]);
   });
 
-  test('is a warning on a node that cannot accept the deploy that has ended it', async () => {
-    const { world, clock, web, ops, stop, stopped, warnings } = await cluster(2);
-    const bob = new TestOperator('bob');
-    world.trust = parseTrust({
-      operators: `${ada.line}\n${validUntil(bob, ops.clockMs() + 3 * minute)}`,
-    });
-    await stop();
-    web[1].crash(5 * minute);
-    await clock.run(minute);
-    const client = Object.assign(new Client(ops), { signer: bob });
-    await world.finish(client.follow(client.update('shop', '2')));
-
-    await clock.run(5 * minute);
-
-    expect(stopped()).toEqual([false, true]);
-    expect(warnings()).toEqual([expect.stringContaining('shop: 2 must be signed again')]);
-  });
-
   test('is skipped by a node that has missed the start too', async () => {
     const { clock, web, stop, start } = await cluster(2);
     web[1].crash(3 * minute);
@@ -171,23 +148,19 @@ describe('a stop', () => {
     expect(web[1].service().started).toEqual(['1']);
   });
 
-  test.for([
-    ['has expired', 'its stop must be signed again'],
-    ['was removed', 'it must be stopped or started again'],
-  ])('whose signer %s still keeps a new node from starting the app', async ([how, reason]) => {
+  test('whose signer was removed still keeps a new node from starting the app', async () => {
     const { world, clock, web, ops, stop, start, versions, status } = await cluster(2);
     const bob = new TestOperator('bob');
-    const expiring = validUntil(bob, ops.clockMs() + minute);
-    world.trust = parseTrust({ operators: `${ada.line}\n${expiring}` });
+    world.trust = parseTrust({ operators: `${ada.line}\n${bob.line}` });
     await stop(Object.assign(new Client(ops), { signer: bob }));
-    if (how === 'was removed') world.trust = parseTrust({ operators: ada.line });
+    world.trust = parseTrust({ operators: ada.line });
     await clock.run(minute);
 
     web[1].recreate(second);
     await clock.run(2 * minute);
 
     expect(versions()).toEqual(['1', undefined]);
-    expect((await status()).text).toContain(reason);
+    expect((await status()).text).toContain('it must be stopped or started again');
     await start();
     await world.until(() => web.every((each) => each.service().isServing));
   });

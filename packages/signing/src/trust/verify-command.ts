@@ -42,6 +42,8 @@ export interface Verdict {
 export interface SignerExpiry {
   /** Milliseconds since the epoch. */
   readonly atMs: number;
+  /** What expires, such as `the certificate of bob`. */
+  readonly credential: string;
   /** The message to show after that time, such as `the certificate of bob expired at …`. */
   readonly message: string;
 }
@@ -92,6 +94,21 @@ export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trus
   return checkRoles(sshKey, expandRole(role), atMs, trust);
 }
 
+/**
+ * Tightens a verdict for a command that becomes desired state, which nodes must be able to verify
+ * at any later time. A signer with an expiry is refused, whether or not it has passed.
+ */
+export function requireLasting(verdict: Verdict): Verdict {
+  const { signerExpiry, refusal, isTooEarly } = verdict;
+  if (signerExpiry === undefined || (refusal !== undefined && !isTooEarly)) return verdict;
+  const until = new Date(signerExpiry.atMs).toISOString();
+  return {
+    ...verdict,
+    isTooEarly: false,
+    refusal: `${signerExpiry.credential} has an expiry (${until}), but only a key without one can change the desired state`,
+  };
+}
+
 /** Returns the first refusal, or else the verdict for the role that expires first. */
 function checkRoles(sshKey: SshKey, roles: readonly string[], atMs: number, trust: Trust): Verdict {
   const verdicts = roles.map((role) => checkRole(sshKey, role, atMs, trust));
@@ -127,9 +144,9 @@ function checkRole(sshKey: SshKey, role: string, atMs: number, trust: Trust): Ve
   const endMs = Math.min(lineEndMs, certificate?.validBeforeMs ?? lineEndMs);
   // A certificate that never expires has the format's maximum timestamp.
   if (Number.isNaN(new Date(endMs).getTime())) return { key, signer: name };
-  const what = endMs === lineEndMs ? 'key' : 'certificate';
-  const message = `the ${what} of ${name} ${expiredAt(endMs)}`;
-  return { key, signer: name, signerExpiry: { atMs: endMs, message } };
+  const credential = `the ${endMs === lineEndMs ? 'key' : 'certificate'} of ${name}`;
+  const message = `${credential} ${expiredAt(endMs)}`;
+  return { key, signer: name, signerExpiry: { atMs: endMs, credential, message } };
 }
 
 function unknownKey(key: SshKey): string {

@@ -17,14 +17,27 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
     } = (await askOperators(client)) ?? {};
     const name = files?.revokedKeys?.endsWith(path) ? 'revokedKeys' : 'operators';
     const after = usable(parseTrust({ ...texts, [name]: text }));
-    const removed = usable(parseTrust(texts))
-      .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
-      .map(
-        ({ principals }) =>
-          `a key for ${principals} is being removed, so new nodes will not receive releases, files or secrets last signed with it (deploy, push or set them again)`,
-      );
-    return [...roleProblems(after, pluginRoles), ...new Set(removed)];
+    const lasting = after.filter(isLasting);
+    const ended = usable(parseTrust(texts))
+      .filter((signer) => isLasting(signer) && !lasting.some((each) => hasSameKey(each, signer)))
+      .map((signer) => {
+        const change = after.some((each) => hasSameKey(each, signer))
+          ? 'given an expiry'
+          : 'removed';
+        return `a key for ${signer.principals} is being ${change}, so new nodes will not receive releases, files or secrets last signed with it (deploy, push or set them again)`;
+      });
+    return [...roleProblems(after, pluginRoles), ...new Set(ended)];
   } catch {
     return [];
   }
+}
+
+type Signer = Trust['signers'][number];
+
+function isLasting({ validBeforeMs }: Signer): boolean {
+  return validBeforeMs === Number.POSITIVE_INFINITY;
+}
+
+function hasSameKey(one: Signer, other: Signer): boolean {
+  return one.key.bytes.equals(other.key.bytes);
 }

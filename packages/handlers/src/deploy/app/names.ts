@@ -23,7 +23,6 @@ export const subcommands = [
   'status',
   'stop',
   'unlock',
-  'sign',
 ];
 
 /** By the convention in docs/guides/service.md, the app with this name is the agent itself. */

@@ -8,7 +8,7 @@
 import { pause } from '@tserf/agent/experimental';
 import { askMembers, type HandlerContext, type InputOf } from '@tserf/agent/plugin';
 import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
-import type { Verdict } from '@tserf/signing';
+import { requireLasting, type Verdict } from '@tserf/signing';
 import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
 import { nodesWithApp } from '../app/processes.js';
@@ -35,14 +35,13 @@ export async function verdictOn(
   { resource, envelope }: Spec,
 ): Promise<Verdict> {
   if (operators === undefined) return { refusal: "the agent has no 'operators' setting" };
-  return operators.verify(signedText(envelope.spec), { action: secretAction, resource });
+  const subject = { action: secretAction, resource };
+  return requireLasting(await operators.verify(signedText(envelope.spec), subject));
 }
 
 /**
  * Whether a committed grant lets this key read a committed secret of the same app. A grant doesn't
- * cover values set after it, so removing a recipient and setting the secret again revokes access. A
- * grant also expires when its signer's key does, because an expired signer could otherwise backdate
- * a new grant.
+ * cover values set after it, so removing a recipient and setting the secret again revokes access.
  */
 export async function isGranted(
   context: Pick<HandlerContext, 'operators'>,
@@ -50,8 +49,7 @@ export async function isGranted(
 ): Promise<boolean> {
   if (grant === undefined || grant.atMs <= secret.atMs) return false;
   if (!grantContentSchema.safeParse(grant.content).data?.keys.includes(key)) return false;
-  const { refusal, signerExpiry } = await verdictOn(context, grant);
-  return refusal === undefined && Date.now() < (signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
+  return (await verdictOn(context, grant)).refusal === undefined;
 }
 
 /** Encrypts a file key for the requester. Call it only if a grant covers the request. */

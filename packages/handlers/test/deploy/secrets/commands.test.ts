@@ -326,6 +326,6 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
     return cluster.node('balancer').ask(kind.protocol.queries.commit, message, options);
   };
   expect(await forge('known/secrets')).toMatchObject([
-    { output: { status: 'rejected', message: expect.stringContaining('expired') } },
+    { output: { status: 'rejected', message: expect.stringContaining('has an expiry') } },
   ]);
 });

@@ -430,11 +430,13 @@ test('a node shares a file key only under a valid grant that is newer than the v
   expect(await web.shareFileKey(uncommitted, added)).toBeNull();
 });
 
-test('a value whose signer has expired carries over to a new node', async () => {
+test('a value whose signer has an expiry does not reach a new node', async () => {
+  await set({ A: 'swordfish' }, [new Node()], { signer: expired });
   const web = new Node();
-  await set({ A: 'swordfish' }, [web], { signer: expired });
-  await web.apply(await set({ B: 'b' }, [web]));
-  expect(await web.secrets.values()).toEqual({ A: 'swordfish', B: 'b' });
+
+  await expect(web.apply(await set({ B: 'b' }, [web]))).rejects.toThrow(
+    /A must be set again: the key of bob has an expiry/,
+  );
 });
 
 test('a new node ignores file keys that a hostile member fabricates', async () => {

@@ -1,0 +1,197 @@
+// @module-tag ci
+import { TestOperator } from '@tserf/agent/testing';
+import { parseTrust } from '@tserf/signing';
+import { describe, expect, test } from 'vitest';
+import { Client } from './world/client.js';
+import { minute, second } from './world/clock.js';
+import { runningCluster } from './world/cluster.js';
+import { committed, Rogue, seal } from './world/rogue.js';
+import { pluginOf } from './world/service.js';
+import { ada } from './world/trust.js';
+
+const bob = new TestOperator('bob');
+
+/** Starts a cluster with version 1 on two servers, signed by Ada. It trusts Bob too. */
+async function startCluster() {
+  const cluster = await runningCluster(2);
+  const { world, ops } = cluster;
+  const trust = (...lines: string[]) => {
+    world.trust = parseTrust({ operators: lines.join('\n') });
+  };
+  trust(ada.line, bob.line);
+  world.isContentEverywhere = true;
+  return {
+    ...cluster,
+    trust,
+    /** Returns an operator's line, with an expiry. */
+    expiring: ({ line }: TestOperator, afterMs = 60 * minute) => {
+      const time = new Date(ops.clockMs() + afterMs).toISOString().replace(/[-:T]|\.\d+/g, '');
+      return line.replace(' ', ` valid-before="${time}",`);
+    },
+    bobs: Object.assign(new Client(ops), { signer: bob }),
+    async nodes() {
+      const { resources } = await world.finish(cluster.client.requests.status({}));
+      return resources[0]?.nodes ?? [];
+    },
+  };
+}
+
+type Cluster = Awaited<ReturnType<typeof startCluster>>;
+
+describe('a key with an expiry', () => {
+  const hasExpiry = 'the key of bob has an expiry';
+
+  test.for<[string, (cluster: Cluster) => Promise<unknown>]>([
+    ['deploy', ({ bobs }) => bobs.update('shop', '3')],
+    ['roll back', ({ bobs }) => bobs.rollback('shop', '1')],
+    ['stop', ({ bobs }) => bobs.operator.stop('shop')],
+    ['start', ({ bobs }) => bobs.start('shop')],
+    ['forget', ({ bobs }) => bobs.operator.forget('shop')],
+  ])('cannot %s', async ([, command]) => {
+    const cluster = await startCluster();
+    await cluster.deploy('2');
+    cluster.trust(ada.line, cluster.expiring(bob));
+
+    await expect(cluster.world.finish(command(cluster))).rejects.toThrow(hasExpiry);
+  });
+
+  test('is refused by each node, not only by the coordinator', async () => {
+    const { clock, web, ops, trust, expiring, versions } = await startCluster();
+    trust(ada.line, expiring(bob));
+    const rogue = new Rogue(web[0]);
+    const fields = { version: '9', to: { role: 'web' }, atMs: ops.clockMs() };
+    const sealed = seal(fields, (all) => bob.sign(all));
+    const refused = { code: 'unauthorized', message: expect.stringContaining(hasExpiry) };
+
+    await rogue.lease(sealed);
+    expect(await rogue.admit(sealed)).toMatchObject(refused);
+    expect(await rogue.send('commit', { envelope: committed(sealed) })).toMatchObject(refused);
+    await rogue.release();
+
+    await clock.run(minute);
+    expect(versions()).toEqual(['1', '1']);
+  });
+
+  test('can restart until it expires, even if it backdates the command', async () => {
+    const { world, clock, web, ops, trust, expiring, bobs } = await startCluster();
+    trust(ada.line, expiring(bob, 3 * minute));
+    const atMs = ops.clockMs() + 2 * minute;
+    const { end } = await world.finish(bobs.follow(bobs.restart('shop')));
+    expect(end?.result).toBe('succeeded');
+
+    await clock.run(3 * minute);
+    const sealed = seal({ isRestart: true, atMs }, (all) => bob.sign(all));
+    const rogue = new Rogue(web[0]);
+    await rogue.lease(sealed);
+
+    expect(await rogue.admit(sealed)).toMatchObject({
+      message: expect.stringContaining('the key of bob expired at'),
+    });
+  });
+});
+
+describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
+  ['is not in the operators file', () => ''],
+  ['has an expiry', ({ expiring }, operator) => expiring(operator)],
+])('once a signer %s', ([reason, lineOf]) => {
+  const distrust = (cluster: Cluster, operator: TestOperator) =>
+    cluster.trust((operator === ada ? bob : ada).line, lineOf(cluster, operator));
+
+  test('nodes keep its version, with a warning, and a new node does not get it', async () => {
+    const cluster = await startCluster();
+    const { clock, web, versions, nodes } = cluster;
+    distrust(cluster, ada);
+
+    web[1].recreate(second);
+    await clock.run(minute);
+
+    expect(versions()).toEqual(['1', undefined]);
+    expect(await nodes()).toMatchObject([
+      { isCurrent: true, warning: expect.stringMatching(`^new nodes will not get it.*${reason}`) },
+      { problem: expect.stringMatching(`^1 must be rolled out again: .*${reason}`) },
+    ]);
+  });
+
+  test('another key can roll out its version again, without a restart', async () => {
+    const cluster = await startCluster();
+    const { world, web, bobs, versions } = cluster;
+    distrust(cluster, ada);
+
+    await world.finish(bobs.follow(bobs.update('shop', '1')));
+    web[1].recreate(second);
+    await world.until(() => versions()[1] === undefined);
+    await world.until(() => versions()[1] === '1');
+
+    expect(web[0].service().started).toEqual(['1']);
+  });
+
+  test('its signature no longer backs a rollback', async () => {
+    const cluster = await startCluster();
+    const { world, bobs } = cluster;
+    await world.finish(bobs.follow(bobs.update('shop', '2')));
+    distrust(cluster, ada);
+
+    await expect(world.finish(bobs.rollback('shop', '1'))).rejects.toThrow(
+      'no current operator has signed the content of 1',
+    );
+  });
+
+  test('its running rollout fails, and the nodes return to the stored spec', async () => {
+    const cluster = await startCluster();
+    const { world, clock, bobs, versions } = cluster;
+    const progress = bobs.follow(bobs.update('shop', '2'));
+    await world.until(() => versions().every((version) => version === '2'));
+
+    distrust(cluster, bob);
+
+    expect((await world.finish(progress)).end?.reason).toMatch(/commit was rejected/);
+    await clock.run(minute);
+    expect(versions()).toEqual(['1', '1']);
+    expect((await cluster.nodes()).map(({ problem }) => problem)).toEqual([undefined, undefined]);
+  });
+
+  test.for(['shop.conf', 'shop/secrets'])(
+    'a first release waits for its %s, until that is rolled out again',
+    async (resource) => {
+      const cluster = await startCluster();
+      const { world, clock, web, ops, nodes } = cluster;
+      const rollOut = (signer: TestOperator, version: string) => {
+        const client = Object.assign(new Client(ops, pluginOf(resource)), { signer });
+        const options = { plan: { allowDowntime: true } };
+        const started =
+          resource === 'shop.conf'
+            ? client.update(resource, version, options)
+            : client.setSecrets('shop', version, options);
+        return world.finish(client.follow(started));
+      };
+      await rollOut(bob, 'a');
+      distrust(cluster, bob);
+
+      web[1].recreate(second);
+      await clock.run(2 * minute);
+      expect((await nodes())[1]?.problem).toMatch(
+        new RegExp(`waiting for ${resource}: it must be rolled out again.*${reason}`),
+      );
+      expect(web[1].service().started).toEqual([]);
+
+      expect((await rollOut(ada, 'b')).end).toMatchObject({ result: 'succeeded' });
+      await clock.run(minute);
+      expect(web[1].service().started).toContain('1');
+    },
+  );
+});
+
+test('a forged spec that is dated in the future does not hold back a first release', async () => {
+  const { world, clock, web, ops } = await startCluster();
+  const fields = { resource: 'shop/secrets', version: 'x', atMs: ops.clockMs() + 60 * minute };
+  const forged = seal(fields, (all) => new TestOperator('eve').sign(all));
+
+  web[1].recreate(second);
+  await world.until(() => web[1].agent !== undefined);
+  const reply = await new Rogue(web[1]).send('commit', { envelope: committed(forged) });
+  expect(reply).toMatchObject({ code: 'unauthorized' });
+  expect(web[1].service().started).toEqual([]);
+  await clock.run(minute);
+
+  expect(web[1].service().started).toEqual(['1']);
+});
