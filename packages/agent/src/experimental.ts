@@ -163,6 +163,7 @@ export {
   systemErrorText,
   type Timer,
   tserfVersion,
+  unsupportedText,
   within,
   withSignal,
 } from '@tserf/core/internal';

@@ -21,8 +21,16 @@ export type {
   Rollouts,
 } from './plugin/definition.js';
 export { sha256Schema } from './protocol/content.js';
+export { signedText } from './protocol/envelope.js';
 export { type Content, defineRolloutKind, type RolloutKind } from './protocol/kind.js';
-export { manifestOf, type Spec, signedText, type Version } from './protocol/spec.js';
+export {
+  isKept,
+  manifestOf,
+  type Spec,
+  type SpecOf,
+  type Version,
+  type VersionSpec,
+} from './protocol/spec.js';
 export type { FetchOptions, Files, InstallOptions, RepairOptions } from './resource/files.js';
 export {
   type AcceptedSpec,

@@ -24,6 +24,13 @@ export { sha256Schema } from './protocol/content.js';
 export type { ControlVerb } from './protocol/control.js';
 export type { DryRun } from './protocol/dry-run.js';
 export {
+  readSpec,
+  readVersionSpec,
+  type Signed,
+  signedSchema,
+  signedText,
+} from './protocol/envelope.js';
+export {
   type HistoryEntry,
   historyEntrySchema,
   isInEffect,
@@ -39,20 +46,12 @@ export {
   rolloutProtocol,
   rolloutTrait,
 } from './protocol/kind.js';
+export type { Plan } from './protocol/plan.js';
+export { compare as compareSpecs } from './protocol/precedence.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
 export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
 export { type RollbackProposal, RollbackRefusedError } from './protocol/rollback.js';
-export {
-  compare as compareSpecs,
-  type Plan,
-  readSpec,
-  type Signed,
-  type Spec,
-  signedSchema,
-  signedText,
-  specSchema,
-  type Version,
-} from './protocol/spec.js';
+export { commonSpecSchema, type Spec, type Version, type VersionSpec } from './protocol/spec.js';
 export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
 export {
   kindNamesSchema,

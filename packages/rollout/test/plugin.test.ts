@@ -122,6 +122,7 @@ test('a signed spec with content cannot become the desired state without a rollo
   const key = new RolloutKey('k'.repeat(43));
   const fields = {
     action: 'banner',
+    type: 'update',
     resource: 'top',
     atMs: Date.now(),
     version: '1',
@@ -136,13 +137,14 @@ test('a signed spec with content cannot become the desired state without a rollo
   };
   const { declare, start } = kind.protocol.requests;
   const { privateKey } = key;
+  const forget = signed({ type: 'forget', version: undefined, plan: undefined });
   const unsigned = { spec: { command: JSON.stringify({ ...fields, content: {} }) } };
 
   await expect(handler.call(declare, { envelope: signed({ content: {} }) })).rejects.toThrow(
     'requires a rollout',
   );
-  await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow(
-    'no content',
+  await expect(handler.call(start, { envelope: forget, privateKey })).rejects.toThrow(
+    'needs no rollout',
   );
   await expect(handler.call(start, { envelope: unsigned, privateKey })).rejects.toThrow('signed');
 });

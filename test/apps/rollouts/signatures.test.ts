@@ -86,6 +86,7 @@ function envelopeOf(signedText: string): Envelope {
 
 const byAda = (fields: object, atMs?: number) => envelopeOf(site.ada.sign(backTo(fields, atMs)));
 const otherFiles = { content: { manifest: 'e'.repeat(64) }, isKept: true };
+const otherNodes = { type: 'rollback', inheritsTargets: true, to: {} };
 const unchanged = { states: [{ version: '1.1', desired: '1.1' }] };
 const status = () => ask('status', { resource: 'shop', limit: 1 });
 
@@ -97,7 +98,7 @@ test.for<[string, () => Envelope]>([
   ['for a different action or resource', () => byAda({ action: 'event' })],
   ['in the future', () => byAda({}, Date.now() + 3_600_000)],
   ['has signed the content', () => ({ ...byAda(otherFiles), original: first.spec })],
-  ['for these nodes', () => ({ ...byAda({ inheritsTargets: true, to: {} }), undoes: first.spec })],
+  ['for these nodes', () => ({ ...byAda(otherNodes), original: first.spec, undoes: first.spec })],
 ])('a member cannot get a spec admitted or committed: %s', async ([reason, envelope]) => {
   expect(await admit(envelope())).toContain(reason);
   expect(await commit(envelope())).toContain(reason);

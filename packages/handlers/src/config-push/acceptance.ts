@@ -3,7 +3,7 @@ import { requireLasting } from '@tserf/signing';
 
 import { basename } from 'node:path';
 import { type HandlerContext, TserfError } from '@tserf/agent/plugin';
-import { type Spec, signedText } from '@tserf/rollout';
+import { signedText, type VersionSpec } from '@tserf/rollout';
 import { checkPath, type Destination, parseDestination } from './destination.js';
 import type { FileContent } from './file-content.js';
 import { type Options, type Rule, ruleFor, ruleSchema, rulesBelow } from './options.js';
@@ -87,7 +87,7 @@ export function commandRefusal(content: FileContent, rule: Rule): string | undef
 
 /** Rejects unless the signer of a directory's spec also has the role for each of these files. */
 export async function requireRoles(
-  { resource, envelope }: Spec,
+  { resource, envelope }: VersionSpec,
   paths: readonly string[],
   { operators, options }: Context,
 ): Promise<void> {

@@ -7,11 +7,11 @@ import {
   type ResourceHealth,
   type Restoration,
   type Rollouts,
-  type Spec,
   type StepContext,
   StepError,
   sha256Of,
   stepError,
+  type VersionSpec,
 } from '@tserf/rollout';
 import { decryptSecret, hasHint } from '../shared/secrets/encryption.js';
 import type { NodeKey } from '../shared/secrets/node-key.js';
@@ -34,6 +34,7 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
   readonly states: PushStates;
   readonly members: Pick<TemplateMembers, 'current' | 'ready' | 'isStarting'>;
   key(): Promise<NodeKey>;
+  isForgotten(resource: string): boolean;
 }
 
 type Step = Pick<StepContext, 'fetchFiles' | 'signal' | 'enter'>;
@@ -81,7 +82,7 @@ export class FileResource implements Resource {
     return fileContentSchema;
   }
 
-  async refuses({ content }: Spec): Promise<string | undefined> {
+  async refuses({ content }: VersionSpec): Promise<string | undefined> {
     const problem = this.#host.states.problem(this.#name);
     if (problem !== undefined) return problem;
     const { data, error } = fileContentSchema.safeParse(content);
@@ -99,14 +100,14 @@ export class FileResource implements Resource {
     return this.#refusesSecret(data);
   }
 
-  async prepare(spec: Spec, step: StepContext): Promise<void> {
+  async prepare(spec: VersionSpec, step: StepContext): Promise<void> {
     const writes = await this.#writes(spec, step);
     await this.#authorize(spec, writes);
     await this.#refuseToLoseEdits(spec, writes, step);
     await this.#files.check(writes);
   }
 
-  async preview(spec: Spec, step: StepContext): Promise<Preview> {
+  async preview(spec: VersionSpec, step: StepContext): Promise<Preview> {
     const writes = await this.#writes(spec, step);
     await this.#authorize(spec, writes);
     const changes = await previewChanges(this.#files, writes, step.signal);
@@ -119,7 +120,7 @@ export class FileResource implements Resource {
     }
   }
 
-  async activate(spec: Spec, step: StepContext): Promise<void> {
+  async activate(spec: VersionSpec, step: StepContext): Promise<void> {
     const files = this.#files;
     await files.sweep();
     if (!step.isResuming) await files.begin();
@@ -128,7 +129,7 @@ export class FileResource implements Resource {
     await files.replace({ key: keyOf(spec), writes, reload: contentOf(spec).reload });
   }
 
-  async restore(spec: Spec | undefined, step: StepContext): Promise<Restoration> {
+  async restore(spec: VersionSpec | undefined, step: StepContext): Promise<Restoration> {
     const files = this.#files;
     await files.sweep();
     const { applied, journal } = files.state;
@@ -150,7 +151,7 @@ export class FileResource implements Resource {
     return 'unchanged';
   }
 
-  async start(spec: Spec | undefined, step: StepContext): Promise<void> {
+  async start(spec: VersionSpec | undefined, step: StepContext): Promise<void> {
     await this.#service.findChecks();
     const { journal } = this.#files.state;
     const changed = this.#changedPaths;
@@ -158,7 +159,7 @@ export class FileResource implements Resource {
     await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, step);
   }
 
-  describeUndo(spec: Spec | undefined): string | undefined {
+  describeUndo(spec: VersionSpec | undefined): string | undefined {
     if (spec !== undefined) return undefined;
     const backups = Object.values(this.#files.state.journal?.backups ?? {});
     const effects = [
@@ -168,9 +169,8 @@ export class FileResource implements Resource {
     return effects.join(', and ') || 'no file has changed';
   }
 
-  async prune(specs: readonly Spec[]): Promise<void> {
-    if (specs.length > 0 && specs.every(({ content }) => content === undefined))
-      await this.#files.forget();
+  async prune(specs: readonly VersionSpec[]): Promise<void> {
+    if (specs.length === 0 && this.#host.isForgotten(this.#name)) await this.#files.forget();
   }
 
   async difference(): Promise<string | undefined> {
@@ -183,7 +183,7 @@ export class FileResource implements Resource {
     return changes.join(', ') || undefined;
   }
 
-  async isStale(spec: Spec): Promise<boolean> {
+  async isStale(spec: VersionSpec): Promise<boolean> {
     const { isTemplate, manifest } = contentOf(spec);
     if (this.#host.states.problem(this.#name) !== undefined) return false;
     const edits = await this.#files.manualEdits();
@@ -235,7 +235,7 @@ export class FileResource implements Resource {
    * Checks that the push may write or remove each of its files. The engine has already checked the
    * signer's role for the resource, but a directory also requires the role for each affected file.
    */
-  async #authorize(spec: Spec, writes: readonly FileWrite[]): Promise<void> {
+  async #authorize(spec: VersionSpec, writes: readonly FileWrite[]): Promise<void> {
     this.#files.refuseForeign(writes);
     const { context } = this.#host;
     const paths = [...writes.map(({ path }) => path), ...this.#files.removals(writes)];
@@ -248,11 +248,11 @@ export class FileResource implements Resource {
    * when the node reconciles later, or in a rollback to that version.
    */
   async #refuseToLoseEdits(
-    spec: Spec | undefined,
+    spec: VersionSpec | undefined,
     writes: readonly FileWrite[],
     step: StepContext,
   ) {
-    const isPush = spec !== undefined && !spec.isRollback && !step.isReconciling;
+    const isPush = spec !== undefined && spec.type === 'update' && !step.isReconciling;
     if (isPush && contentOf(spec).overwrites) return;
     const removals = this.#files.removals(writes);
     for (const { path, isDeleted } of await this.#files.manualEdits()) {
@@ -272,7 +272,7 @@ export class FileResource implements Resource {
   /**
    * Fetches a spec's files, checks that this node accepts each one, and computes their contents.
    */
-  async #writes(spec: Spec, step: Step): Promise<FileWrite[]> {
+  async #writes(spec: VersionSpec, step: Step): Promise<FileWrite[]> {
     const content = contentOf(spec);
     const { destination } = this.#accepted;
     const isSecret = content.secretFor !== undefined;
@@ -304,7 +304,7 @@ export class FileResource implements Resource {
   }
 
   /** Decrypts a secret, or renders a template. */
-  async #contentAt(path: string, bytes: Buffer, spec: Spec, signal: AbortSignal) {
+  async #contentAt(path: string, bytes: Buffer, spec: VersionSpec, signal: AbortSignal) {
     const { members, context, key } = this.#host;
     const { isTemplate, secretFor } = contentOf(spec);
     if (secretFor !== undefined) return decryptSecret(path, bytes, (await key()).identity);
@@ -315,7 +315,7 @@ export class FileResource implements Resource {
     return Buffer.from(await renderTemplate(path, bytes, cluster));
   }
 
-  #validator(path: string, rule: Rule, spec: Spec, step: Step): FileWrite['validate'] {
+  #validator(path: string, rule: Rule, spec: VersionSpec, step: Step): FileWrite['validate'] {
     const { validate = rule.validate } = contentOf(spec);
     if (this.#isTrustFile) return (draft) => checkTrustFile(spec, draft, this.#host.context);
     if (validate === undefined) return undefined;
@@ -333,7 +333,7 @@ export class FileResource implements Resource {
 }
 
 /** Returns a key that is equal for all specs that produce the same files. */
-function keyOf(spec: Spec): string {
+function keyOf(spec: VersionSpec): string {
   return sha256Of(JSON.stringify(contentOf(spec)));
 }
 
@@ -341,6 +341,6 @@ function keyOf(spec: Spec): string {
  * Returns the spec's content, which is valid because the engine only passes specs that `refuses`
  * has accepted.
  */
-function contentOf({ content }: Spec): FileContent {
+function contentOf({ content }: VersionSpec): FileContent {
   return fileContentSchema.parse(content);
 }

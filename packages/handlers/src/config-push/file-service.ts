@@ -5,10 +5,10 @@ import {
   type ResourceHealth,
   type Rollouts,
   runStepCommand,
-  type Spec,
   type StepContext,
   StepError,
   serviceLog,
+  type VersionSpec,
 } from '@tserf/rollout';
 import { hookRemedy } from '../shared/command-remedies.js';
 import { type Accepted, accept } from './acceptance.js';
@@ -97,11 +97,11 @@ export class FileService {
   /** Whether the commands might read a secret. All files under one rule share the same commands. */
   get #seesSecrets(): boolean {
     const { context, specs } = this.#host;
-    const sharesRule = ({ resource }: Spec) => {
+    const sharesRule = ({ resource }: VersionSpec) => {
       const other = unlessRefused(() => accept(resource, context));
       return other?.rules.some((rule) => this.#accepted.rules.includes(rule));
     };
-    return specs().some((spec) => spec.content?.['secretFor'] !== undefined && sharesRule(spec));
+    return specs().some((spec) => spec.content['secretFor'] !== undefined && sharesRule(spec));
   }
 
   /**

@@ -45,7 +45,9 @@ export default defineRolloutPlugin({
     await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));
     const members = new TemplateMembers(context, rollouts.refresh);
     const states = await PushStates.open(context);
-    const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
+    const { files, specs } = rollouts;
+    const isForgotten = (name: string) => rollouts.desired(name)?.type === 'forget';
+    const host = { context, states, members, key, files, specs, isForgotten };
     let checked = await checkedFiles(context.options);
 
     return {
@@ -105,7 +107,7 @@ function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts
   if (error !== undefined) throw new TserfError('INVALID', problemsOf(error));
   const wasSecret = rollouts
     .specs()
-    .some((spec) => spec.resource === resource && spec.content?.['secretFor'] !== undefined);
+    .some((spec) => spec.resource === resource && spec.content['secretFor'] !== undefined);
   if (wasSecret && data.secretFor === undefined && params['isPlain'] !== true)
     throw new TserfError(
       'CONFLICT',

@@ -2,7 +2,7 @@ import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { withDiskTimeout } from '@tserf/agent/experimental';
 import { type HandlerContext, replaceFile, TserfError } from '@tserf/agent/plugin';
-import { type Spec, sha256Of, signedText } from '@tserf/rollout';
+import { isKept, sha256Of, signedText, type VersionSpec } from '@tserf/rollout';
 import {
   commandLifetimeMs,
   parseTrust,
@@ -61,7 +61,11 @@ function trustPaths({ operators }: Context): string[] {
  * Rejects if the spec replaces a trust file with a `draft` that is invalid or would lock out its
  * sender.
  */
-export async function checkTrustFile(spec: Spec, draft: string, context: Context): Promise<void> {
+export async function checkTrustFile(
+  spec: VersionSpec,
+  draft: string,
+  context: Context,
+): Promise<void> {
   const name = trustFileAt(spec.resource, context);
   const files = context.operators?.policy.files;
   if (name === undefined || files === undefined) return;
@@ -82,12 +86,13 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
 export async function stampTrustFile(
   file: string,
   pushed: Buffer,
-  { atMs, isKept, overrides = [] }: Spec,
+  spec: VersionSpec,
   context: Context,
 ): Promise<Buffer> {
+  const { atMs, overrides = [] } = spec;
   // Refuse rollbacks. The operator who signs a rollback does not see the content, so the
   // coordinating agent could use it to restore any key.
-  if (isKept)
+  if (isKept(spec))
     throw new TserfError(
       'DENIED',
       'this file is never rolled back (use "tserf operators add" or "remove")',

@@ -9,7 +9,7 @@ import type { SerfMember } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import type { Spec } from '../../../rollout/src/protocol/spec.js';
+import type { VersionSpec } from '../../../rollout/src/protocol/spec.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
 import { FileResource } from '../../src/config-push/file-resource.js';
@@ -59,6 +59,7 @@ async function open(rule: Rule = {}, more = {}, { isStarting = false } = {}) {
   };
   const resource = new FileResource(path, {
     context,
+    isForgotten: () => false,
     members: Object.assign(new TemplateMembers(context, () => undefined), { isStarting }),
     files: store.files,
     states: await openStates(context.dir),
@@ -68,7 +69,7 @@ async function open(rule: Rule = {}, more = {}, { isStarting = false } = {}) {
   return manageResource(resource, kind, store);
 }
 
-function spec(text: string, content: Partial<FileContent> = {}): Spec {
+function spec(text: string, content: Partial<FileContent> = {}): VersionSpec {
   const manifest = store.add({ [path.slice(1)]: text });
   return testSpec({
     resource: path,
@@ -79,7 +80,7 @@ function spec(text: string, content: Partial<FileContent> = {}): Spec {
 
 const step: EngineStep = { signal, sources: [], enter: () => undefined };
 
-async function apply(resource: ManagedResource, desired: Spec): Promise<void> {
+async function apply(resource: ManagedResource, desired: VersionSpec): Promise<void> {
   await resource.prepare(desired, step);
   await resource.activate(desired, step);
   await resource.start(desired, step);
@@ -184,7 +185,7 @@ test('replaces a file that was changed by hand only if the spec says so', async 
 
   await expect(resource.prepare(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
   await expect(resource.activate(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
-  const rollback = { ...spec('two', { overwrites: true }), isRollback: true };
+  const rollback = { ...spec('two', { overwrites: true }), type: 'rollback' as const };
   await expect(resource.prepare(rollback, step)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await read()).toBe('by hand');
   await apply(resource, spec('two', { overwrites: true }));

@@ -1,7 +1,7 @@
 // @module-tag ci
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import type { Spec } from '@tserf/rollout';
+import type { VersionSpec } from '@tserf/rollout';
 import { Operators } from '@tserf/signing';
 import { describe, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
@@ -157,7 +157,7 @@ test('a file belongs to one push until that push is forgotten', async () => {
 
   for (const other of [directory, specFor(pair, oldPair)])
     await expect(node.push(other)).rejects.toThrow('/etc/tls.key was pushed on its own');
-  await node.open(single).prune([{ ...single, content: undefined }]);
+  await node.open(single).prune([]);
   await node.push(directory);
 
   await expect(node.push(single)).rejects.toThrow('belongs to the push of /etc/');
@@ -203,12 +203,12 @@ bob namespaces="push./etc/*@tserf,!push./etc/private@tserf" ${keys.bob.line}\n`,
     const policy = () => ({ trustDomain: 'test', signatures: 'require', files });
     const operators = new Operators({ policy } as never);
     const node = await testNode([everything], texts, operators);
-    function signed(name: keyof typeof keys, spec: Spec): Spec {
+    function signed(name: keyof typeof keys, spec: VersionSpec): VersionSpec {
       const text = keys[name].sign({ action: 'push', resource: spec.resource });
       const [command = '', signature] = text.split('\n');
       return { ...spec, envelope: { spec: { command, signature } } };
     }
-    async function secret(texts: Record<string, string>): Promise<Spec> {
+    async function secret(texts: Record<string, string>): Promise<VersionSpec> {
       const recipients = [(await node.key()).publicKey];
       const encrypted: Record<string, Uint8Array> = {};
       let secretFor = '';

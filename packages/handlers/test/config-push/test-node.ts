@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { StateFiles } from '@tserf/agent/experimental';
 import { testMember } from '@tserf/agent/testing';
-import type { Spec } from '@tserf/rollout';
+import type { VersionSpec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
@@ -25,7 +25,11 @@ const { signal } = new AbortController();
 export const step: EngineStep = { signal, sources: [], enter() {} };
 
 /** Builds a spec. The paths in `texts` are relative to the resource's directory. */
-export function specFor(resource: string, texts: Texts, given: Partial<FileContent> = {}): Spec {
+export function specFor(
+  resource: string,
+  texts: Texts,
+  given: Partial<FileContent> = {},
+): VersionSpec {
   const content = { manifest: store.add(texts), isTemplate: false, overwrites: false, ...given };
   return testSpec({ resource, version: '1', content });
 }
@@ -55,13 +59,14 @@ export async function testNode(
   let states = await openStates(dir);
 
   /** @throws {Error} If the node refuses the resource. */
-  function open({ resource: name }: Pick<Spec, 'resource'>) {
+  function open({ resource: name }: Pick<VersionSpec, 'resource'>) {
     const host = { context, states, members, key, files: store.files, specs: () => [] };
-    const resource = new FileResource(name, host);
+    // Tests prune a file only to forget it.
+    const resource = new FileResource(name, { ...host, isForgotten: () => true });
     return manageResource(resource, kind, store);
   }
 
-  async function accepting(spec: Spec) {
+  async function accepting(spec: VersionSpec) {
     const refusal = await open(spec).refuses(spec);
     if (refusal !== undefined) throw new Error(refusal);
     return open(spec);
@@ -81,17 +86,17 @@ export async function testNode(
     async restart() {
       states = await openStates(dir);
     },
-    async push(spec: Spec) {
+    async push(spec: VersionSpec) {
       const resource = await accepting(spec);
       await resource.prepare(spec, step);
       await resource.activate(spec, step);
       await resource.start(spec, step);
     },
-    async undo(spec: Spec, previous?: Spec) {
+    async undo(spec: VersionSpec, previous?: VersionSpec) {
       if ((await open(spec).restore(previous, step)) !== 'unchanged')
         await open(spec).start(previous, step);
     },
-    dryRun: async (spec: Spec) => (await accepting(spec)).preview?.(spec, step),
+    dryRun: async (spec: VersionSpec) => (await accepting(spec)).preview?.(spec, step),
   };
 }
 

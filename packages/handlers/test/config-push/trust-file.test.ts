@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Spec } from '@tserf/rollout';
+import type { VersionSpec } from '@tserf/rollout';
 import { readStampedFiles, withPrecondition, withStamp } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { recordInitialFiles, stampTrustFile } from '../../src/config-push/trust-file.js';
@@ -28,7 +28,7 @@ async function startNode(name: string, text: string) {
     file,
     context,
     push: (pushed: string, atMs: number) =>
-      stampTrustFile(file, Buffer.from(pushed), { atMs } as Spec, context),
+      stampTrustFile(file, Buffer.from(pushed), { atMs } as VersionSpec, context),
     async edit(edited: string, atMs: number) {
       await fs.writeFile(file, edited);
       await fs.utimes(file, atMs / 1_000, atMs / 1_000);
@@ -78,7 +78,7 @@ test('a change does not undo one that its author has not seen', async () => {
 
 test('an operator cannot roll the operators back', async () => {
   const { file, context } = await startNode('a', '');
-  const spec = { atMs: 1, isKept: true } as Spec;
+  const spec = { atMs: 1, type: 'rollback' } as VersionSpec;
 
   await expect(stampTrustFile(file, Buffer.of(), spec, context)).rejects.toThrow(
     'never rolled back',

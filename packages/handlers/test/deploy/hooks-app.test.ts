@@ -21,7 +21,7 @@ import { diskStorage } from '../../../agent/src/state/storage.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import type { Spec } from '../../../rollout/src/protocol/spec.js';
+import type { VersionSpec } from '../../../rollout/src/protocol/spec.js';
 import { restartMarkersIn } from '../../../rollout/src/resource/restart-markers.js';
 import { Drain } from '../../../rollout/src/switching/balancer-waits.js';
 import {
@@ -71,7 +71,7 @@ function open(
 }
 
 /** A spec for a release whose file `version` contains this text. */
-function specFor(version: string, text = version): Spec {
+function specFor(version: string, text = version): VersionSpec {
   return testSpec({
     resource: 'shop',
     version,
@@ -79,7 +79,7 @@ function specFor(version: string, text = version): Spec {
   });
 }
 
-async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
+async function deploy(resource: ManagedResource, spec: VersionSpec): Promise<void> {
   expect(await resource.refuses(spec)).toBeUndefined();
   await resource.prepare(spec, context);
   await resource.activate(spec, context);
@@ -244,7 +244,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
   expect(await resource.find('1')).toBeDefined();
 });
 
-async function deployHealthy(resource: ManagedResource, ...specs: Spec[]): Promise<void> {
+async function deployHealthy(resource: ManagedResource, ...specs: VersionSpec[]): Promise<void> {
   for (const spec of specs) {
     await deploy(resource, spec);
     await resource.confirm?.(spec);

@@ -3,7 +3,7 @@ import * as fs from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeDir } from '@tserf/agent/experimental';
-import type { Spec } from '@tserf/rollout';
+import type { VersionSpec } from '@tserf/rollout';
 import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
@@ -49,7 +49,7 @@ function open(options: object = {}, secrets: Record<string, string> = {}) {
   );
   return {
     ...resource,
-    async deploy(spec: Spec): Promise<void> {
+    async deploy(spec: VersionSpec): Promise<void> {
       expect(await resource.refuses(spec)).toBeUndefined();
       await resource.prepare(spec, step);
       await resource.activate(spec, step);
@@ -59,7 +59,7 @@ function open(options: object = {}, secrets: Record<string, string> = {}) {
   };
 }
 
-function specFor(version: string, texts: Record<string, string> = files): Spec {
+function specFor(version: string, texts: Record<string, string> = files): VersionSpec {
   const source = fs.mkdtempSync(join(root, 'source-'));
   writeTree(source, texts);
   const manifest = store.add(readDirectory(source, limits));

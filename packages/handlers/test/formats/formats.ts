@@ -5,7 +5,7 @@ import type { Protocol, StateFormat, z } from '@tserf/agent/plugin';
 import { agentProtocol } from '../../../agent/src/main/agent-queries.js';
 import { maintenanceProtocol } from '../../../agent/src/maintenance/protocol.js';
 import { controlSchema } from '../../../rollout/src/protocol/control.js';
-import { specSchema } from '../../../rollout/src/protocol/spec.js';
+import { dryRunSpecSchema, specSchema } from '../../../rollout/src/protocol/spec.js';
 import { fileContentSchema } from '../../src/config-push/file-content.js';
 import { filesContentSchema, imageContentSchema } from '../../src/deploy/app/release.js';
 import { termsSchema as runTerms } from '../../src/deploy/console/protocol.js';
@@ -39,6 +39,7 @@ export const storeLimits = { maxEntries: 100, maxBytes: 10_000_000 };
 /** The fields of each kind of signed command, except for those that have no schema. */
 export const commandSchemas: Readonly<Record<string, z.ZodType<object>>> = {
   spec: specSchema,
+  dryRun: dryRunSpecSchema,
   control: controlSchema,
   exec: execTerms,
   run: runTerms,

@@ -4,6 +4,7 @@ const sha256 = 'ab'.repeat(32);
 const key = 'k'.repeat(43);
 
 const spec = {
+  type: 'update',
   resource: 'shop',
   version: '1',
   content: { manifest: sha256 },
@@ -80,6 +81,7 @@ function proposalsFor(schema: z.ZodType, path: readonly string[]): unknown[] {
         () => true,
       ).map(Object.values);
     case 'record': {
+      if (def.valueType._zod.def.type === 'never') return [{}];
       const values = of(def.valueType);
       const filled = of(def.keyType).map((name) => ({ [String(name)]: values[0] }));
       return [...filled, {}];

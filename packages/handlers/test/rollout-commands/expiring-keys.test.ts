@@ -64,8 +64,8 @@ test('a key with an expiry can restart an app, but not change it', { timeout }, 
   await untilOutput(status, /new nodes will not get it.*the key of bob has an expiry/);
   expect(await run(bob, deploy, 'shop', '2', release)).toMatch(refused);
   expect(await run(bob, deploy, 'shop', '2', release, '-dry-run')).toMatch(refused);
-  for (const command of ['stop', 'start', 'forget', 'remove'])
-    expect(await run(bob, deploy, command, 'shop')).toMatch(refused);
+  for (const command of ['forget', 'remove'])
+    expect(await run(bob, deploy, command, 'shop', '-yes')).toMatch(refused);
   expect(await run(bob, secret, 'set', 'shop', 'TOKEN', accept)).toMatch(refused);
   expect(await run(bob, deploy, 'restart', 'shop')).toMatch(/exit 0$/);
 

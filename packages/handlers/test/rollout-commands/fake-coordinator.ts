@@ -12,7 +12,7 @@ export const succeeded = { result: 'succeeded', atMs: 1_000 } as const;
 
 export const readyTurn = {
   status: 'ready',
-  draft: { version: '1.1', content: {}, to: {}, earliestMs: 1, evidence: {} },
+  draft: { earliestMs: 1, subject: { version: '1.1', content: {}, to: {}, evidence: {} } },
 };
 
 export function node(name: string, state: Node['state'], more: Partial<Node> = {}): Node {

@@ -11,8 +11,7 @@ test('a restart signs its targets and plan, but not a version proposed by the ag
   const { code, stdout } = await run([...restart, '-to=role=web', '-batch=2', '-canary=0'], agent);
 
   expect(agent.sent()).toMatchObject({
-    isRestart: true,
-    version: 'current',
+    type: 'restart',
     to: { role: 'web' },
     plan: { canary: 0, batch: '2', maxFailures: 0, allowDowntime: false },
   });

@@ -36,7 +36,10 @@ test.for([
   ['a failed deploy', [entry('1.3', 'failed', 2)], failedNote + ageNote],
   [
     'a failed deploy and a restart',
-    [entry('1.3', 'failed', 2), entry('current', 'succeeded', 1, { action: 'restart' })],
+    [
+      entry('1.3', 'failed', 2),
+      entry('', 'succeeded', 1, { action: 'restart', version: undefined }),
+    ],
     failedNote + ageNote,
   ],
   ['a failed repeat of the same deploy', [entry('1.2', 'failed', 2)], ageNote],

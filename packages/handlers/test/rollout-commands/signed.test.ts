@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CommandError } from '@tserf/command';
 import { fakeAgent } from '@tserf/command/testing';
-import type { Spec } from '@tserf/rollout/protocol';
+import type { VersionSpec } from '@tserf/rollout/protocol';
 import { afterAll, expect, test } from 'vitest';
 import { fileSetOf, limits } from '../shared/files.js';
 import { run } from './run.js';
@@ -33,12 +33,13 @@ async function give(
   const lie = { resource: 'db', version: '6.6', to: { name: 'evil' }, evidence: {}, hook: 'x' };
   let given: unknown;
   const { connect } = fakeAgent({
-    call({ name }, input: { envelope: Spec['envelope'] }) {
+    call({ name }, input: { envelope: VersionSpec['envelope'] }) {
       if (name === 'signing') return { action: 'exec', signatures };
       if (name === 'limits') return limits;
       if (name === 'missing') return { batches: [] };
       if (name === 'stage') return { content };
-      if (name === 'turn') return { status: 'ready', draft: { ...lie, content, earliestMs } };
+      if (name === 'turn')
+        return { status: 'ready', draft: { subject: { ...lie, content }, earliestMs } };
       const { command, signature } = input.envelope.spec;
       given = signature === undefined ? 'unsigned' : JSON.parse(command);
       throw new CommandError('the test ends here');
@@ -64,14 +65,17 @@ test.for([`deploy shop 1.2 ${build}`, `push ${file} -path=/a`])(
 );
 
 test("only a dry run's spec is signed as a dry run", async () => {
-  expect((await give(`deploy shop 1.2 ${build} -dry-run`)).given).toHaveProperty('isDryRun', true);
-  expect((await give(`deploy shop 1.2 ${build}`)).given).not.toHaveProperty('isDryRun');
+  expect((await give(`deploy shop 1.2 ${build} -dry-run`)).given).toHaveProperty('type', 'dry-run');
+  expect((await give(`deploy shop 1.2 ${build}`)).given).toHaveProperty('type', 'update');
 });
 
-test.for(['deploy shop 1.2', 'deploy rollback shop 6.6'])(
+test.for([
+  ['deploy shop 1.2', { type: 'update', isKept: true }],
+  ['deploy rollback shop 6.6', { type: 'rollback' }],
+] as const)(
   'the spec of "%s" tells the nodes that its signer has not seen the content',
-  async (line) => {
-    expect((await give(line)).given).toMatchObject({ resource: 'shop', isKept: true });
+  async ([line, fields]) => {
+    expect((await give(line)).given).toMatchObject({ resource: 'shop', ...fields });
   },
 );
 

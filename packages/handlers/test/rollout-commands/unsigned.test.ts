@@ -118,7 +118,7 @@ test('a rollback shows its target version, and passes on the version that the us
   const { stderr } = await run(['deploy', 'rollback', 'shop', '1.1', '-allow-downtime'], agent);
 
   expect(agent.inputOf('turn')).toMatchObject({ change: { type: 'rollback', version: '1.1' } });
-  expect(agent.sent()).toMatchObject({ isRollback: true, plan: { allowDowntime: true } });
+  expect(agent.sent()).toMatchObject({ type: 'rollback', plan: { allowDowntime: true } });
   expect(stderr).toBe('Rolling back to 1.1 on all nodes\n');
 });
 

@@ -12,8 +12,8 @@ import { newTickets, type Subject, splitSignedText } from '@tserf/signing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { registerPlugin } from '../../../agent/src/plugins/load-plugin.js';
 import { bucketCount } from '../../../agent/src/status/inventory/protocol.js';
+import { specIdOf } from '../../../rollout/src/protocol/envelope.js';
 import { RolloutKey } from '../../../rollout/src/protocol/rollout-key.js';
-import { specIdOf } from '../../../rollout/src/protocol/spec.js';
 import configPush from '../../src/config-push/index.js';
 import deploy from '../../src/deploy/index.js';
 import exec from '../../src/exec/index.js';
@@ -202,8 +202,8 @@ function rolloutFields({ plugin, name }: Call, resource: string, sign: Sign) {
     id: randomUUID(),
     rolloutKey: key.publicKey,
     ...(action === 'secret' && { content: resource.endsWith('grant') ? { keys: [] } : noSecrets }),
-    ...(name === 'declare' && { content: undefined }),
-    isDryRun: name === 'dryRun' || name === 'preview' || undefined,
+    type: { declare: 'forget', dryRun: 'dry-run', preview: 'dry-run' }[name] ?? 'update',
+    ...(name === 'declare' && { version: undefined, content: undefined, plan: undefined }),
   });
   const rollout = specIdOf(spec);
   const type = { step: 'apply', preview: 'preview', halt: 'halt' }[name] ?? name;

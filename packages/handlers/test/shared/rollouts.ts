@@ -1,14 +1,17 @@
 import { createHash } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import type { TestHandler } from '@tserf/agent/testing';
-import type { RolloutKind, Spec } from '@tserf/rollout';
+import type { RolloutKind, SpecOf } from '@tserf/rollout';
 import { type Change, Operator, readProgress, requestsOf } from '@tserf/rollout/protocol';
+
+type Update = SpecOf<'update'>;
 
 const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
 /** Builds an unsigned spec in the form that a resource receives. */
-export function testSpec(given: Pick<Spec, 'resource' | 'version'> & Partial<Spec>): Spec {
-  const fields = { atMs: 1, to: {}, by: 'ada', plan, rolloutKey: 'k'.repeat(43), ...given };
+export function testSpec(given: Pick<Update, 'resource' | 'version'> & Partial<Update>): Update {
+  const common = { atMs: 1, to: {}, by: 'ada', rolloutKey: 'k'.repeat(43) };
+  const fields = { ...common, type: 'update' as const, content: {}, plan, ...given };
   const command = JSON.stringify(fields);
   const id = createHash('sha1').update(command).digest('hex');
   return { id, envelope: { spec: { command } }, ...fields };

@@ -7,20 +7,13 @@ import { TserfError } from '@tserf/agent/plugin';
 import { commandJson, commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
+import { type Signed, specIdOf } from '../protocol/envelope.js';
 import { envelopeLimitBytes, jsonBytes } from '../protocol/limits.js';
-import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
+import type { Plan } from '../protocol/plan.js';
+import type { Change, Draft, EngineRequests, VersionDraft } from '../protocol/requests.js';
 import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollback.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import {
-  currentVersion,
-  isForAll,
-  type Plan,
-  type Signed,
-  type SpecFields,
-  specIdOf,
-  startSubject,
-  stopSubject,
-} from '../protocol/spec.js';
+import { type DryRunFields, isForAll, type SpecFields } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 
 /**
@@ -171,7 +164,8 @@ export class Operator {
     const { requests, by } = this.#options;
     const { resource, version, content, to } = change;
     const key = this.#newKey();
-    const fields: SpecFields = {
+    const fields: DryRunFields = {
+      type: 'dry-run',
       resource,
       version,
       content,
@@ -179,7 +173,6 @@ export class Operator {
       by,
       plan,
       migrateOn: change.migrateOn,
-      isDryRun: true,
       atMs: Math.floor(this.#environment.clockMs()),
       rolloutKey: key.publicKey,
     };
@@ -209,8 +202,7 @@ export class Operator {
     }: Pick<SubmitOptions, 'onClockSkew'> & { readonly mayBeUnknown?: boolean } = {},
   ): Promise<void> {
     const draft = await this.#options.requests.managed({ resource, mayBeUnknown });
-    if (draft !== null)
-      await this.#declare({ resource, version: draft.version, to: {} }, draft, options);
+    if (draft !== null) await this.#declare('forget', resource, draft, options);
   }
 
   /**
@@ -221,31 +213,33 @@ export class Operator {
     const draft = await this.#options.requests.managed({ resource });
     if (draft === null)
       throw new TserfError('NOT_FOUND', `${resource} was removed or forgotten: roll it out first`);
-    await this.#declare({ resource, ...stopSubject }, draft, options);
+    await this.#declare('stop', resource, draft, options);
   }
 
   /** Signs and commits a spec that needs no rollout. */
   async #declare(
-    subject: Pick<SpecFields, 'resource' | 'version' | 'to' | 'isStop'>,
-    order: Pick<Draft, 'earliestMs' | 'overrides'>,
+    type: 'stop' | 'forget',
+    resource: string,
+    order: Draft,
     options: Pick<SubmitOptions, 'onClockSkew'>,
   ): Promise<void> {
     const key = this.#newKey();
     const spec = await this.#sign({
-      ...subject,
+      type,
+      resource,
+      to: {},
       by: this.#options.by,
-      plan: { canary: 0, batch: '100%', maxFailures: 0 },
       atMs: await this.#timeFrom(order.earliestMs, options),
       overrides: order.overrides,
       rolloutKey: key.publicKey,
-    });
+    } satisfies SpecFields);
     const commit = key.prove(specIdOf(spec), { type: 'commit' });
     await this.#options.requests.declare({ envelope: { spec, commit } });
   }
 
   async #seal(queued: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
     const change = (await options.rebase?.()) ?? queued;
-    const subject = subjectOf(change, draft);
+    const subject = subjectOf(change, draft.subject);
     options.onDraft?.(draft);
     const key = this.#newKey();
     const fields: SpecFields = {
@@ -257,7 +251,7 @@ export class Operator {
       overrides: draft.overrides,
       rolloutKey: key.publicKey,
     };
-    const whole = { ...draft.evidence, spec: await this.#sign(fields) };
+    const whole = { ...draft.subject?.evidence, spec: await this.#sign(fields) };
     // Leave room for the commit, which is added later. If the envelope would be too large, omit the
     // previous spec. A later rollback can still fetch that spec from the members that applied it.
     const isTooLarge = jsonBytes({ ...whole, commit: ' '.repeat(100) }) > envelopeLimitBytes;
@@ -305,42 +299,23 @@ export class Operator {
 }
 
 /** Returns the spec fields that describe the change and its targets. */
-function subjectOf(change: Change, draft: Draft) {
-  switch (change.type) {
-    case 'update': {
-      const { version, content, to, isKept, restartsOwner, migrateOn, ignoresCache } = change;
-      const { before, migrated } = draft;
-      return {
-        version,
-        content,
-        to,
-        before,
-        migrated,
-        migrateOn,
-        ignoresCache,
-        restartsOwner,
-        isKept: isKept || undefined,
-      };
-    }
-    case 'rollback': {
-      // A rollback takes its content from the agent, and its targets unless the operator named them.
-      // Nodes accept these only if the envelope contains evidence for them.
-      const { version, content, before, migrated } = draft;
-      if (version !== change.version)
-        throw new TserfError(
-          'CONFLICT',
-          `the agent proposed ${version} instead of ${change.version}`,
-        );
-      const targets = isForAll(change)
-        ? { to: draft.to, inheritsTargets: true }
-        : { to: change.to };
-      return { version, content, ...targets, before, migrated, isKept: true, isRollback: true };
-    }
-    case 'restart':
-      return { ...currentVersion, to: change.to, isRestart: true };
-    case 'start':
-      return startSubject;
+function subjectOf(change: Change, draft: VersionDraft | undefined) {
+  if (change.type === 'restart') return { type: change.type, to: change.to };
+  if (change.type === 'start') return { type: change.type, to: {} };
+  if (draft === undefined) throw new TserfError('INVALID', 'the agent sent an incomplete draft');
+  const { before, migrated } = draft;
+  if (change.type === 'update') {
+    const { type, version, content, to, restartsOwner, migrateOn, ignoresCache } = change;
+    const manner = { migrateOn, ignoresCache, restartsOwner, isKept: change.isKept || undefined };
+    return { type, version, content, to, before, migrated, ...manner };
   }
+  // A rollback takes its content from the agent, and its targets unless the operator named them.
+  // Nodes accept these only if the envelope contains evidence for them.
+  const { version, content } = draft;
+  if (version !== change.version)
+    throw new TserfError('CONFLICT', `the agent proposed ${version} instead of ${change.version}`);
+  const targets = isForAll(change) ? { to: draft.to, inheritsTargets: true } : { to: change.to };
+  return { type: change.type, version, content, ...targets, before, migrated };
 }
 
 function busyError({ description, coordinator }: LeaseHolder): TserfError {

@@ -8,7 +8,7 @@ import {
   text,
   toFlag,
 } from '@tserf/command';
-import { type Plan, planSchema } from '../protocol/spec.js';
+import { type Plan, planSchema } from '../protocol/plan.js';
 
 /** Flags shared by all commands that change nodes. */
 export const paceFlags = {

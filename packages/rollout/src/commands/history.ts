@@ -101,7 +101,7 @@ function lineOf(entry: Entry): readonly string[] {
   const { endedMs, by, command, action, resource, version, result, nodes } = entry;
   const reason = briefReason(entry);
   const isReconcile = action === 'reconcile';
-  const target = [resource, version].filter((part) => part !== '');
+  const target = [resource, version].filter(Boolean);
   const what =
     entry.title ??
     {

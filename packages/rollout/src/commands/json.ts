@@ -14,7 +14,7 @@ export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
     id: progress.id,
     resource: progress.resource,
     action: progress.action,
-    version: versionOf(progress),
+    version: progress.version ?? null,
     by: progress.by,
     coordinator: progress.coordinator,
     started_at: isoTime(progress.beganMs) ?? null,
@@ -63,7 +63,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     command,
     resource: entry.resource,
     action: entry.action,
-    version: versionOf(entry),
+    version: entry.version ?? null,
     by: entry.by,
     coordinator: entry.coordinator,
     started_at: isoTime(entry.beganMs) ?? null,
@@ -73,9 +73,4 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     node_count: entry.nodes.count,
     nodes: entry.nodes.names,
   };
-}
-
-/** Returns an entry's version, or null if the action applies to whichever version a node has. */
-function versionOf({ action, version }: Pick<HistoryEntry, 'action' | 'version'>): string | null {
-  return ['update', 'rollback', 'reconcile'].includes(action) ? version : null;
 }

@@ -227,7 +227,7 @@ export function fallbackText({ action, spec, replaces = [] }: Progress): string 
   if (action === 'restart') return 'no more nodes are restarted';
   if (action === 'start') return 'the nodes that were stopped stay stopped';
   if (replaces.length > 0) return `the nodes keep or return to ${showValue(replaces.join(' or '))}`;
-  return action === 'update' && spec.before === undefined
+  return spec.type === 'update' && spec.before === undefined
     ? 'the nodes keep their current state, because there is no earlier version'
     : 'the nodes keep or return to the desired state';
 }
@@ -292,7 +292,7 @@ function effectOf({ nodes, action }: Progress): string {
 
 /** Describes what will happen next if the user does nothing. */
 function outlookOf(progress: Progress): readonly string[] {
-  const { nodes, end, version, action, spec } = progress;
+  const { nodes, end, version = '', action, spec } = progress;
   if (end?.result === 'unknown') return [];
   if (action === 'rollback' && !isInEffect(end?.result))
     return [
@@ -312,7 +312,7 @@ function outlookOf(progress: Progress): readonly string[] {
         ]
       : [];
   if (end?.result === 'interrupted') {
-    const isFirst = action === 'update' && spec.before === undefined;
+    const isFirst = spec.type === 'update' && spec.before === undefined;
     const next = isFirst
       ? 'keep their current state, because there is no earlier version'
       : 'then return to the desired state';
@@ -331,10 +331,10 @@ function outlookOf(progress: Progress): readonly string[] {
 }
 
 /** Describes what will happen to the nodes on which a committed version does not work. */
-function committedOutlookOf({ nodes, version, action }: Progress): readonly string[] {
+function committedOutlookOf({ nodes, version }: Progress): readonly string[] {
   const lines: string[] = [];
   const catchingUp =
-    action === 'start'
+    version === undefined
       ? 'The other nodes will start it automatically.'
       : `Nodes that lack ${showValue(version)} will catch up automatically.`;
   if (countInState(nodes, 'skipped', 'unreachable', 'failed', 'unhealthy') > 0)
@@ -364,9 +364,10 @@ function migrationNoteOf({ migration, end, version, spec }: Progress): readonly 
   if (migration === undefined || migration.state === 'skipped' || isInEffect(end?.result))
     return [];
   const { node, state } = migration;
+  const wasRequested = spec.type === 'update' && spec.migrateOn !== undefined;
   const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check its state before you retry. It is never retried automatically, but repeating the command runs it again.`;
   const notes = {
-    succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command ${spec.migrateOn === undefined ? '' : 'without -migrate-on '}does not run it again.`,
+    succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command ${wasRequested ? 'without -migrate-on ' : ''}does not run it again.`,
     failed:
       'Changes that the migration made before it failed were not undone. Repeating the command runs it again.',
     running: unknown,

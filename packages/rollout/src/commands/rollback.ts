@@ -69,16 +69,15 @@ async function recentRollouts({ options }: Submitter): Promise<HistoryEntry[]> {
 function historyNotes({ replaces }: RollbackProposal, rollouts: readonly HistoryEntry[]): string[] {
   const ago = ({ endedMs }: HistoryEntry) => `${showDuration(Date.now() - endedMs)} ago`;
   const notes: string[] = [];
+  const isReplaced = ({ version }: HistoryEntry) => replaces.some((each) => each === version);
   const last = rollouts.at(-1);
-  if (last?.action === 'update' && !isInEffect(last.result) && !replaces.includes(last.version)) {
+  if (last?.action === 'update' && !isInEffect(last.result) && !isReplaced(last)) {
     const ended = last.result === 'failed' ? 'failed' : `was ${last.result}`;
     notes.push(
       `Note: the last rollout, of ${last.version}, ${ended} ${ago(last)}. It needs no rollback, because the nodes undo it by themselves.`,
     );
   }
-  const undone = rollouts.findLast(
-    ({ version, result }) => isInEffect(result) && replaces.includes(version),
-  );
+  const undone = rollouts.findLast((entry) => isInEffect(entry.result) && isReplaced(entry));
   if (undone !== undefined)
     notes.push(`This rollback would undo ${undone.version}, which was rolled out ${ago(undone)}.`);
   return notes;

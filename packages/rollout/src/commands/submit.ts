@@ -23,8 +23,9 @@ import { requestsOf } from '../client/requests.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { actionFor, type RolloutKind } from '../protocol/kind.js';
 import { sampleText } from '../protocol/limits.js';
+import type { Plan } from '../protocol/plan.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
-import type { Plan, Spec } from '../protocol/spec.js';
+import type { Assignment } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { Update } from './definition.js';
 import { stopText } from './progress-text.js';
@@ -107,7 +108,7 @@ export class Submitter {
   /** Uploads a version's files, and asks the agent to validate and resolve its content. */
   async stage(
     update: Update,
-    { version, to }: Pick<Spec, 'version' | 'to'>,
+    { version, to }: Pick<Assignment, 'version' | 'to'>,
     { isQuiet = false } = {},
   ): Promise<Staged> {
     const { context, client, kind, resource } = this.options;
@@ -169,12 +170,14 @@ export class Submitter {
       if (text !== waitedFor) this.#report(text);
       waitedFor = text;
     };
-    const onDraft = ({ version, to, keepers, endsStop }: Draft) => {
+    const onDraft = ({ subject }: Draft) => {
       // The spec is about to be signed and sent, so a later Ctrl-C may not prevent the rollout.
       leaving.signal.throwIfAborted();
       ignoreSignal?.();
       ignoreSignal = undefined;
       mayHaveStarted = true;
+      if (subject === undefined) return;
+      const { version, to, keepers, endsStop } = subject;
       if (endsStop !== undefined)
         this.#report(
           `${change.resource} was ${stopText(endsStop)}. This starts it on ${targetsText(to)}.`,

@@ -1,7 +1,7 @@
 import type { ServiceAvailability, ServiceReport } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
-import type { Spec } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 
 /**
  * Reads a node's report for one rollout. The plan expects a node that is `behind` to serve after its
@@ -9,7 +9,7 @@ import type { Spec } from '../protocol/spec.js';
  */
 export function availabilityFor(
   { kind }: RolloutHost,
-  spec: Spec,
+  spec: RolloutSpec,
   { availability, behindOn = [] }: ServiceReport,
 ): ServiceAvailability {
   if (availability !== 'behind') return availability;

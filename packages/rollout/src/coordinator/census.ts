@@ -9,8 +9,9 @@ import { expectedNodes } from '../host/expected-nodes.js';
 import { type Answer, askEach, isInMaintenance, type RolloutHost } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import type { MigratorState } from '../protocol/migration.js';
-import type { Spec } from '../protocol/spec.js';
+import { hasVersion, type Spec, type SpecOf } from '../protocol/spec.js';
 import { type Classification, classify } from './classify.js';
+import type { Intent } from './descriptions.js';
 
 /** A lease covers at most this many services. */
 const servicesLimit = 16;
@@ -48,6 +49,9 @@ export interface Census extends Classification {
   readonly migrated: readonly string[];
 }
 
+/** A rollback whose version has yet to be found. */
+type Unresolved = Pick<SpecOf<'rollback'>, 'type' | 'resource' | 'to'>;
+
 /** Determines which members a rollout involves, without changing any state on those members. */
 export class CensusTaker {
   readonly #host: RolloutHost;
@@ -65,13 +69,10 @@ export class CensusTaker {
    *
    * @throws {TserfError} If no live member is a target.
    */
-  async take({
-    resource,
-    content,
-    to,
-    isRestart,
-    restartsOwner,
-  }: Pick<Spec, 'resource' | 'content' | 'to' | 'isRestart' | 'restartsOwner'>): Promise<Census> {
+  async take(intent: Intent | Unresolved): Promise<Census> {
+    const { resource, to } = intent;
+    const content = 'content' in intent ? intent.content : undefined;
+    const restartsOwner = intent.type === 'update' ? intent.restartsOwner : undefined;
     const host = this.#host;
     const { plugin } = host.kind;
     const isSelected = await memberSelector(to);
@@ -136,7 +137,7 @@ export class CensusTaker {
       coordinator: host.self.name,
       plugin,
       isExplicit,
-      isRestart: isRestart ?? false,
+      needsVersion: !hasVersion(intent),
       isUrgent: host.action(resource) === 'admin',
     });
     const aheadOf = (field: 'holder' | 'waiter') =>

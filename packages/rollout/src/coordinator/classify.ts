@@ -50,7 +50,8 @@ interface Intent {
   readonly plugin: string;
   /** Whether the spec has patterns. Without any, it targets every node that has the resource. */
   readonly isExplicit: boolean;
-  readonly isRestart: boolean;
+  /** Whether the change applies only to nodes that have a version, or should have one. */
+  readonly needsVersion: boolean;
   /** Whether the change must not wait for maintenance to end, as with the list of operators. */
   readonly isUrgent: boolean;
 }
@@ -73,9 +74,9 @@ export function classify(findings: readonly Finding[], intent: Intent): Classifi
   const servers = new Set(
     services.flatMap((service) => nodesWithRelease(findings, service)).map(({ name }) => name),
   );
-  // A restart ignores nodes that neither have a version nor should have one.
+  // A restart or a start ignores nodes that neither have a version nor should have one.
   const isTarget = ({ target }: Finding) =>
-    target !== undefined && !(intent.isRestart && target.release === 'none');
+    target !== undefined && !(intent.needsVersion && target.release === 'none');
   // Skip nodes that are in maintenance, so that the work being done on them cannot fail the
   // rollout. If all targets are in maintenance, the rollout is clearly meant for them.
   const skipsMaintenance =

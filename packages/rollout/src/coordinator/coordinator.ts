@@ -5,12 +5,21 @@ import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/host.js';
+import { type Envelope, readRolloutSpec, readSpec } from '../protocol/envelope.js';
 import { envelopeLimitBytes, jsonBytes, sampleOf } from '../protocol/limits.js';
+import { compare } from '../protocol/precedence.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Change, StartReply, Turn } from '../protocol/requests.js';
 import type { RollbackProposal } from '../protocol/rollback.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { compare, type Envelope, isForAll, readSpec, type Spec } from '../protocol/spec.js';
+import {
+  hasVersion,
+  isForAll,
+  isRolledOut,
+  type RolloutSpec,
+  type Spec,
+  type VersionSpec,
+} from '../protocol/spec.js';
 import { type Census, CensusTaker } from './census.js';
 import { fingerprintOf, holderOf, type Intent, intentOf } from './descriptions.js';
 import { Drafts } from './drafts.js';
@@ -60,7 +69,7 @@ export class Coordinator {
   resume(): void {
     const { host, savedRollouts, verifier } = this.#parts;
     for (const { value: saved } of savedRollouts.files) {
-      const spec = readSpec(saved?.envelope);
+      const spec = readRolloutSpec(saved?.envelope);
       if (saved === undefined || spec === undefined) continue;
       const rollout = new Rollout(this.#parts, spec, saved);
       const obstacle = verifier.unsupported(spec)?.message;
@@ -76,10 +85,10 @@ export class Coordinator {
     return [...this.#finished, ...[...this.#running.values()].map(({ progress }) => progress)];
   }
 
-  /** The specs of `rollouts`, excluding restarts. */
-  get specs(): readonly Spec[] {
+  /** The updates and rollbacks among `rollouts`. */
+  get specs(): readonly VersionSpec[] {
     const all = [...this.#finished, ...this.#running.values()];
-    return all.flatMap(({ spec }) => (spec.isRestart ? [] : spec));
+    return all.flatMap(({ spec }) => (hasVersion(spec) ? spec : []));
   }
 
   running(id: string): Rollout | undefined {
@@ -107,7 +116,9 @@ export class Coordinator {
       if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
       if (change.type === 'restart' && !census.hasRelease) {
         this.#queue.leave(ticket);
-        const isStopped = this.#parts.store.allOf(change.resource).some(({ isStop }) => isStop);
+        const isStopped = this.#parts.store
+          .allOf(change.resource)
+          .some(({ type }) => type === 'stop');
         return { status: 'no-release', isStopped };
       }
       const needsAll = change.type === 'rollback' && !isForAll(change);
@@ -120,9 +131,9 @@ export class Coordinator {
   }
 
   /** Finds the version for a rollback that names none. */
-  async proposeRollback(resource: string, to: Spec['to']): Promise<RollbackProposal> {
+  async proposeRollback(resource: string, to: RolloutSpec['to']): Promise<RollbackProposal> {
     await this.#requireVersion(resource);
-    const census = await this.census.take({ resource, to: {} });
+    const census = await this.census.take({ type: 'rollback', resource, to: {} });
     const holder = census.ahead[0]?.holder;
     const running = holder && (await this.#progressOf(holder));
     // The operator most likely wants to undo that rollout, not the one before it.
@@ -142,7 +153,7 @@ export class Coordinator {
     let staysQueued = false;
     try {
       const spec = await this.verified(envelope);
-      if (spec.content === undefined) throw new TserfError('INVALID', 'the spec has no content');
+      if (!isRolledOut(spec)) throw new TserfError('INVALID', 'the spec needs no rollout');
       if (new RolloutKey(privateKey).publicKey !== spec.rolloutKey)
         throw new TserfError('INVALID', 'the key does not match the spec');
       if (this.progress(spec.id) !== undefined)
@@ -217,7 +228,7 @@ export class Coordinator {
     const { host, store, antiEntropy } = this.#parts;
     await this.requireSpecs();
     await antiEntropy.sync();
-    if (store.newest(resource) !== undefined) return;
+    if (store.allOf(resource).length > 0) return;
     await antiEntropy.compareWith(shuffled(host, liveNames(host)).slice(0, searchLimit));
   }
 
@@ -231,7 +242,7 @@ export class Coordinator {
   async #requireVersion(resource: string): Promise<void> {
     const { store } = this.#parts;
     await this.catchUp(resource);
-    if (store.newest(resource)?.content === undefined) throw store.noVersionError(resource);
+    if (store.newest(resource) === undefined) throw store.noVersionError(resource);
   }
 
   async #requireState(resource: string): Promise<void> {
@@ -243,7 +254,7 @@ export class Coordinator {
    * Checks that no other rollout committed between taking the census and acquiring the leases. One
    * check is enough, because no other rollout can commit while this one holds the leases.
    */
-  async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
+  async #isCurrent(spec: RolloutSpec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
     await this.#parts.antiEntropy.compareWith(shuffled(this.#host, targets).slice(0, 3));
     return !(await this.#drafts.isOutdated(spec, census));
@@ -280,7 +291,7 @@ export class Coordinator {
    */
   async #isRunning(progress: Progress, { id, fingerprint }: LeaseHolder): Promise<boolean> {
     const { host, store, verifier } = this.#parts;
-    const spec = readSpec(progress.spec.envelope);
+    const spec = readRolloutSpec(progress.spec.envelope);
     if (progress.end !== undefined || spec?.id !== id) return false;
     const newest = store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return false;

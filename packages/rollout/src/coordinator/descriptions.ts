@@ -9,33 +9,20 @@ import type { RolloutHost } from '../host/host.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import type { Change } from '../protocol/requests.js';
-import { actionOf, currentVersion, type Spec, startSubject } from '../protocol/spec.js';
+import { hasVersion, type RolloutSpec, versionOf } from '../protocol/spec.js';
 import { obstacleNote } from './downtime.js';
 import type { Failure } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 
-/** The change that a command requests, without its plan. */
-export type Intent = Pick<
-  Spec,
-  | 'resource'
-  | 'version'
-  | 'content'
-  | 'to'
-  | 'isRollback'
-  | 'inheritsTargets'
-  | 'isRestart'
-  | 'isStart'
-  | 'restartsOwner'
-  | 'migrateOn'
-  | 'ignoresCache'
->;
+/**
+ * What a command asks for, before or after it is signed. A rollback has no content before that,
+ * because the content depends on the state when its turn comes.
+ */
+export type Intent = (Change & Pick<RolloutSpec, 'to'>) | RolloutSpec;
 
-/** A rollback's intent has no content, because that depends on the state when its turn comes. */
 export function intentOf(change: Change): Intent {
-  if (change.type === 'restart') return { ...change, ...currentVersion, isRestart: true };
-  if (change.type === 'start') return { ...change, ...startSubject };
-  return { ...change, isRollback: change.type === 'rollback' };
+  return { to: {}, ...change };
 }
 
 /** Describes a rollout or a queued command as a lease holder. */
@@ -44,9 +31,8 @@ export function holderOf(
   intent: Intent,
   { id, by, sinceMs }: { readonly id: string; readonly by: string; readonly sinceMs: number },
 ): LeaseHolder {
-  const { resource, version } = intent;
-  const action = actionOf(intent);
-  const words = action === 'update' ? `${resource} ${version}` : `${action} ${resource}`;
+  const { type, resource } = intent;
+  const words = type === 'update' ? `${resource} ${intent.version}` : `${type} ${resource}`;
   const command = auxiliaryTitle(host.kind, intent) ?? `${host.kind.command} ${words}`;
   return {
     id,
@@ -60,18 +46,29 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  const { resource, version, migrateOn, ignoresCache } = intent;
-  // Only what the operator has asked for counts, not what the agent has filled in.
-  const content = intent.isRollback ? undefined : intent.content;
-  const to = intent.inheritsTargets ? {} : intent.to;
-  const manner = [actionOf(intent), migrateOn, ignoresCache];
-  return hashOfJson([kind.plugin, resource, version, content, to, ...manner]);
+  return hashOfJson([kind.plugin, intent.resource, intent.type, ...requestOf(intent)]);
+}
+
+/** Only what the operator has asked for counts, not what the agent has filled in. */
+function requestOf(intent: Intent): unknown[] {
+  switch (intent.type) {
+    case 'update':
+      return [intent.to, intent.version, intent.content, intent.migrateOn, intent.ignoresCache];
+    case 'rollback':
+      return [
+        'inheritsTargets' in intent && intent.inheritsTargets ? {} : intent.to,
+        intent.version,
+      ];
+    case 'restart':
+    case 'start':
+      return [intent.to];
+  }
 }
 
 /** Returns an error if the rollout cannot proceed with the targets that admitted it. */
 export function admissionFailure(
   roster: Roster,
-  spec: Spec,
+  spec: RolloutSpec,
   host: RolloutHost,
 ): RolloutError | undefined {
   const { kind } = host;
@@ -95,7 +92,7 @@ export function admissionFailure(
       'rejected',
       `${first.name} says: ${first.rejection?.message}`,
     );
-  if (spec.isRestart && hasNoCandidates && roster.inState('unreachable').length === 0)
+  if (!hasVersion(spec) && hasNoCandidates && roster.inState('unreachable').length === 0)
     return new RolloutError(
       'failed',
       'no-release',
@@ -108,7 +105,7 @@ export function admissionFailure(
  * Whether a target that lacks a feature counts like any other that rejects the spec. Any member can
  * claim to lack one, and that must not block a rollback or the revocation of a key.
  */
-function mayLeaveOut({ plan, resource }: Spec, host: RolloutHost): boolean {
+function mayLeaveOut({ plan, resource }: RolloutSpec, host: RolloutHost): boolean {
   return (
     plan.maxFailures === 'unlimited' ||
     plan.allowRejections === true ||
@@ -120,10 +117,10 @@ function mayLeaveOut({ plan, resource }: Spec, host: RolloutHost): boolean {
 export function failureOf(
   { code, node: name, pool }: Failure,
   roster: Roster,
-  spec: Spec,
+  spec: RolloutSpec,
   { kind }: RolloutHost,
 ): RolloutError {
-  const { version, isRestart } = spec;
+  const version = versionOf(spec);
   // If the decision names no node, the change has not failed on any node, so report one of the
   // excluded nodes instead.
   const [node] =
@@ -135,7 +132,7 @@ export function failureOf(
   if (code === 'rejected') {
     const refusing = roster.targets.filter(({ isRefusing }) => isRefusing);
     const count = refusing.length + roster.inState('failed', 'unhealthy', 'reverting').length;
-    const hasFlag = !isRestart && ownerOf(kind, spec.resource) === undefined;
+    const hasFlag = version !== undefined && ownerOf(kind, spec.resource) === undefined;
     const remedy = hasFlag
       ? `repeat the command with -max-failures=${count}`
       : `run "tserf maintenance ${name}" first`;
@@ -145,7 +142,7 @@ export function failureOf(
     return new RolloutError('failed', code, reason);
   }
   if (code === 'no-healthy-node') {
-    const when = isRestart ? `after the ${actionOf(spec)}` : `on ${version}`;
+    const when = version === undefined ? `after the ${spec.type}` : `on ${version}`;
     const why = name === undefined ? (reportedTrouble(roster) ?? cause) : cause;
     const reason = `no node is healthy ${when}${why === undefined ? '' : ` (${why})`}`;
     return new RolloutError('failed', code, reason);
@@ -178,7 +175,7 @@ export function failureOf(
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0
-      ? `, and ${isRestart ? `the ${actionOf(spec)}` : version} is untested: it did not fix ${tried.name}`
+      ? `, and ${version ?? `the ${spec.type}`} is untested: it did not fix ${tried.name}`
       : '';
   return new RolloutError(
     'failed',

@@ -4,21 +4,22 @@ import { signingOrder } from '../desired-state/signing-order.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type Member, type RolloutHost } from '../host/host.js';
+import type { Signed } from '../protocol/envelope.js';
 import { sampleOf } from '../protocol/limits.js';
 import { migratedLimit } from '../protocol/migration.js';
+import { compare } from '../protocol/precedence.js';
 import type { Change, Draft } from '../protocol/requests.js';
 import { RollbackRefusedError } from '../protocol/rollback.js';
 import {
-  compare,
-  currentVersion,
+  type Assignment,
+  hasVersion,
   isSame,
-  type Signed,
+  type RolloutSpec,
   type Spec,
-  startSubject,
   type Version,
+  type VersionSpec,
 } from '../protocol/spec.js';
 import type { Census } from './census.js';
-import type { Intent } from './descriptions.js';
 import { decideRollback, type Fleet, type Rollback, rollbackChoices } from './rollback.js';
 
 type RollbackRequest = Pick<Spec, 'resource' | 'to'> & { readonly version?: string };
@@ -42,20 +43,17 @@ export class Drafts {
   async draft(change: Change, census: Census): Promise<Draft> {
     const { resource } = change;
     const order = signingOrder(this.#host, this.#store, resource, census.postdated);
-    if (change.type === 'restart')
-      return { ...currentVersion, to: change.to, ...order, evidence: {} };
-    if (change.type === 'start') return { ...startSubject, ...order, evidence: {} };
+    if (!hasVersion(change)) return order;
     const subject =
       change.type === 'rollback'
         ? await this.#rollbackSubject(change, census)
         : await this.#updateSubject(change);
     const migrated = census.migrated.length > 0 ? census.migrated.slice(-migratedLimit) : undefined;
-    const isRollback = change.type === 'rollback';
-    const before = await this.#before({ ...subject, resource, isRollback }, census);
+    const before = await this.#before({ ...subject, resource, type: change.type }, census);
     const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
     const evidence = { ...subject.evidence, previous };
     const endsStop = await this.#endedStop({ resource, to: subject.to }, census);
-    return { ...subject, before, migrated, endsStop, ...order, evidence };
+    return { ...order, subject: { ...subject, before, migrated, endsStop, evidence } };
   }
 
   /**
@@ -74,21 +72,22 @@ export class Drafts {
   }
 
   /** Whether another rollout has succeeded since this spec was drafted. */
-  async isOutdated(spec: Spec, census: Census): Promise<boolean> {
+  async isOutdated(spec: RolloutSpec, census: Census): Promise<boolean> {
     const newest = this.#store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return true;
-    if (spec.isRestart) return false;
+    if (!hasVersion(spec)) return false;
     if (!isDeepStrictEqual(spec.before, await this.#before(spec, census))) return true;
-    if (!spec.isRollback) return false;
+    if (spec.type !== 'rollback') return false;
     const { decision } = await this.#decideRollback(spec, census);
     return decision.type === 'refusal' || !isDeepStrictEqual(decision.content, spec.content);
   }
 
   /** Returns the other versions that a spec's targets should have until it is committed. */
-  replacedBy(spec: Spec, census: Census): string[] {
+  replacedBy(spec: RolloutSpec, census: Census): string[] {
+    if (!hasVersion(spec)) return [];
     const versions = this.#targets(census).flatMap((member) => {
       const desired = this.#store.desiredFor(member, spec.resource);
-      return desired?.content === undefined || isSame(desired, spec) ? [] : desired.version;
+      return desired === undefined || isSame(desired, spec) ? [] : desired.version;
     });
     return [...new Set(versions)];
   }
@@ -138,11 +137,17 @@ export class Drafts {
 
   async #keptReleases(resource: string, version: string): Promise<Map<string, Version>> {
     const { replies } = await askAll(this.#host, 'find', { resource, version }, { tries: 2 });
-    const kept = [...replies].filter(([, { content }]) => content !== undefined);
-    return new Map(kept.map(([node, { content }]) => [node, { version, content }]));
+    return new Map(
+      [...replies].flatMap(([node, { content }]) =>
+        content ? [[node, { version, content }]] : [],
+      ),
+    );
   }
 
-  async #before(intent: Intent, census: Census): Promise<Spec['before']> {
+  async #before(
+    intent: Assignment & Pick<VersionSpec, 'type' | 'resource'>,
+    census: Census,
+  ): Promise<VersionSpec['before']> {
     const members = this.#targets(census);
     const specs = await placeSpecs(this.#store.of(intent.resource), members);
     return assignmentsBefore(intent, [...(await selectedNames(intent.to, members))], specs);

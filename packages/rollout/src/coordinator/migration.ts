@@ -12,7 +12,7 @@ import {
   versionKey,
 } from '../protocol/migration.js';
 import type { NodeProgress } from '../protocol/progress.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import type { RolloutSpec, SpecOf } from '../protocol/spec.js';
 import type { Census } from './census.js';
 import type { Participant, ParticipantContext } from './participant.js';
 import type { PlanNode, UpdateDecision } from './plan.js';
@@ -34,11 +34,11 @@ type MigrationRecord = Readonly<z.output<typeof migrationRecordSchema>>;
  * @throws {TserfError} If the operator has chosen a node that cannot run the migration.
  */
 export function planMigration(
-  spec: Spec,
+  spec: RolloutSpec,
   { nodes, migrators, migrated }: Census,
 ): { readonly state: 'due' | 'skipped' } | undefined {
+  if (spec.type !== 'update') return undefined;
   const { migrateOn, resource } = spec;
-  if (actionOf(spec) !== 'update') return undefined;
   if (migrateOn === undefined) {
     if (migrators.size === 0) return undefined;
     return { state: migrated.includes(versionKey(spec)) ? 'skipped' : 'due' };
@@ -57,7 +57,7 @@ export function planMigration(
 
 /** Returns the targets that may run a migration, best first. */
 export function rankMigrators<Node extends PlanNode>(
-  { migrateOn }: Spec,
+  { migrateOn }: SpecOf<'update'>,
   nodes: readonly Node[],
   stateOf: (node: Node) => MigratorState | undefined,
 ): Node[] {
@@ -100,13 +100,19 @@ export class Migration {
     this.#record = record;
   }
 
+  get #update(): SpecOf<'update'> {
+    const { spec } = this.#context;
+    if (spec.type !== 'update') throw new Error(`a ${spec.type} has no migration`);
+    return spec;
+  }
+
   get record(): MigrationRecord | undefined {
     return this.#record;
   }
 
   /** Whether the migration must run first. One that the operator asked for needs no `apply`. */
   precedes(decision: UpdateDecision['type']): boolean {
-    const isRequested = this.#context.spec.migrateOn !== undefined;
+    const isRequested = this.#record?.state === 'due' && this.#update.migrateOn !== undefined;
     return (
       this.#record?.state === 'due' &&
       (decision === 'apply' || (decision === 'commit' && isRequested))
@@ -187,7 +193,8 @@ export class Migration {
    * running.
    */
   async #survey(nodes: readonly Participant[]): Promise<void> {
-    const { host, spec, changed } = this.#context;
+    const { host, changed } = this.#context;
+    const spec = this.#update;
     this.#surveyBeganMs ??= host.nowMs();
     const isWithinTimeout = host.nowMs() - this.#surveyBeganMs < pluginSilenceMs;
     const input = { resource: spec.resource, content: spec.content, versionKey: versionKey(spec) };
@@ -204,7 +211,8 @@ export class Migration {
   }
 
   async #start(sources: readonly string[]): Promise<void> {
-    const { spec, roster, save } = this.#context;
+    const { roster, save } = this.#context;
+    const spec = this.#update;
     const stateOf = (node: Participant) => {
       const reply = this.#inspected.get(node);
       return reply?.status === 'target' ? reply.migration : undefined;
@@ -271,7 +279,8 @@ export class Migration {
    * rollout and the node that ran the migration.
    */
   async #announce(): Promise<void> {
-    const { host, spec, key, roster, migrations } = this.#context;
+    const { host, key, roster, migrations } = this.#context;
+    const spec = this.#update;
     const input = { envelope: spec.envelope, proof: key.prove(spec.id, { type: 'migrated' }) };
     await migrations.add(spec);
     await roster.broadcast((name) => host.ask(name, 'migrated', input), {

@@ -19,7 +19,7 @@ import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, Rejection, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 import { availabilityFor } from './availability.js';
 import { notResponding } from './classify.js';
 import { type NodeStep, type PlanNode, statesBefore } from './plan.js';
@@ -76,7 +76,7 @@ export type ParticipantRecord = z.output<typeof participantSchema>;
 /** State shared by all participants of a rollout. */
 export interface ParticipantContext {
   readonly host: RolloutHost;
-  readonly spec: Spec;
+  readonly spec: RolloutSpec;
   readonly key: RolloutKey;
   readonly scope: LeaseScope;
   readonly holder: LeaseHolder;
@@ -357,10 +357,7 @@ export class Participant implements PlanNode {
         this.state = 'unchanged';
       this.impact = reply.impact;
       this.#caveat = reply.damage && clipReason(`repaired, because ${reply.damage}`);
-    } else if (
-      reply.holds === (actionOf(spec) === 'restart' ? 'nothing' : 'other') &&
-      this.#isSettled
-    )
+    } else if (reply.holds === (spec.type === 'restart' ? 'nothing' : 'other') && this.#isSettled)
       this.#exclude(this.state === 'done' ? 'failed' : 'skipped', 'it no longer has the version');
     return 'answered';
   }
@@ -496,7 +493,7 @@ export class Participant implements PlanNode {
         if (step === 'revert') return this.#abandonRevert('it stopped responding');
         if (!end.wasStarted || step === 'prepare') return this.skip();
         // `decideUpdate` stops a rollback for a node that is gone, but not for a silent plugin.
-        if (step === 'apply' && this.#context.spec.isRollback) {
+        if (step === 'apply' && this.#context.spec.type === 'rollback') {
           const reason = `${this.name} stopped responding during the change`;
           this.#context.interrupt(new RolloutError('failed', 'node-failed', reason));
         }

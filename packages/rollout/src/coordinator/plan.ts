@@ -12,8 +12,9 @@ import {
 } from '@tserf/agent/experimental';
 import { type Impact, obstacleOf } from '../protocol/impact.js';
 import type { StepName } from '../protocol/messages.js';
+import { batchSize, failureLimit } from '../protocol/plan.js';
 import type { NodeState } from '../protocol/progress.js';
-import { batchSize, failureLimit, type Spec } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 
 export interface PlanNode {
   readonly name: string;
@@ -107,7 +108,7 @@ const wait = { type: 'wait' } as const;
 
 /** Resolves a spec's plan for the number of targets that can be reached. */
 export function limitsOf(
-  { plan, isRollback }: Spec,
+  { plan, type }: RolloutSpec,
   targetCount: number,
   { isPromoted = false },
 ): Limits {
@@ -118,7 +119,7 @@ export function limitsOf(
     allowDowntime: plan.allowDowntime ?? false,
     allowRejections: plan.allowRejections,
     pauses: plan.pauseMs !== undefined && !isPromoted,
-    isRollback,
+    isRollback: type === 'rollback',
   };
 }
 

@@ -8,7 +8,7 @@ import {
   outputsLimit,
   type Progress,
 } from '../protocol/progress.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import { type RolloutSpec, versionOf } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
 /**
@@ -54,7 +54,7 @@ export function verdictOf(
 
 /** Builds the coordinator's progress report. It lists all targets, without paging. */
 export function progressOf(
-  spec: Spec,
+  spec: RolloutSpec,
   state: Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>,
   {
     coordinator,
@@ -63,15 +63,15 @@ export function progressOf(
     end,
   }: Pick<Progress, 'coordinator' | 'nodes' | 'migration' | 'end'>,
 ): Progress {
-  const { id, resource, version } = spec;
+  const { id, resource } = spec;
   const { by, beganMs, unknown } = state;
   return {
     id,
     resource,
-    version,
+    version: versionOf(spec),
     by,
     beganMs,
-    action: actionOf(spec),
+    action: spec.type,
     coordinator,
     spec,
     replaces: state.replaces,

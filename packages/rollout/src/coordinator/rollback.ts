@@ -3,7 +3,13 @@
 import { allAssignments, assignedTo, type PlacedSpec } from '../desired-state/placement.js';
 import { sampleOf, sampleText } from '../protocol/limits.js';
 import type { RollbackProposal } from '../protocol/rollback.js';
-import { hasSameTargets, isForAll, isSame, type Spec, type Version } from '../protocol/spec.js';
+import {
+  hasSameTargets,
+  isForAll,
+  isSame,
+  type Version,
+  type VersionSpec,
+} from '../protocol/spec.js';
 
 /** Maximum number of commands in a refusal, and length of a pattern that nodes still compile. */
 const limits = { choices: 8, pattern: 4_000 };
@@ -18,7 +24,7 @@ interface Request {
   /** The version to go back to. If undefined, there must be exactly one candidate. */
   readonly version: string | undefined;
   /** Empty without `-to`, which means every node that has a desired version. */
-  readonly to: Spec['to'];
+  readonly to: VersionSpec['to'];
   /** The nodes that `to` selects. */
   readonly selected: ReadonlySet<string>;
   /** The releases named `version` that nodes have kept, by node. */
@@ -30,7 +36,7 @@ export interface Rollback {
   readonly proposal: RollbackProposal;
   readonly content: Version['content'];
   /** Without `-to`, the spec whose targets the rollback inherits. */
-  readonly undoes: Spec | undefined;
+  readonly undoes: VersionSpec | undefined;
   /**
    * Set if a spec of an undone version stays in effect, if only for new nodes. It lists the existing
    * nodes that keep that version.
@@ -61,7 +67,7 @@ export function decideRollback(request: Request, fleet: Fleet): Rollback | Refus
 
   const undone = current.filter((spec) => !isSame(spec, back));
   // Repeating a rollback retries the nodes on which it failed.
-  if (undone.length === 0 && !newest.spec.isRollback)
+  if (undone.length === 0 && newest.spec.type !== 'rollback')
     return refusal(
       `nothing to roll back: ${back.version} is still the desired version, and nodes return to it by themselves after a failed rollout`,
     );
@@ -100,7 +106,7 @@ export function rollbackChoices(fleet: Fleet): RollbackProposal[] {
     if (version !== undefined) groups.set(version, [...(groups.get(version) ?? []), node]);
   }
   const choices = [...groups].slice(0, limits.choices).flatMap(([version, group]) => {
-    const propose = (to: Spec['to'], nodes: readonly string[]) => {
+    const propose = (to: VersionSpec['to'], nodes: readonly string[]) => {
       const decision = decideRollback({ version, to, selected: new Set(nodes) }, fleet);
       return decision.type === 'rollback' ? decision : undefined;
     };
@@ -127,7 +133,7 @@ function onlyPrevious(
   specs: readonly PlacedSpec[],
 ): Version | Refusal {
   // Going back further, or on other nodes, takes a version.
-  if (newest.spec.isRollback)
+  if (newest.spec.type === 'rollback')
     return refusal(`the last change was already a rollback, to ${newest.version}`);
   const [first, ...others] = targets.map((node) => {
     const desired = assignedTo(node, specs);
@@ -178,7 +184,7 @@ function previousOf(node: string, specs: readonly PlacedSpec[]): Version | undef
 function selectorFor(
   group: readonly string[],
   specs: readonly PlacedSpec[],
-): Spec['to'] | undefined {
+): VersionSpec['to'] | undefined {
   const used = allAssignments(specs)
     .filter((each) => !isForAll(each))
     .findLast(({ nodes }) => nodes.size === group.length && group.every((node) => nodes.has(node)));

@@ -6,12 +6,13 @@ import { scopeOf } from '../leases/keys.js';
 import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { noHolderText } from '../protocol/content.js';
+import type { Envelope } from '../protocol/envelope.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason } from '../protocol/limits.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { actionOf, type Envelope, type Spec } from '../protocol/spec.js';
+import { hasVersion, type RolloutSpec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
 import { foreseeDowntime } from './downtime.js';
 import { Migration } from './migration.js';
@@ -61,7 +62,7 @@ type State = Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>;
 
 /** Coordinates one rollout. See docs/internals/protocol/rollouts.md, "A rollout". */
 export class Rollout {
-  readonly spec: Spec;
+  readonly spec: RolloutSpec;
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #savedRollouts: SavedRollouts;
@@ -81,7 +82,7 @@ export class Rollout {
 
   constructor(
     { host, store, savedRollouts }: RolloutParts,
-    spec: Spec,
+    spec: RolloutSpec,
     saved: Omit<SavedRollout, 'savedMs'>,
   ) {
     const { nodes, migration, ...state } = saved;
@@ -183,8 +184,9 @@ export class Rollout {
       state.outcome = this.#outcomeOf(error);
       await this.#enter('undoing');
     }
+    // A restart changes no desired state, so it has nothing to commit or to undo.
     if (state.outcome === undefined)
-      return this.#isPlainRestart ? this.#endUncommitted(this.#verdict) : this.#commit();
+      return this.spec.type === 'restart' ? this.#endUncommitted(this.#verdict) : this.#commit();
     if (state.outcome.result !== 'interrupted') await this.#undo();
     this.#migration.close();
     return this.#endUncommitted(state.outcome);
@@ -263,11 +265,12 @@ export class Rollout {
 
   async #locateContent(): Promise<void> {
     const fetching = this.#roster.inState('queued').map(({ name }) => name);
-    const needsContent = fetching.length > 0 && !this.spec.isRestart;
-    const search = needsContent ? await this.#host.locate(this.spec) : undefined;
+    const { spec } = this;
+    if (fetching.length === 0 || !hasVersion(spec)) return;
+    const search = await this.#host.locate(spec);
     if (search === undefined) return;
     if (search.holders.length === 0) {
-      const reason = noHolderText(search, this.spec.version);
+      const reason = noHolderText(search, spec.version);
       throw new RolloutError('failed', 'content-unavailable', reason);
     }
     this.#state.sources = [...new Set([...search.holders, ...fetching])].slice(0, sourcesLimit);
@@ -314,9 +317,10 @@ export class Rollout {
     for (;;) {
       await this.#roster.addNewServers();
       if (this.#stop?.outcome.result === 'interrupted') return;
-      const decision = this.#isPlainRestart
-        ? decideStop(this.#limits, this.#roster.all)
-        : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
+      const decision =
+        this.spec.type === 'restart'
+          ? decideStop(this.#limits, this.#roster.all)
+          : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);
       if (decision.type !== 'finish') await this.#perform(decision);
       else if (!this.#migration.isBusy) return;
       await this.#sleep();
@@ -450,11 +454,6 @@ export class Rollout {
     else if (nowMs - this.#quorumMs > leaseTtlMs)
       throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped responding');
     return hasQuorum;
-  }
-
-  /** Such a rollout changes no desired state, so it has nothing to commit or to undo. */
-  get #isPlainRestart(): boolean {
-    return actionOf(this.spec) === 'restart';
   }
 
   get #verdict(): Outcome {

@@ -3,7 +3,7 @@ import type { Answer, RolloutHost } from '../host/host.js';
 import type { Impact } from '../protocol/impact.js';
 import type { GrantType, StepName } from '../protocol/messages.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
-import type { Spec } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 import {
   type ActiveStep,
   type EndedStep,
@@ -28,7 +28,7 @@ interface DrivenNode {
 
 interface DriverContext {
   readonly host: RolloutHost;
-  readonly spec: Spec;
+  readonly spec: RolloutSpec;
   readonly key: RolloutKey;
   /** Aborts when the participant is stopped. */
   readonly signal: AbortSignal;

@@ -3,7 +3,7 @@
 import { type StateDirectory, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { migratedLimit, migratedSchema, versionKey } from '../protocol/migration.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 
 const recordSchema = z.object({
@@ -55,12 +55,12 @@ export class Migrations {
     this.#records.find(resource)?.assertReadable();
   }
 
-  has(spec: Spec): boolean {
+  has(spec: VersionSpec): boolean {
     return this.of(spec.resource).migrated.includes(versionKey(spec));
   }
 
   /** Records that the spec's version has been migrated, on this node or another. */
-  async add(spec: Spec): Promise<void> {
+  async add(spec: VersionSpec): Promise<void> {
     if (this.has(spec)) return;
     const migrated = [...this.of(spec.resource).migrated, versionKey(spec)].slice(-migratedLimit);
     await this.#update(spec.resource, { migrated });
@@ -70,7 +70,7 @@ export class Migrations {
    * Records the start of a migration. If this call rejects, the migration must not start, because
    * without the record it could run a second time after a crash.
    */
-  async begin({ id, resource }: Spec): Promise<void> {
+  async begin({ id, resource }: VersionSpec): Promise<void> {
     const { last } = this.of(resource);
     const failure = await this.#update(resource, { last: { rollout: id, hasExited: false } });
     if (failure === undefined) return;
@@ -79,7 +79,10 @@ export class Migrations {
   }
 
   /** Records that the migration exited on its own, successfully or not. */
-  async exited({ id, resource }: Spec, { hasSucceeded }: { hasSucceeded: boolean }): Promise<void> {
+  async exited(
+    { id, resource }: VersionSpec,
+    { hasSucceeded }: { hasSucceeded: boolean },
+  ): Promise<void> {
     await this.#update(resource, { last: { rollout: id, hasExited: true, hasSucceeded } });
   }
 
@@ -100,9 +103,7 @@ export class Migrations {
  * Returns the keys of the versions that these committed specs deploy or list as migrated, oldest
  * first.
  */
-export function migratedIn(specs: readonly Spec[]): string[] {
-  const keys = specs.flatMap((spec) =>
-    spec.content === undefined ? [] : [...(spec.migrated ?? []), versionKey(spec)],
-  );
+export function migratedIn(specs: readonly VersionSpec[]): string[] {
+  const keys = specs.flatMap((spec) => [...(spec.migrated ?? []), versionKey(spec)]);
   return [...new Set(keys.reverse())].reverse();
 }

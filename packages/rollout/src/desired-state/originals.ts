@@ -1,6 +1,7 @@
 import { listFormat, type StateDirectory } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec.js';
+import { readVersionSpec, type Signed, signedSchema } from '../protocol/envelope.js';
+import { isKept, type VersionSpec } from '../protocol/spec.js';
 
 /** Number of originals retained per resource. */
 const keptLimit = 50;
@@ -27,19 +28,20 @@ export class Originals {
   /** The originals of a version, newest first. */
   of(resource: string, version: string): Signed[] {
     return this.#all(resource)
-      .filter((spec) => readSpec({ spec })?.version === version)
+      .filter((spec) => readVersionSpec({ spec })?.version === version)
       .reverse();
   }
 
-  specs(resource: string): Spec[] {
-    return this.#all(resource).flatMap((spec) => readSpec({ spec }) ?? []);
+  specs(resource: string): VersionSpec[] {
+    return this.#all(resource).flatMap((spec) => readVersionSpec({ spec }) ?? []);
   }
 
   /** Stores the original from a verified spec. */
-  async add({ resource, isKept, isRestart, envelope }: Spec): Promise<void> {
-    const original = isKept ? envelope.original : envelope.spec;
+  async add(spec: VersionSpec): Promise<void> {
+    const { resource, envelope } = spec;
+    const original = isKept(spec) ? envelope.original : envelope.spec;
     const known = this.#all(resource);
-    if (isRestart || original?.signature === undefined) return;
+    if (original?.signature === undefined) return;
     if (known.some(({ command }) => command === original.command)) return;
     await this.#kept.file(resource).save([...known, original].slice(-keptLimit));
   }

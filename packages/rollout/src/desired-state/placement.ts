@@ -8,8 +8,8 @@ import {
   assignmentSchema,
   beforeLimit,
   isSame,
-  type Spec,
   type Version,
+  type VersionSpec,
 } from '../protocol/spec.js';
 
 /** An envelope repeats `before` in its evidence, so several versions must be small to fit. */
@@ -21,31 +21,29 @@ export interface Placed extends Assignment {
 }
 
 export interface PlacedSpec extends Placed {
-  readonly spec: Spec;
+  readonly spec: VersionSpec;
   readonly before: readonly Placed[];
 }
 
 /** Evaluates all selectors in these specs, so that decisions need only compare names. */
 export function placeSpecs(
-  specs: readonly Spec[],
+  specs: readonly VersionSpec[],
   members: readonly Member[],
 ): Promise<PlacedSpec[]> {
   const place = async (assignment: Assignment) => ({
     ...assignmentSchema.parse(assignment),
     nodes: await selectedNames(assignment.to, members),
   });
-  const placed = specs
-    .filter(({ content }) => content !== undefined)
-    .map(async (spec) => {
-      const before = await Promise.all((spec.before ?? []).map(place));
-      return { ...(await place(spec)), spec, before };
-    });
+  const placed = specs.map(async (spec) => {
+    const before = await Promise.all((spec.before ?? []).map(place));
+    return { ...(await place(spec)), spec, before };
+  });
   return Promise.all(placed);
 }
 
 /** An invalid pattern selects nothing. A signer takes those in `before` from its agent. */
 export async function selectedNames(
-  to: Spec['to'],
+  to: VersionSpec['to'],
   members: readonly Member[],
 ): Promise<ReadonlySet<string>> {
   const isSelected = await memberSelector(to).catch(() => () => false);
@@ -62,14 +60,14 @@ export function assignedTo<Each extends Placed>(node: string, assignments: reado
  * rollback never records the version that it undoes, so that a second one can't bring that back.
  */
 export function assignmentsBefore(
-  next: Version & Pick<Spec, 'isRollback'>,
+  next: Version & Pick<VersionSpec, 'type'>,
   targets: readonly string[],
   specs: readonly PlacedSpec[],
 ): Assignment[] | undefined {
   const previous = targets.map((node) => {
     const desired = assignedTo(node, specs);
     if (isSame(desired, next)) return assignedTo(node, desired?.before ?? []);
-    return next.isRollback ? undefined : desired;
+    return next.type === 'rollback' ? undefined : desired;
   });
   const keyOf = ({ version, content, to }: Placed) => JSON.stringify([version, content, to]);
   const wanted = new Set([...new Set(previous)].flatMap((each) => (each ? keyOf(each) : [])));

@@ -4,17 +4,11 @@ import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { ownerOf } from '../protocol/auxiliary.js';
+import { type Envelope, readSpec, storedEnvelopeSchema } from '../protocol/envelope.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
+import { compare, remember } from '../protocol/precedence.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
-import {
-  compare,
-  type Envelope,
-  isStopOrStart,
-  readSpec,
-  remember,
-  type Spec,
-  storedEnvelopeSchema,
-} from '../protocol/spec.js';
+import { hasVersion, type Spec, type SpecOf, type VersionSpec } from '../protocol/spec.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
 import type { Verifier } from './verifier.js';
@@ -61,7 +55,7 @@ export class SpecStore {
   /** Called after a new spec has been stored. */
   onChange: () => void = () => {};
   /** Returns the specs that are installed on this node. */
-  installed: () => readonly Spec[] = () => [];
+  installed: () => readonly VersionSpec[] = () => [];
   readonly #file: SavedState['file'];
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
@@ -116,7 +110,9 @@ export class SpecStore {
   async restoreIfEqual(digest: string): Promise<void> {
     if (this.problem === undefined || digest !== this.digest || this.#specs.size === 0) return;
     const isCovered = (installed: Spec) =>
-      this.of(installed.resource).some((spec) => compare(spec, installed) >= 0);
+      this.allOf(installed.resource).some(
+        (spec) => assignsVersions(spec) && compare(spec, installed) >= 0,
+      );
     if (!this.installed().every(isCovered)) return;
     const { log } = this.#host;
     await this.#file.restore(this.all.map((spec) => spec.envelope)).then(
@@ -144,11 +140,12 @@ export class SpecStore {
   }
 
   /** The specs that say which versions the nodes should have, oldest first. */
-  of(resource: string): readonly Spec[] {
-    return this.allOf(resource).filter((spec) => !isStopOrStart(spec));
+  of(resource: string): readonly VersionSpec[] {
+    const all = this.allOf(resource);
+    return all.slice(all.findLastIndex(({ type }) => type === 'forget') + 1).filter(hasVersion);
   }
 
-  /** Like `of`, including the last stop or start. */
+  /** All specs of a resource, whatever their action, oldest first. */
   allOf(resource: string): readonly Spec[] {
     return this.#specs.get(resource) ?? [];
   }
@@ -156,38 +153,53 @@ export class SpecStore {
   /** Returns the error for a command that needs a version when the resource has none. */
   noVersionError(resource: string): Error {
     const { kind } = this.#host;
-    const isForgotten = (name: string) =>
-      this.of(name).length > 0 && this.newest(name)?.content === undefined;
-    if (isForgotten(resource))
+    if (this.isForgotten(resource))
       return new TserfError(
         'NOT_FOUND',
         `${resource} was removed or forgotten, so it has no version: roll one out first`,
       );
-    const known = this.resources.filter((name) => !isForgotten(name) && !ownerOf(kind, name));
+    const known = this.resources.filter((name) => !this.isForgotten(name) && !ownerOf(kind, name));
     return new TserfError(
       'NOT_FOUND',
       `${resource} has no version yet${similarResourceHint(resource, known)}`,
     );
   }
 
-  newest(resource: string): Spec | undefined {
+  newest(resource: string): VersionSpec | undefined {
     return this.of(resource).at(-1);
   }
 
+  /** The last `forget` of a resource, unless a later version for all nodes has superseded it. */
+  lastForget(resource: string): SpecOf<'forget'> | undefined {
+    return this.allOf(resource).findLast((spec) => spec.type === 'forget');
+  }
+
+  /** Whether a resource was forgotten, and no node has been given a version since. */
+  isForgotten(resource: string): boolean {
+    return this.lastForget(resource) !== undefined && this.newest(resource) === undefined;
+  }
+
   /** The newest of the specs in `of` that selects this member. */
-  desiredFor(member: Member, resource: string): Spec | undefined {
+  desiredFor(member: Member, resource: string): VersionSpec | undefined {
     return this.of(resource).findLast((spec) => this.selects(spec, member));
   }
 
-  /** Like `desiredFor`, but the result may be a stop or a start. */
+  /** The `forget` because of which this member has no desired version, if any. */
+  forgetFor(member: Member, resource: string): SpecOf<'forget'> | undefined {
+    return this.desiredFor(member, resource) ? undefined : this.lastForget(resource);
+  }
+
+  /** The newest spec that selects this member, whatever its action. */
   latestFor(member: Member, resource: string): Spec | undefined {
     return this.allOf(resource).findLast((spec) => this.selects(spec, member));
   }
 
   /** The spec that keeps a resource stopped on this member, if any. */
-  stopFor(member: Member, resource: string): Spec | undefined {
-    const latest = this.latestFor(member, resource);
-    return latest?.isStop ? latest : undefined;
+  stopFor(member: Member, resource: string): SpecOf<'stop'> | undefined {
+    const latest = this.allOf(resource).findLast(
+      (spec) => spec.type !== 'unknown' && this.selects(spec, member),
+    );
+    return latest?.type === 'stop' ? latest : undefined;
   }
 
   /** Whether a spec selects a member. The spec must come from this store. */
@@ -202,9 +214,9 @@ export class SpecStore {
 
   #wouldBeLatest(spec: Spec): boolean {
     const { self } = this.#host;
-    const known = isStopOrStart(spec)
-      ? this.latestFor(self, spec.resource)
-      : this.desiredFor(self, spec.resource);
+    const known = assignsVersions(spec)
+      ? (this.desiredFor(self, spec.resource) ?? this.lastForget(spec.resource))
+      : this.latestFor(self, spec.resource);
     return known === undefined || compare(known, spec) < 0;
   }
 
@@ -233,7 +245,7 @@ export class SpecStore {
 
   async #learn(spec: Spec | undefined): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec is malformed');
-    if (spec.isRestart && !spec.isStart)
+    if (spec.type === 'restart')
       return rejected('malformed', 'a restart cannot be stored as desired state');
     const known = this.allOf(spec.resource);
     if (remember(known, spec) === known) return { status: 'ok' };
@@ -247,10 +259,9 @@ export class SpecStore {
     if (!this.#hasRoomFor(spec.resource))
       return rejected('refused', `this node already stores ${resourcesLimit} resources`);
     const reply = await this.#add(spec);
-    if (reply.status !== 'ok' || isStopOrStart(spec)) return reply;
-    await this.originals.add(spec);
-    if (this.newest(spec.resource)?.content === undefined)
-      await this.migrations.forget(spec.resource);
+    if (reply.status !== 'ok') return reply;
+    if (hasVersion(spec)) await this.originals.add(spec);
+    if (this.isForgotten(spec.resource)) await this.migrations.forget(spec.resource);
     return reply;
   }
 
@@ -292,4 +303,8 @@ export class SpecStore {
     this.#audited.add(spec.id);
     await this.#verifier.record(spec, 'refused', reason);
   }
+}
+
+function assignsVersions(spec: Spec): boolean {
+  return hasVersion(spec) || spec.type === 'forget';
 }

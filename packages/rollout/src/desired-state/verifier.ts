@@ -1,4 +1,5 @@
-import { readJson, reasonOf, type ServiceStop } from '@tserf/agent/experimental';
+import { readJson, reasonOf, type ServiceStop, unsupportedText } from '@tserf/agent/experimental';
+import { printable } from '@tserf/agent/plugin';
 import {
   type AuditEntry,
   type Expected,
@@ -9,16 +10,17 @@ import {
 import type { RolloutHost } from '../host/host.js';
 import { rejected } from '../protocol/authorize.js';
 import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
+import { readVersionSpec, type Signed, signedText } from '../protocol/envelope.js';
 import type { Rejection } from '../protocol/messages.js';
 import {
-  actionOf,
+  type DryRunSpec,
   hasSameTargets,
+  hasVersion,
+  isKept,
   isSame,
-  readSpec,
-  type Signed,
   type Spec,
-  signedText,
   type Version,
+  type VersionSpec,
 } from '../protocol/spec.js';
 
 /**
@@ -43,7 +45,7 @@ export class Verifier {
    * Checks whether this node trusts a spec now. The code is `clock-skew` only if nothing but its date
    * is wrong. Does not write to the audit log.
    */
-  async rejection(spec: Spec): Promise<Rejection | undefined> {
+  async rejection(spec: Spec | DryRunSpec): Promise<Rejection | undefined> {
     const isRequired = this.#host.operators?.policy.signatures === 'require';
     const rejection = isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
     if (rejection !== undefined || spec.atMs <= this.#host.clockMs() + unsignedLeadLimitMs)
@@ -55,17 +57,19 @@ export class Verifier {
    * Like `rejection`, for a spec that this node is to act on rather than only store. It must then
    * also understand the spec.
    */
-  async actionRejection(spec: Spec): Promise<Rejection | undefined> {
+  async actionRejection(spec: Spec | DryRunSpec): Promise<Rejection | undefined> {
     return (await this.rejection(spec)) ?? this.unsupported(spec);
   }
 
   /** Checks that this node understands everything that a spec requires, apart from its content. */
-  unsupported(spec: Spec): Rejection | undefined {
-    return this.#unsupported(spec.envelope.spec, spec);
+  unsupported(spec: Spec | DryRunSpec): Rejection | undefined {
+    if (spec.type !== 'unknown') return this.#unsupported(spec.envelope.spec, spec);
+    const action = `the action '${printable(spec.signedType)}'`;
+    return rejected('unsupported', unsupportedText(this.#host.self.name, action));
   }
 
   /** Returns the operator's verified name, falling back to the name that the spec claims. */
-  async signerOf(spec: Spec): Promise<string> {
+  async signerOf(spec: Spec | DryRunSpec): Promise<string> {
     return (await this.#verify(spec)).signer ?? spec.by;
   }
 
@@ -78,7 +82,7 @@ export class Verifier {
    * Consumes the signature of a spec that is starting on this node. The signature must be fresh,
    * unused and addressed to this node. Writes to the audit log.
    */
-  async accept(spec: Spec): Promise<Rejection | undefined> {
+  async accept(spec: Spec | DryRunSpec): Promise<Rejection | undefined> {
     const text = signedText(spec.envelope.spec);
     return rejectionOf(await this.#host.operators?.accept(text, this.#expected(spec)));
   }
@@ -109,7 +113,11 @@ export class Verifier {
    * Writes to the audit log. Errors are logged rather than thrown, because the event being recorded
    * has already happened.
    */
-  async record({ resource, envelope }: Spec, result: AuditEntry['result'], reason?: string) {
+  async record(
+    { resource, envelope }: Spec | DryRunSpec,
+    result: AuditEntry['result'],
+    reason?: string,
+  ) {
     try {
       const { signer, key } = await this.#verdictOn(envelope.spec, { resource });
       const entry = {
@@ -133,7 +141,11 @@ export class Verifier {
     version: Version,
     candidates: readonly (Signed | undefined)[],
   ): Promise<Signed | undefined> {
-    return this.#firstSigned(resource, candidates, (spec) => !spec.isKept && isSame(spec, version));
+    return this.#firstSigned(
+      resource,
+      candidates,
+      (spec) => !isKept(spec) && isSame(spec, version),
+    );
   }
 
   #unsupported({ command }: Signed, understood: object): Rejection | undefined {
@@ -149,14 +161,14 @@ export class Verifier {
     return { action: this.#host.action(resource), resource };
   }
 
-  #expected(spec: Spec): Expected {
+  #expected(spec: Spec | DryRunSpec): Expected {
     return { ...this.#subject(spec), understood: spec, check: () => this.#missingEvidence(spec) };
   }
 
-  async #verify(spec: Spec): Promise<Verdict> {
+  async #verify(spec: Spec | DryRunSpec): Promise<Verdict> {
     const text = signedText(spec.envelope.spec);
     const verdict = (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
-    if (actionOf(spec) !== 'restart') return requireLasting(verdict);
+    if (spec.type !== 'restart') return requireLasting(verdict);
     // The signer chooses the date, so only this node's clock can tell whether the key has expired.
     const { signerExpiry } = verdict;
     if (signerExpiry === undefined || this.#host.clockMs() < signerExpiry.atMs) return verdict;
@@ -167,12 +179,14 @@ export class Verifier {
    * Returns an error message if the spec lacks required evidence. Any field that the signer had to
    * take from an agent must be backed by an earlier signature.
    */
-  async #missingEvidence(spec: Spec): Promise<string | undefined> {
+  async #missingEvidence(spec: Spec | DryRunSpec): Promise<string | undefined> {
+    if (!hasVersion(spec)) return undefined;
     const { resource, version, envelope } = spec;
-    if (spec.isKept && !(await this.originalOf(resource, spec, [envelope.original])))
+    if (isKept(spec) && !(await this.originalOf(resource, spec, [envelope.original])))
       return `no current operator has signed the content of ${version}: upload it again`;
     const isForSameNodes = (undone: Spec) => hasSameTargets(undone, spec);
     if (
+      spec.type === 'rollback' &&
       spec.inheritsTargets &&
       !(await this.#firstSigned(resource, [envelope.undoes], isForSameNodes))
     )
@@ -183,12 +197,12 @@ export class Verifier {
   async #firstSigned(
     resource: string,
     candidates: readonly (Signed | undefined)[],
-    isWanted: (spec: Spec) => boolean,
+    isWanted: (spec: VersionSpec) => boolean,
   ): Promise<Signed | undefined> {
     for (const signed of candidates) {
-      const spec = signed && readSpec({ spec: signed });
+      const spec = signed && readVersionSpec({ spec: signed });
       if (signed === undefined || spec?.resource !== resource) continue;
-      if (spec.isRestart || spec.isStop || !isWanted(spec)) continue;
+      if (!isWanted(spec)) continue;
       const { refusal, isTooEarly } = requireLasting(await this.#verdictOn(signed, spec));
       if (refusal === undefined || isTooEarly) return signed;
     }

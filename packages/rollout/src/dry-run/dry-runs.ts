@@ -10,11 +10,14 @@ import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { noHolderText } from '../protocol/content.js';
 import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
+import { type Envelope, readDryRun } from '../protocol/envelope.js';
 import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { type Envelope, readDryRun, type Spec } from '../protocol/spec.js';
+import { previewedUpdate, type SpecOf } from '../protocol/spec.js';
 import { IdealNode, type PredictedNode, predictBatches } from './prediction.js';
+
+type Update = SpecOf<'update'>;
 
 /** Maximum number of targets that fetch and validate concurrently, as in a rollout. */
 const parallelLimit = 50;
@@ -51,7 +54,7 @@ export class DryRuns {
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
   readonly #census: CensusTaker;
-  readonly #running = new Set<Spec>();
+  readonly #running = new Set<Update>();
 
   constructor(host: RolloutHost, verifier: Verifier, census: CensusTaker) {
     this.#host = host;
@@ -60,15 +63,16 @@ export class DryRuns {
   }
 
   /** The specs whose content the targets may fetch. */
-  get specs(): readonly Spec[] {
+  get specs(): readonly Update[] {
     return [...this.#running];
   }
 
   async run(envelope: Envelope, privateKey: string): Promise<DryRun> {
-    const spec = readDryRun(envelope);
-    if (spec?.content === undefined) throw new TserfError('INVALID', 'the command is malformed');
-    const rejection = await this.#verifier.actionRejection(spec);
+    const signed = readDryRun(envelope);
+    if (signed === undefined) throw new TserfError('INVALID', 'the command is malformed');
+    const rejection = await this.#verifier.actionRejection(signed);
     if (rejection !== undefined) throw new TserfError('DENIED', rejection.message);
+    const spec = previewedUpdate(signed);
     this.#running.add(spec);
     try {
       const census = await this.#census.take(spec);
@@ -84,7 +88,7 @@ export class DryRuns {
     }
   }
 
-  async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
+  async #previewAll(spec: Update, key: RolloutKey, { nodes }: Census) {
     const search = await this.#host.locate(spec);
     if (search?.holders.length === 0)
       throw new TserfError(
@@ -105,7 +109,7 @@ export class DryRuns {
 
   async #preview(
     node: string,
-    { id, envelope }: Spec,
+    { id, envelope }: Update,
     key: RolloutKey,
     sources: readonly string[],
   ): Promise<NodePreview> {
@@ -141,7 +145,7 @@ function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
 
 /** Returns the node that would migrate, unless the rollout would stop before that. */
 function migratorOf(
-  spec: Spec,
+  spec: Update,
   { migrators }: Census,
   nodes: readonly PredictedNode[],
   { batches, laterCount, hasTooManyFailures }: DryRun,
@@ -153,7 +157,7 @@ function migratorOf(
 
 function nodesOf(
   host: RolloutHost,
-  spec: Spec,
+  spec: Update,
   census: Census,
   previews: ReadonlyMap<string, NodePreview>,
 ): PredictedNode[] {
@@ -178,7 +182,7 @@ function nodesOf(
   });
 }
 
-function batchesOf(spec: Spec, census: Census, nodes: readonly PredictedNode[]) {
+function batchesOf(spec: Update, census: Census, nodes: readonly PredictedNode[]) {
   const targets = census.nodes.filter(({ role }) => role === 'target');
   const limits = limitsOf(spec, targets.length, { isPromoted: true });
   const { batches, ...rest } = predictBatches(limits, nodes, dryRunLimits.batches);

@@ -6,10 +6,11 @@ import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
 import { isLasting, rejected } from '../protocol/authorize.js';
 import { bareResult, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
+import { readDryRun } from '../protocol/envelope.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { MessageInput, MessageReply, Rejection } from '../protocol/messages.js';
 import { isProven } from '../protocol/rollout-key.js';
-import { readDryRun, type Spec } from '../protocol/spec.js';
+import { type DryRunSpec, previewedUpdate, type VersionSpec } from '../protocol/spec.js';
 import type { Preview } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
@@ -25,9 +26,9 @@ export class Previews {
   /** Keyed by spec ID. */
   readonly #kept = new Map<
     string,
-    { readonly spec: Spec; readonly result: Promise<NodePreview> }
+    { readonly spec: DryRunSpec; readonly result: Promise<NodePreview> }
   >();
-  readonly #running = new Set<Spec>();
+  readonly #running = new Set<DryRunSpec>();
   readonly #serialize = createMutex();
 
   constructor(parts: NodeParts) {
@@ -35,8 +36,8 @@ export class Previews {
   }
 
   /** The specs whose content is in use. */
-  get specs(): readonly Spec[] {
-    return [...this.#running];
+  get specs(): readonly VersionSpec[] {
+    return [...this.#running].map(previewedUpdate);
   }
 
   /**
@@ -57,7 +58,7 @@ export class Previews {
     return preview === undefined ? { status: 'running' } : { status: 'done', preview };
   }
 
-  #start(spec: Spec, sources: readonly string[]) {
+  #start(spec: DryRunSpec, sources: readonly string[]) {
     this.#running.add(spec);
     const result = this.#serialize(() => this.#preview(spec, sources))
       .catch((error) => ({ ...bareResult('failed'), ...problemOf(error) }))
@@ -69,12 +70,14 @@ export class Previews {
     return entry;
   }
 
-  async #preview(spec: Spec, sources: readonly string[]): Promise<NodePreview> {
+  async #preview(signed: DryRunSpec, sources: readonly string[]): Promise<NodePreview> {
+    const spec = previewedUpdate(signed);
     const { host, verifier, executors } = this.#parts;
     const resource = host.resource(spec.resource);
     if (resource === undefined)
       return rejectedResult(rejected('not-a-target', host.whyMissing(spec.resource)));
-    const rejection = (await verifier.accept(spec)) ?? (await executors.rejection(resource, spec));
+    const rejection =
+      (await verifier.accept(signed)) ?? (await executors.rejection(resource, spec));
     if (rejection !== undefined) return rejectedResult(rejection);
     const executor = executors.find(spec.resource);
     const stateProblem = executor?.stateProblem;
@@ -84,7 +87,7 @@ export class Previews {
 
     const step = { signal: host.signal, sources, enter: () => {} };
     const preview = (await resource.preview?.(spec, step)) ?? { changes: [] };
-    await verifier.record(spec, 'succeeded', 'dry run');
+    await verifier.record(signed, 'succeeded', 'dry run');
     const { changes, isValidated, problem } = preview;
     const isUnchanged =
       changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());

@@ -13,7 +13,7 @@ import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
 import { isInMaintenance, type RolloutHost } from '../host/host.js';
 import type { EngineRequests } from '../protocol/requests.js';
-import type { Spec } from '../protocol/spec.js';
+import { hasVersion, type VersionSpec } from '../protocol/spec.js';
 import { missingFor } from '../reconciliation/first-release.js';
 import { Reconciler } from '../reconciliation/reconciler.js';
 import { Standby } from '../reconciliation/standby.js';
@@ -94,19 +94,24 @@ export class Engine {
   }
 
   /**
-   * All specs that this node knows: the committed ones, and those that it has recently applied or
+   * All versions that this node knows: the committed ones, and those that it has recently applied or
    * coordinated.
    */
-  get specs(): readonly Spec[] {
+  get specs(): readonly VersionSpec[] {
     const { store, executors, coordinator } = this.parts;
-    return [...store.all, ...executors.all.flatMap(({ specs }) => specs), ...coordinator.specs];
+    return [
+      ...store.all.filter(hasVersion),
+      ...executors.all.flatMap(({ specs }) => specs),
+      ...coordinator.specs,
+    ];
   }
 
   /** The names of all resources that this node knows, sorted. */
   get resources(): readonly string[] {
-    const { executors } = this.parts;
+    const { store, executors, coordinator } = this.parts;
     const names = [
-      ...this.specs.map(({ resource }) => resource),
+      ...store.resources,
+      ...coordinator.rollouts.map(({ resource }) => resource),
       ...executors.all.map(({ name }) => name),
     ];
     return [...new Set(names)].sort(byCodePoint);

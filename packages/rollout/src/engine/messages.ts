@@ -1,6 +1,7 @@
 import type { Rollout } from '../coordinator/rollout.js';
 import { rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
+import type { Signed } from '../protocol/envelope.js';
 import { takeFitting } from '../protocol/limits.js';
 import {
   type Acknowledgment,
@@ -10,7 +11,6 @@ import {
   pageSizes,
 } from '../protocol/messages.js';
 import { progressPageSize } from '../protocol/progress.js';
-import type { Signed } from '../protocol/spec.js';
 import type { EngineParts } from './parts.js';
 import { localStatus } from './status.js';
 import { verifyLocally } from './verify.js';

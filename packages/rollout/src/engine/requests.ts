@@ -4,13 +4,13 @@ import { signingOrder } from '../desired-state/signing-order.js';
 import { askAll, type NoReply } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { controlSchema } from '../protocol/control.js';
+import { type Envelope, readSpec, type Signed } from '../protocol/envelope.js';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { type RollbackRefusal, RollbackRefusedError } from '../protocol/rollback.js';
 import { isProven } from '../protocol/rollout-key.js';
-import { currentVersion, type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 import { clusterStatus } from './status.js';
@@ -41,20 +41,19 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
     control: ({ command, coordinator: member }) => control(parts, command, member),
     async managed({ resource, mayBeUnknown }) {
       await coordinator.catchUp(resource);
-      const newest = store.newest(resource);
-      if (newest === undefined && mayBeUnknown) return null;
+      if (store.isForgotten(resource)) return null;
+      const isKnown = store.newest(resource) !== undefined;
+      if (!isKnown && mayBeUnknown) return null;
       // Forgetting an auxiliary resource whose specs were lost tells its owner to do without it.
-      if ((newest ?? ownerOf(host.kind, resource)) === undefined)
+      if (!isKnown && ownerOf(host.kind, resource) === undefined)
         throw store.noVersionError(resource);
-      if (newest && store.of(resource).every(({ content }) => content === undefined)) return null;
       const { replies } = await askAll(host, 'inspect', { resource }, { tries: 1 });
-      if (newest === undefined && ![...replies.values()].some(({ status }) => status === 'target'))
+      if (!isKnown && ![...replies.values()].some(({ status }) => status === 'target'))
         throw store.noVersionError(resource);
       const reported = [...replies.values()].flatMap((reply) =>
         reply.status === 'target' ? (reply.postdated ?? []) : [],
       );
-      const { version } = newest ?? currentVersion;
-      return { version, ...signingOrder(host, store, resource, reported) };
+      return signingOrder(host, store, resource, reported);
     },
     declare: ({ envelope }) => declare(parts, envelope),
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
@@ -108,8 +107,8 @@ async function declare(parts: EngineParts, envelope: Envelope): Promise<null> {
   const { host, store, verifier, coordinator, history } = parts;
   const beganMs = host.clockMs();
   const spec = await coordinator.verified(envelope);
-  if (spec.content !== undefined)
-    throw new TserfError('INVALID', 'a spec with content requires a rollout');
+  if (spec.type !== 'stop' && spec.type !== 'forget')
+    throw new TserfError('INVALID', 'the spec requires a rollout');
   const [reply] = await store.learn([spec.envelope]);
   if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
   if (!store.allOf(spec.resource).some(({ id }) => id === spec.id))
@@ -117,13 +116,11 @@ async function declare(parts: EngineParts, envelope: Envelope): Promise<null> {
       'CONFLICT',
       `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
     );
-  const action = spec.isStop ? 'stop' : 'forget';
-  await verifier.record(spec, 'succeeded', action);
+  await verifier.record(spec, 'succeeded', spec.type);
   const entry: HistoryEntry = {
     id: spec.id,
     resource: spec.resource,
-    action,
-    version: currentVersion.version,
+    action: spec.type,
     by: await verifier.signerOf(spec),
     coordinator: host.self.name,
     beganMs,

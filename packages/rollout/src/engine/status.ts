@@ -79,7 +79,7 @@ export async function clusterStatus(
   await antiEntropy.syncWith(new Map(replies.map(({ name, digest }) => [name, digest])));
 
   const mentioned = replies.flatMap(({ states }) => states.map(({ resource }) => resource));
-  const managed = store.resources.filter((name) => store.newest(name)?.content !== undefined);
+  const managed = store.resources.filter((name) => store.newest(name) !== undefined);
   const known = selected(host, [...new Set([...mentioned, ...managed])], selection);
   // Stop this page where the shortest truncated reply ends, because that member's state is unknown
   // for all later resources.
@@ -100,7 +100,7 @@ export async function clusterStatus(
       host.kind.plugin,
       states.map(({ service }) => service),
     );
-    const stop = store.allOf(resource).findLast(({ isStop }) => isStop);
+    const stop = store.allOf(resource).findLast(({ type }) => type === 'stop');
     const lastStop = stop && (await parts.verifier.describeStop(stop));
     const facts = { resource, holders, lastStop };
     const lines = expected.flatMap(
@@ -137,7 +137,7 @@ function lineOf(
   const { name } = member;
   // Without its tags, there is no telling which spec selects a node.
   const spec = host.member(name) ? store.desiredFor(member, resource) : store.newest(resource);
-  const desired = spec?.content && spec.version;
+  const desired = spec?.version;
   const stop = store.stopFor(member, resource) && lastStop;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
@@ -146,7 +146,7 @@ function lineOf(
     const isCurrent = state.isCurrent && hasVersion && state.stop?.atMs === stop?.atMs;
     return { name, ...reported, desired: desired ?? state.desired, stop, isCurrent };
   }
-  if (spec === undefined || desired === undefined) return undefined;
+  if (spec === undefined) return undefined;
   const line = { name, desired, stop, isCurrent: false };
   if (answer?.mismatch !== undefined) return { ...line, problem: answer.mismatch };
   if (answer !== undefined) return undefined;
@@ -162,7 +162,7 @@ function withUnusedVersion(
   resource: string,
   lines: readonly NodeStatus[],
 ): readonly NodeStatus[] {
-  const forAll = store.of(resource).find((spec) => isForAll(spec) && spec.content !== undefined);
+  const forAll = store.of(resource).find(isForAll);
   if (forAll === undefined || lines.some(({ desired }) => desired === forAll.version)) return lines;
   const warning = `new nodes may get ${forAll.version}, until the next "tserf ${host.kind.command}" without -to`;
   return lines.map((line) => ({

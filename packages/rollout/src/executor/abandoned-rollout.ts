@@ -1,7 +1,8 @@
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { provisionalId } from '../protocol/history.js';
 import { sampleOf } from '../protocol/limits.js';
-import { actionOf, compare } from '../protocol/spec.js';
+import { compare } from '../protocol/precedence.js';
+import { versionOf } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
 import type { NodeParts } from './executors.js';
 
@@ -19,8 +20,8 @@ export async function recordIfAbandoned(
   await history.add({
     id: provisionalId(spec.id),
     resource: spec.resource,
-    action: actionOf(spec),
-    version: spec.version,
+    action: spec.type,
+    version: versionOf(spec),
     title: auxiliaryTitle(host.kind, spec),
     by: await verifier.signerOf(spec),
     coordinator: 'unknown',

@@ -2,6 +2,7 @@ import { leaseTtlMs, renewMs } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import { readRolloutSpec, storedEnvelopeSchema } from '../protocol/envelope.js';
 import type { Impact } from '../protocol/impact.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
@@ -10,7 +11,7 @@ import {
   stepNames,
   stepOutcomeSchema,
 } from '../protocol/messages.js';
-import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { HaltedError, RestoredError } from '../switching/change-errors.js';
 import type { Mandate } from '../switching/change-machine.js';
@@ -52,7 +53,7 @@ export const admissionFormat: StateFormat<SavedAdmission> = {
  * across restarts.
  */
 export class Admission {
-  readonly spec: Spec;
+  readonly spec: RolloutSpec;
   readonly check: RequestedCheck;
   /** The steps that this node has declined, until they are sent again. */
   readonly declined = new Map<StepName, Impact>();
@@ -65,7 +66,7 @@ export class Admission {
 
   static restore(host: RolloutHost, file: StateFile<SavedAdmission>): Admission | undefined {
     const saved = file.value;
-    const spec = readSpec(saved?.envelope);
+    const spec = readRolloutSpec(saved?.envelope);
     if (saved === undefined || spec === undefined) return undefined;
     const admission = new Admission(host, file, spec);
     admission.#outcomes = saved.outcomes;
@@ -73,7 +74,7 @@ export class Admission {
     return admission;
   }
 
-  constructor(host: RolloutHost, file: StateFile<SavedAdmission>, spec: Spec) {
+  constructor(host: RolloutHost, file: StateFile<SavedAdmission>, spec: RolloutSpec) {
     this.spec = spec;
     this.check = new RequestedCheck(host);
     this.#host = host;

@@ -3,7 +3,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import type { Spec } from '../protocol/spec.js';
+import type { SpecOf } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import { failingCompanion } from '../switching/companions.js';
 import type { ChangeJournal } from '../switching/journal.js';
@@ -84,7 +84,7 @@ export class Condition {
   }
 
   /** The spec that keeps the resource stopped on this node, if any. */
-  get stop(): Spec | undefined {
+  get stop(): SpecOf<'stop'> | undefined {
     const stop = this.#parts.store.stopFor(this.#host.self, this.#name);
     return stop && this.#resource?.stop && stop;
   }
@@ -111,7 +111,7 @@ export class Condition {
     const busy = this.isEmptying ? 'empty' : 'changing';
     const stop = this.#declaredStop;
     const hasVersion = resource.isEmpty && (!this.isEmpty || stop !== undefined);
-    const isManaged = this.#parts.store.newest(this.#name)?.content !== undefined;
+    const isManaged = this.#parts.store.newest(this.#name) !== undefined;
     return {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : busy,
@@ -260,7 +260,7 @@ export class Condition {
     if (this.isEmpty || this.isEmptying || this.awaitsRelease) return undefined;
     const resource = this.#resource;
     const { actual, problem } = this.#journal;
-    const isInstalled = actual?.content !== undefined || problem !== undefined;
+    const isInstalled = actual !== undefined || problem !== undefined;
     return isInstalled || (resource?.service !== undefined && this.#isUnmanaged)
       ? resource?.health
       : undefined;
@@ -271,8 +271,7 @@ export class Condition {
    * a file that has never existed says nothing about its service.
    */
   get #isUnmanaged(): boolean {
-    const desired = this.#parts.store.desiredFor(this.#host.self, this.#name);
-    const isForgotten = desired !== undefined && desired.content === undefined;
+    const isForgotten = this.#parts.store.forgetFor(this.#host.self, this.#name) !== undefined;
     return isForgotten || this.#host.resources().includes(this.#name);
   }
 

@@ -3,7 +3,14 @@ import { orTimeout, type RolloutHost } from '../host/host.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import type { Impact } from '../protocol/impact.js';
 import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
-import { actionOf, isSame, type Spec } from '../protocol/spec.js';
+import {
+  hasVersion,
+  isSame,
+  type RolloutSpec,
+  type Spec,
+  type SpecOf,
+  type VersionSpec,
+} from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
@@ -158,7 +165,7 @@ export class Executor {
     return this.#journal.problem ?? store.migrations.problem(this.name) ?? store.problem;
   }
 
-  get actual(): Spec | undefined {
+  get actual(): VersionSpec | undefined {
     return this.#journal.actual;
   }
 
@@ -166,21 +173,26 @@ export class Executor {
    * The spec that a restart would activate. Undefined if there is no version, or its files are
    * gone.
    */
-  get installed(): Spec | undefined {
+  get installed(): VersionSpec | undefined {
     return this.condition.isEmpty ? undefined : this.actual;
   }
 
-  get desired(): Spec | undefined {
+  get desired(): VersionSpec | undefined {
     return this.#parts.store.desiredFor(this.#host.self, this.name);
   }
 
-  /** The newest committed spec for this node. Unlike `desired`, it may be a stop or a start. */
+  /** The newest committed spec for this node. Unlike `desired`, it may have any action. */
   get latest(): Spec | undefined {
     return this.#parts.store.latestFor(this.#host.self, this.name);
   }
 
+  /** The spec because of which the resource is no longer managed on this node, if any. */
+  get forgetting(): SpecOf<'forget'> | undefined {
+    return this.#parts.store.forgetFor(this.#host.self, this.name);
+  }
+
   /** See `Condition.stop`. */
-  get stop(): Spec | undefined {
+  get stop(): SpecOf<'stop'> | undefined {
     return this.condition.stop;
   }
 
@@ -190,9 +202,9 @@ export class Executor {
   }
 
   /** The version that a rollout's spec leads to on this node, if any. */
-  versionFor(spec: Spec): Spec | undefined {
-    if (spec.isStart) return this.desired?.content && this.desired;
-    return spec.isRestart ? this.installed : spec;
+  versionFor(spec: RolloutSpec): VersionSpec | undefined {
+    if (spec.type === 'start') return this.desired;
+    return spec.type === 'restart' ? this.installed : spec;
   }
 
   get admission(): Admission | undefined {
@@ -200,9 +212,9 @@ export class Executor {
   }
 
   /** The specs whose content this node needs, in addition to the desired state. */
-  get specs(): readonly Spec[] {
+  get specs(): readonly VersionSpec[] {
     const admitted = this.#admission?.spec;
-    return [...this.#journal.specs, ...(admitted && !admitted.isRestart ? [admitted] : [])];
+    return [...this.#journal.specs, ...(hasVersion(admitted) ? [admitted] : [])];
   }
 
   get isRunning(): boolean {
@@ -237,7 +249,7 @@ export class Executor {
    * or were damaged by an unclean shutdown, if a rollback could not start it, or if the journal is
    * outdated.
    */
-  has(spec: Spec | undefined): boolean {
+  has(spec: VersionSpec | undefined): boolean {
     if (this.#journal.isOutdated || this.#journal.startFailure !== undefined) return false;
     const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
     return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
@@ -272,10 +284,11 @@ export class Executor {
   }
 
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
-  async admit(spec: Spec): Promise<void> {
+  async admit(spec: RolloutSpec): Promise<void> {
     this.abortPreparation();
     // The earlier rollout has lost its lease, so no one can cancel it anymore.
-    if (!spec.isRestart && !isSame(spec, this.#tasks.current?.spec))
+    const running = this.#tasks.current?.spec;
+    if (hasVersion(spec) && !(hasVersion(running) && isSame(spec, running)))
       this.#haltTask('halt-unless-serving');
     const file = this.#parts.files.admissions.file(this.name);
     this.#admission = new Admission(this.#host, file, spec);
@@ -304,7 +317,7 @@ export class Executor {
 
   /** Predicts what applying a spec, or going back from it, would do to the service. */
   async impactOf(
-    spec: Spec,
+    spec: RolloutSpec,
     { isGoingBack, waiting }: { isGoingBack?: boolean; waiting?: WaitingStep | undefined } = {},
   ): Promise<Impact> {
     const owner = this.#restartedOwner(spec);
@@ -316,7 +329,7 @@ export class Executor {
   }
 
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
-  startStep(spec: Spec, message: MessageInput<'step'>): 'started' | 'busy' {
+  startStep(spec: RolloutSpec, message: MessageInput<'step'>): 'started' | 'busy' {
     const { step, sources, failure, mustOverlap } = message;
     this.#admission?.noteContact();
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
@@ -360,11 +373,15 @@ export class Executor {
    * Runs one step of reconciling to a committed spec, and resolves to true if the step succeeded.
    * The executor must be idle.
    */
-  reconcile(spec: Spec, step: 'prepare' | 'apply', { mustOverlap = false } = {}): Promise<boolean> {
+  reconcile(
+    spec: VersionSpec,
+    step: 'prepare' | 'apply',
+    { mustOverlap = false } = {},
+  ): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
     return this.#tasks.run({ ...options, mustOverlap }, async (change) => {
       // Otherwise, a version that is installed again but doesn't start would count as in place.
-      if (this.condition.isEmpty && this.actual?.content !== undefined)
+      if (this.condition.isEmpty && this.actual !== undefined)
         await this.integrity.markEmpty(this.actual);
       await this.#perform(step, spec, change);
     });
@@ -374,7 +391,7 @@ export class Executor {
    * Reapplies the current spec when the resource is stale, meaning that applying the spec now would
    * give a different result. Resolves to the error, if any. The executor must be idle.
    */
-  async refresh(actual: Spec, { mustOverlap = false } = {}): Promise<StepError | undefined> {
+  async refresh(actual: VersionSpec, { mustOverlap = false } = {}): Promise<StepError | undefined> {
     let error: StepError | undefined;
     await this.#tasks.run({ mustOverlap }, (change) =>
       this.#changer.apply(actual, change).catch((cause) => {
@@ -386,7 +403,7 @@ export class Executor {
   }
 
   /** Records that a committed spec has the installed version. The executor must be idle. */
-  markCommitted(spec: Spec): Promise<void> {
+  markCommitted(spec: VersionSpec): Promise<void> {
     return this.#journal.markCommitted(spec);
   }
 
@@ -446,7 +463,7 @@ export class Executor {
    * Returns a function that performs a step of an auxiliary resource without its owner. If that
    * change resumes after a crash, it must not count as the whole step.
    */
-  #alone(spec: Spec, change: ChangeContext): (step: StepName) => Promise<void> {
+  #alone(spec: RolloutSpec, change: ChangeContext): (step: StepName) => Promise<void> {
     return (step) => {
       const { signal } = step === 'undo' ? this.#host : change;
       return this.#perform(step, spec, {
@@ -465,7 +482,7 @@ export class Executor {
 
   async #perform(
     step: StepName,
-    spec: Spec,
+    spec: RolloutSpec,
     change: ChangeContext,
     failure?: string,
   ): Promise<void> {
@@ -489,14 +506,10 @@ export class Executor {
         return migrate(spec, change, this.#parts.store.migrations, this.#host.self.name);
       case 'apply':
         await throwIfRefused(change.resource, version);
-        if (
-          actionOf(spec) === 'restart' ||
-          !this.has(version) ||
-          !(await this.condition.isIntact())
-        ) {
+        if (spec.type === 'restart' || !this.has(version) || !(await this.condition.isIntact())) {
           await this.#changer.apply(version, change);
           await this.integrity.markIntact();
-        } else if (change.rollout && !spec.isStart && this.#wasDesiredBefore) {
+        } else if (change.rollout && hasVersion(spec) && this.#wasDesiredBefore) {
           // An interrupted rollout has made this change, which is now this one's to undo.
           await this.#journal.adopt(spec, change.rollout);
         }
@@ -558,7 +571,7 @@ export class Executor {
   }
 
   /** Never rejects, because the step must get its outcome. */
-  async #aftermath(spec: Spec, step: StepName, waiting?: WaitingStep): Promise<Aftermath> {
+  async #aftermath(spec: RolloutSpec, step: StepName, waiting?: WaitingStep): Promise<Aftermath> {
     if (step === 'migrate') return {};
     if (step === 'prepare') return { impact: await this.impactOf(spec, { waiting }) };
     const affected = this.#affectedBy(spec);
@@ -581,7 +594,7 @@ export class Executor {
   get #hasRelease(): boolean {
     const isAuxiliary = ownerOf(this.#host.kind, this.name) !== undefined;
     const isRelease = !isAuxiliary && this.#host.resource(this.name)?.isEmpty !== undefined;
-    return isRelease && this.actual?.content !== undefined;
+    return isRelease && this.actual !== undefined;
   }
 
   get #wasDesiredBefore(): boolean {

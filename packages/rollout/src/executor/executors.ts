@@ -10,7 +10,7 @@ import { rejected } from '../protocol/authorize.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import { hasVersion, type Spec, type VersionSpec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
@@ -139,7 +139,7 @@ export class Executors {
   openExpected(): Executor[] {
     const host = this.#host;
     const isExpected = (resource: string) =>
-      this.#store.desiredFor(host.self, resource)?.content !== undefined &&
+      this.#store.desiredFor(host.self, resource) !== undefined &&
       host.resource(resource) !== undefined;
     const isNew = (resource: string) => !this.#byName.has(resource);
     const desired = this.#store.resources.filter((name) => isNew(name) && isExpected(name));
@@ -235,20 +235,20 @@ export class Executors {
     const host = this.#host;
     const executor = this.find(name);
     const desired = this.#store.desiredFor(host.self, name);
-    const isForgotten = desired !== undefined && desired.content === undefined;
+    const isForgotten = this.#store.forgetFor(host.self, name) !== undefined;
     const holder = host.leases.holderOf([resourceKey(host, name)]);
     const resource = host.resource(name);
     if (executor === undefined || resource === undefined) return undefined;
     const { stateProblem, stop } = executor;
     if (isForgotten && (holder ?? stateProblem ?? stop) === undefined) return undefined;
-    const obstacle = stateProblem ?? stopProblemOf(executor);
+    const obstacle = stateProblem ?? this.#unknownAction(executor) ?? stopProblemOf(executor);
     const isReached = stop ? executor.hasStopped : desired === undefined || executor.has(desired);
     const isCurrent = obstacle === undefined && isReached;
     const auxiliary = await this.#auxiliaryState(executor);
     const own = obstacle ?? (stop ? undefined : await this.#problemOf(executor, isCurrent));
     const problem = own ?? auxiliary.problem;
     const isUnrecorded =
-      executor.actual?.content !== undefined && (this.#store.newest(name) ?? holder) === undefined;
+      executor.actual !== undefined && holder === undefined && this.#store.allOf(name).length === 0;
     const warnings = await Promise.all([
       isCurrent && isUnrecorded
         ? 'no desired version is recorded, so new nodes will get nothing until the next rollout'
@@ -270,7 +270,7 @@ export class Executors {
       isCurrent,
       phase: executor.phase,
       leasedTo: isRollout ? { rollout: holder.id, coordinator: holder.coordinator } : undefined,
-      action: isRollout && admitted?.id === holder.id ? actionOf(admitted) : undefined,
+      action: isRollout && admitted?.id === holder.id ? admitted.type : undefined,
       relatedRollout: isRollout ? undefined : this.#relatedRollout(name, resource),
       problem: problem && clipReason(problem),
       warning: warning && clipReason(warning),
@@ -287,7 +287,7 @@ export class Executors {
    */
   waitForRejected(isNeeded: (resource: string) => boolean): string | undefined {
     const untrusted = this.#store.untrusted.find(
-      ({ spec }) => isNeeded(spec.resource) && spec.content !== undefined,
+      ({ spec }) => isNeeded(spec.resource) && hasVersion(spec),
     );
     if (untrusted === undefined) return undefined;
     const { spec, message } = untrusted;
@@ -297,9 +297,15 @@ export class Executors {
   /** A new node must not start what the others keep stopped, even if it can't accept the stop. */
   #waitForRejectedStop(resource: string): string | undefined {
     const untrusted = this.#store.untrusted.find(
-      ({ spec }) => spec.resource === resource && spec.isStop,
+      ({ spec }) => spec.resource === resource && spec.type === 'stop',
     );
     return untrusted && clipReason(`it must be stopped or started again: ${untrusted.message}`);
+  }
+
+  /** An action that this node doesn't know may overrule the desired version, so the node waits. */
+  #unknownAction({ latest }: Executor): string | undefined {
+    if (latest?.type !== 'unknown') return undefined;
+    return this.#parts.verifier.unsupported(latest)?.message;
   }
 
   #auxiliariesOf(owner: string): string[] {
@@ -356,14 +362,14 @@ export class Executors {
    * Asks a resource whether it accepts a rollout's spec. A refusal is temporary while the node is
    * about to get one of the resource's auxiliaries, such as its secrets.
    */
-  async rejection(resource: ManagedResource, spec: Spec): Promise<Rejection | undefined> {
+  async rejection(resource: ManagedResource, spec: VersionSpec): Promise<Rejection | undefined> {
     const unsupported = await resource.unsupported?.(spec, this.#host.self.name).catch(reasonOf);
     if (unsupported !== undefined) return rejected('unsupported', unsupported);
     const refusal = await resource.refuses(spec).catch(reasonOf);
     if (refusal === undefined) return undefined;
     for (const each of this.all) {
       if (ownerOf(this.#host.kind, each.name) !== spec.resource) continue;
-      const isDue = each.desired?.content !== undefined && !each.has(each.desired);
+      const isDue = each.desired !== undefined && !each.has(each.desired);
       if (isDue && (each.stateProblem ?? each.failure ?? (await this.refusal(each))) === undefined)
         return rejected('not-ready', refusal);
     }
@@ -371,10 +377,12 @@ export class Executors {
   }
 
   /** Returns the reason that this node rejects the desired spec, such as a revoked key. */
-  async refusal({ name, desired }: Executor): Promise<string | undefined> {
+  async refusal(executor: Executor): Promise<string | undefined> {
+    const { name, desired } = executor;
     const resource = this.#host.resource(name);
     if (resource === undefined) return this.#host.whyMissing(name);
-    if (desired === undefined) return undefined;
+    const unknownAction = this.#unknownAction(executor);
+    if (unknownAction !== undefined || desired === undefined) return unknownAction;
     const { verifier } = this.#parts;
     const verdict = await verifier.rejection(desired);
     // The date was plausible when this node stored the spec.

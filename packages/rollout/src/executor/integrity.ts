@@ -4,7 +4,7 @@ import { reasonOf } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 
 const findingSchema = z.object({
   /** The spec that was installed at the time. */
@@ -48,7 +48,7 @@ export class Integrity {
   readonly #host: RolloutHost;
   readonly #file: StateFile<IntegrityRecord>;
   /** Returns the installed spec, or undefined while a change is running. */
-  readonly #installed: () => Spec | undefined;
+  readonly #installed: () => VersionSpec | undefined;
   #finding: z.output<typeof findingSchema> | undefined;
   /** Whether the last shutdown was unclean and no verification has completed since. */
   #isSuspect: boolean;
@@ -66,7 +66,7 @@ export class Integrity {
     name: string,
     host: RolloutHost,
     file: StateFile<IntegrityRecord>,
-    installed: () => Spec | undefined,
+    installed: () => VersionSpec | undefined,
   ) {
     this.#file = file;
     this.#name = name;
@@ -81,7 +81,7 @@ export class Integrity {
     return this.#host.resource(this.#name)?.verify !== undefined;
   }
 
-  findingFor(spec: Spec | undefined): { damage: string; needsRepair: boolean } | undefined {
+  findingFor(spec: VersionSpec | undefined): { damage: string; needsRepair: boolean } | undefined {
     return this.#finding?.specId === spec?.id ? this.#finding : undefined;
   }
 
@@ -115,7 +115,7 @@ export class Integrity {
   }
 
   /** Records that the installed version is gone or stopped, so that only a successful change counts. */
-  async markEmpty(spec: Spec): Promise<void> {
+  async markEmpty(spec: VersionSpec): Promise<void> {
     if (!this.isVerifiable || this.findingFor(spec)?.needsRepair) return;
     this.#finding = { specId: spec.id, damage: 'it has not been started yet', needsRepair: true };
     await this.#save({ isClean: false });
@@ -142,7 +142,7 @@ export class Integrity {
     const resource = host.resource(this.#name);
     const spec = this.#installed();
     const changes = this.#changes;
-    if (spec?.content === undefined || resource === undefined) return;
+    if (spec === undefined || resource === undefined) return;
     const damage = await resource
       .verify?.(spec, host.signal)
       .catch((error) => `it cannot be verified: ${reasonOf(error)}`);

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Nodes that are behind".
 
-import { compare, isSame, type Spec } from '../protocol/spec.js';
+import { compare } from '../protocol/precedence.js';
+import { hasVersion, isSame, type VersionSpec } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
 
 /**
@@ -27,16 +28,16 @@ export function worstLag(one: Lag, other = one): Lag {
 }
 
 /** @param committed All committed specs of the executor's resource. */
-export function lagOf(executor: Executor, committed: readonly Spec[]): Lag | undefined {
+export function lagOf(executor: Executor, committed: readonly VersionSpec[]): Lag | undefined {
   const { actual, desired, admission, condition } = executor;
-  if (desired?.content === undefined || executor.stateProblem !== undefined) return undefined;
+  if (desired === undefined || executor.stateProblem !== undefined) return undefined;
   if (executor.stop !== undefined) return undefined;
   const doubt = executor.isUnleased ? 'unleased' : undefined;
   if (executor.has(desired)) return condition.isStale ? 'diverged' : doubt;
   if (actual === undefined || condition.startProblem !== undefined) return 'missed';
   if (isSame(actual, desired)) return 'diverged';
   const isRollingOut = admission?.isFinished === false && compare(admission.spec, desired) > 0;
-  if (isRollingOut && executor.has(admission.spec)) return doubt;
+  if (isRollingOut && hasVersion(admission.spec) && executor.has(admission.spec)) return doubt;
   if (committed.some(({ id }) => id === actual.id))
     return executor.failure === undefined ? 'reassigned' : 'missed';
   return compare(actual, desired) > 0 ? 'diverged' : 'missed';

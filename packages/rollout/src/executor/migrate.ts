@@ -2,7 +2,7 @@
 
 import type { Migrations } from '../desired-state/migrations.js';
 import type { StepOutcome } from '../protocol/messages.js';
-import { actionOf, type Spec } from '../protocol/spec.js';
+import type { RolloutSpec } from '../protocol/spec.js';
 import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
@@ -12,14 +12,13 @@ import type { ChangeContext } from '../switching/change-driver.js';
  * operator has not asked for it.
  */
 export async function migrate(
-  spec: Spec,
+  spec: RolloutSpec,
   change: ChangeContext,
   migrations: Migrations,
   node: string,
 ): Promise<void> {
   const { resource } = change;
-  if (actionOf(spec) !== 'update')
-    throw new StepError(`a ${actionOf(spec)} does not run migrations`);
+  if (spec.type !== 'update') throw new StepError(`a ${spec.type} does not run migrations`);
   if (resource.migrate === undefined)
     throw new StepError('the resource no longer has a migration configured');
   if ((spec.migrateOn ?? node) !== node)
@@ -41,7 +40,10 @@ export async function migrate(
  * Determines the outcome of the spec's migration after an agent restart. Returns undefined if this
  * node had not started the migration.
  */
-export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcome | undefined {
+export function recoveredOutcome(
+  spec: RolloutSpec,
+  migrations: Migrations,
+): StepOutcome | undefined {
   const { last } = migrations.of(spec.resource);
   if (last?.rollout !== spec.id) return undefined;
   if (last.hasSucceeded) return { status: 'done' };

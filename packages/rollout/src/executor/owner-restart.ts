@@ -2,7 +2,7 @@
 
 import type { RolloutHost } from '../host/host.js';
 import type { StepName } from '../protocol/messages.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
@@ -19,8 +19,8 @@ interface OwnerParts {
   readonly tasks: TaskRunner;
   readonly executor: {
     readonly name: string;
-    readonly installed: Spec | undefined;
-    has(spec: Spec): boolean;
+    readonly installed: VersionSpec | undefined;
+    has(spec: VersionSpec): boolean;
   };
 }
 
@@ -64,7 +64,7 @@ export class Owner {
   /** Runs a task of the owner on behalf of the step. */
   async #run(
     options: { readonly isGoingBack: boolean },
-    work: (installed: Spec, change: ChangeContext) => Promise<void>,
+    work: (installed: VersionSpec, change: ChangeContext) => Promise<void>,
   ): Promise<void> {
     const { host, journal, tasks, executor } = this.#parts;
     while (tasks.current !== undefined && !host.signal.aborted) await tasks.last;
@@ -80,11 +80,11 @@ export class Owner {
     await tasks.runOrThrow((own) => work(installed, { ...own, ...inherited }), options);
   }
 
-  #works(installed: Spec): boolean {
+  #works(installed: VersionSpec): boolean {
     return this.#parts.executor.has(installed) && !this.#parts.changer.isUnhealthy;
   }
 
-  async #apply(installed: Spec, change: ChangeContext): Promise<void> {
+  async #apply(installed: VersionSpec, change: ChangeContext): Promise<void> {
     await throwIfRefused(change.resource, installed);
     await this.#parts.changer.apply(installed, change);
   }

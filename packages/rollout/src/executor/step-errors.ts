@@ -2,11 +2,11 @@ import { reasonOf } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { clipReason } from '../protocol/limits.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { failingCompanion } from '../switching/companions.js';
 
-export async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {
+export async function throwIfRefused(resource: ManagedResource, spec: VersionSpec): Promise<void> {
   const refusal = await resource.refuses(spec);
   if (refusal !== undefined) throw new StepError(refusal);
 }

@@ -7,6 +7,7 @@ import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
+import { readSpec, readVersionSpec, specIdOf } from '../protocol/envelope.js';
 import { isInEffect } from '../protocol/history.js';
 import { clipReason } from '../protocol/limits.js';
 import type {
@@ -17,7 +18,7 @@ import type {
   Rejection,
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
-import { actionOf, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
+import { hasVersion, isRolledOut, type RolloutSpec, type Spec } from '../protocol/spec.js';
 import { recordIfAbandoned } from './abandoned-rollout.js';
 import type { Executor } from './executor.js';
 import type { NodeParts } from './executors.js';
@@ -53,7 +54,7 @@ export class Target {
     if (resource === undefined)
       return { status: 'not-a-target', reason: clipReason(host.whyMissing(name)) };
     const service = this.#interruptedService(message);
-    const isExpected = store.desiredFor(host.self, name)?.content !== undefined;
+    const isExpected = store.desiredFor(host.self, name) !== undefined;
     const isInstalled = executors.find(name)?.installed !== undefined;
     return {
       status: 'target',
@@ -67,7 +68,11 @@ export class Target {
 
   async admit(message: MessageInput<'admit'>): Promise<MessageReply<'admit'>> {
     const spec = readSpec(message.envelope);
-    if (spec === undefined) return rejected('malformed', 'the spec is malformed');
+    if (!isRolledOut(spec))
+      return (
+        (spec && this.#parts.verifier.unsupported(spec)) ??
+        rejected('malformed', 'the spec is malformed')
+      );
     const resource = this.#parts.host.resource(spec.resource);
     if (resource === undefined)
       return rejected('not-a-target', this.#parts.host.whyMissing(spec.resource));
@@ -79,7 +84,7 @@ export class Target {
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
     const refusal = await this.#parts.executors.rejection(resource, version);
     if (refusal !== undefined) return refusal;
-    if (actionOf(spec) === 'restart')
+    if (spec.type === 'restart')
       return { status: 'admitted', holds: 'other', impact: await executor.impactOf(spec) };
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
@@ -155,7 +160,7 @@ export class Target {
 
   async migrated({ envelope, proof }: MessageInput<'migrated'>): Promise<Acknowledgment> {
     const { store, verifier } = this.#parts;
-    const spec = readSpec(envelope);
+    const spec = readVersionSpec(envelope);
     if (spec === undefined) return rejected('malformed', 'the spec is malformed');
     const verdict = await verifier.rejection(spec);
     const rejection = authorize({ type: 'migrated', proof }, { spec, verdict });
@@ -193,7 +198,7 @@ export class Target {
     return wasLeased;
   }
 
-  #interruptedService(spec: Pick<Spec, 'resource' | 'restartsOwner'>): string | undefined {
+  #interruptedService(spec: RolloutSpec | MessageInput<'inspect'>): string | undefined {
     const { host } = this.#parts;
     return host.resource(restartedOwner(host.kind, spec) ?? spec.resource)?.service;
   }
@@ -221,7 +226,7 @@ export class Target {
    * Returns a rejection if a reload has moved the resource to a different service, because the
    * coordinator is not tracking that service's availability.
    */
-  #unleasedService(spec: Spec, message: MessageInput<'step'>): Rejection | undefined {
+  #unleasedService(spec: RolloutSpec, message: MessageInput<'step'>): Rejection | undefined {
     const { resource: name, step, fencingToken } = message;
     const { host } = this.#parts;
     if (step !== 'apply') return undefined;
@@ -234,7 +239,7 @@ export class Target {
     );
   }
 
-  async #accept(spec: Spec, grant: Grant): Promise<Rejection | undefined> {
+  async #accept(spec: RolloutSpec, grant: Grant): Promise<Rejection | undefined> {
     const { verifier, store, executors } = this.#parts;
     const verdict = await verifier.actionRejection(spec);
     const rejection = this.#authorize('admit', spec, grant, verdict);
@@ -250,7 +255,7 @@ export class Target {
       recordIfAbandoned(this.#parts, executor),
       executor.admit(spec),
       executor.condition.update(),
-      store.originals.add(spec),
+      hasVersion(spec) && store.originals.add(spec),
     ]);
     return undefined;
   }
@@ -271,7 +276,7 @@ export class Target {
         verdict,
         isLeased: holder?.id === spec.id,
         isFinished: admission?.isFinished ?? false,
-        desired: store.latestFor(host.self, spec.resource),
+        latest: store.latestFor(host.self, spec.resource),
       },
     );
   }

@@ -1,4 +1,4 @@
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import type {
   Overlap,
   Preview,
@@ -19,31 +19,31 @@ export interface ManagedResource {
    * Returns the reason that this node rejects a spec, if any. The spec's content is untrusted,
    * because it comes from another member.
    */
-  refuses(spec: Spec): Promise<string | undefined>;
+  refuses(spec: VersionSpec): Promise<string | undefined>;
   /** Names what a newer version has added to the spec's content, if anything. */
-  unsupported?(spec: Spec, node: string): Promise<string | undefined>;
-  prepare(spec: Spec, step: EngineStep): Promise<void>;
-  readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
-  hasMigration?(content: NonNullable<Spec['content']>): boolean;
-  activate(spec: Spec, step: EngineStep): Promise<void>;
-  restore(spec: Spec | undefined, step: EngineStep): Promise<Restoration>;
-  start(spec: Spec | undefined, step: EngineStep): Promise<void>;
-  readonly startCompanions?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;
+  unsupported?(spec: VersionSpec, node: string): Promise<string | undefined>;
+  prepare(spec: VersionSpec, step: EngineStep): Promise<void>;
+  readonly migrate?: ((spec: VersionSpec, step: EngineStep) => Promise<void>) | undefined;
+  hasMigration?(content: VersionSpec['content']): boolean;
+  activate(spec: VersionSpec, step: EngineStep): Promise<void>;
+  restore(spec: VersionSpec | undefined, step: EngineStep): Promise<Restoration>;
+  start(spec: VersionSpec | undefined, step: EngineStep): Promise<void>;
+  readonly startCompanions?: ((spec: VersionSpec, step: EngineStep) => Promise<void>) | undefined;
   readonly stop?: ((signal: AbortSignal) => Promise<void>) | undefined;
-  confirm?(spec: Spec): Promise<void>;
+  confirm?(spec: VersionSpec): Promise<void>;
   readonly service: string | undefined;
   readonly health: ResourceHealth | undefined;
   readonly companions?: ReadonlyMap<string, ResourceHealth> | undefined;
   readonly drainMs: number | undefined;
   readonly port?: number | undefined;
-  readonly overlap?: Overlap<Spec, EngineStep> | undefined;
-  prune(specs: readonly Spec[]): Promise<void>;
-  find(version: string): Promise<Spec['content']>;
+  readonly overlap?: Overlap<VersionSpec, EngineStep> | undefined;
+  prune(specs: readonly VersionSpec[]): Promise<void>;
+  find(version: string): Promise<VersionSpec['content'] | undefined>;
   isEmpty?(): Promise<boolean>;
-  difference?(spec: Spec): Promise<string | undefined>;
-  verify?(spec: Spec, signal: AbortSignal): Promise<string | undefined>;
-  describeUndo?(spec: Spec | undefined): Promise<string | undefined>;
+  difference?(spec: VersionSpec): Promise<string | undefined>;
+  verify?(spec: VersionSpec, signal: AbortSignal): Promise<string | undefined>;
+  describeUndo?(spec: VersionSpec | undefined): Promise<string | undefined>;
   warning?(): Promise<string | undefined>;
-  preview?(spec: Spec, step: EngineStep): Promise<Preview | undefined>;
-  isStale?(spec: Spec): Promise<boolean>;
+  preview?(spec: VersionSpec, step: EngineStep): Promise<Preview | undefined>;
+  isStale?(spec: VersionSpec): Promise<boolean>;
 }

@@ -15,7 +15,7 @@ import { selectedNames } from '../desired-state/placement.js';
 import { Engine } from '../engine/engine.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
-import { manifestOf, type Spec } from '../protocol/spec.js';
+import { hasVersion, manifestOf, type VersionSpec } from '../protocol/spec.js';
 import { uninstall } from '../reconciliation/uninstall.js';
 import { agentHost } from './agent-host.js';
 import type {
@@ -180,11 +180,13 @@ async function start(
       ...manifestsOf(neededSpecs(engine)),
     ],
   });
+  const { store } = engine.parts;
   const rollouts: Rollouts = {
     files: (manifest) => content.files(manifest),
     requireSpecs: () => engine.parts.coordinator.requireSpecs(),
     specs: () => engine.specs,
-    desired: (resource) => engine.parts.store.desiredFor(context.self, resource),
+    desired: (resource) =>
+      store.desiredFor(context.self, resource) ?? store.forgetFor(context.self, resource),
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
     standing: (resource) => engine.standing(resource),
@@ -246,23 +248,29 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
  * Returns the specs whose files must be retained. This excludes the coordinator's finished
  * rollouts.
  */
-function neededSpecs({ parts }: Engine): Spec[] {
+function neededSpecs({ parts }: Engine): VersionSpec[] {
   const { store, executors, coordinator, previews, dryRuns } = parts;
   // An unreadable record may refer to any files, so none may be deleted.
   store.assertReadable();
   executors.assertReadable();
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
   const installed = executors.all.flatMap(({ specs }) => specs);
-  return [...store.all, ...installed, ...running, ...previews.specs, ...dryRuns.specs];
+  return [
+    ...store.all.filter(hasVersion),
+    ...installed,
+    ...running,
+    ...previews.specs,
+    ...dryRuns.specs,
+  ];
 }
 
 /** Returns the specs whose targets may fetch files from this node. */
-function announcedSpecs(engine: Engine): Spec[] {
+function announcedSpecs(engine: Engine): VersionSpec[] {
   return [...engine.specs, ...engine.parts.dryRuns.specs];
 }
 
 /** Returns the manifests that are needed to apply these specs or to roll them back. */
-function manifestsOf(specs: readonly Spec[]): string[] {
+function manifestsOf(specs: readonly VersionSpec[]): string[] {
   const versions = specs.flatMap((spec) => [spec, ...(spec.before ?? [])]);
   return versions.flatMap((version) => manifestOf(version) ?? []);
 }
@@ -271,8 +279,9 @@ function manifestsOf(specs: readonly Spec[]): string[] {
  * Whether a member may read a manifest's files. It may only if it is a target of a spec that
  * references the manifest, as either the new version or the member's own previous version.
  */
-async function isTargetOf(specs: readonly Spec[], manifest: string, member: SerfMember) {
-  const selects = async ({ to }: Pick<Spec, 'to'>) => (await selectedNames(to, [member])).size > 0;
+async function isTargetOf(specs: readonly VersionSpec[], manifest: string, member: SerfMember) {
+  const selects = async ({ to }: Pick<VersionSpec, 'to'>) =>
+    (await selectedNames(to, [member])).size > 0;
   for (const spec of specs)
     for (const each of [spec, ...(spec.before ?? [])])
       if (manifestOf(each) === manifest && (await selects(spec)) && (await selects(each)))

@@ -3,7 +3,7 @@ import type { HandlerContext, HandlerDefinition, OptionsReview } from '@tserf/ag
 import type { MemberEvent } from '@tserf/core';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import type { Spec } from '../protocol/spec.js';
+import type { SpecOf, VersionSpec } from '../protocol/spec.js';
 import type { Status } from '../protocol/status.js';
 import type { Files } from '../resource/files.js';
 import type { Resource } from '../resource/resource.js';
@@ -45,15 +45,15 @@ export interface Rollouts {
    */
   files(manifest: string): Files;
   /**
-   * Returns all specs that this node knows: the committed ones, and those that it is applying or
+   * Returns all versions that this node knows: the committed ones, and those that it is applying or
    * coordinating.
    */
-  specs(): readonly Spec[];
+  specs(): readonly VersionSpec[];
   /**
-   * Returns a resource's newest committed spec that selects this node. The spec's signer
-   * may have expired or been removed since.
+   * Returns the version that this node should have, or the `forget` that has left it without one.
+   * The spec's signer may have been removed since.
    */
-  desired(resource: string): Spec | undefined;
+  desired(resource: string): VersionSpec | SpecOf<'forget'> | undefined;
   /**
    * Queries all members for the content of a version, in case any of them has retained it. See
    * {@link Resource.find}. If there is no `content`, one of the `silent` members may still have it.

@@ -3,8 +3,8 @@ import { TserfError } from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';
-import { manifestOf, type Spec } from '../protocol/spec.js';
-import type { AcceptedSpec, Overlap, Resource, StepContext } from '../resource/resource.js';
+import { manifestOf, type VersionSpec } from '../protocol/spec.js';
+import type { Overlap, Resource, StepContext } from '../resource/resource.js';
 import { problemWith } from './validate.js';
 
 /**
@@ -15,10 +15,7 @@ export function manageResource(
   kind: RolloutKind,
   content: Pick<ContentStore, 'files' | 'prune'>,
 ): ManagedResource {
-  // Specs without content only mark a resource as unmanaged, and never reach a step.
-  const accepted = (spec: Spec) => spec as AcceptedSpec;
-
-  function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
+  function stepFor(spec: VersionSpec | undefined, step: EngineStep): StepContext {
     const { signal, sources, enter } = step;
     return {
       ...step,
@@ -33,17 +30,17 @@ export function manageResource(
     };
   }
 
-  async function verify(spec: Spec, signal: AbortSignal): Promise<string | undefined> {
+  async function verify(spec: VersionSpec, signal: AbortSignal): Promise<string | undefined> {
     const step = stepFor(spec, { signal, sources: [], enter: () => {} });
-    return resource.verify?.(accepted(spec), step);
+    return resource.verify?.(spec, step);
   }
 
-  async function migrate(spec: Spec, step: EngineStep): Promise<void> {
-    await resource.migrate?.(accepted(spec), stepFor(spec, step));
+  async function migrate(spec: VersionSpec, step: EngineStep): Promise<void> {
+    await resource.migrate?.(spec, stepFor(spec, step));
   }
 
-  async function startCompanions(spec: Spec, step: EngineStep): Promise<void> {
-    await resource.startCompanions?.(accepted(spec), stepFor(spec, step));
+  async function startCompanions(spec: VersionSpec, step: EngineStep): Promise<void> {
+    await resource.startCompanions?.(spec, stepFor(spec, step));
   }
 
   async function stop(signal: AbortSignal): Promise<void> {
@@ -52,11 +49,9 @@ export function manageResource(
 
   function manageOverlap(overlap: Overlap): ManagedResource['overlap'] {
     return {
-      plan: (spec) => overlap.plan(accepted(spec)),
-      startSpare: (spec, port, step) =>
-        overlap.startSpare(accepted(spec), port, stepFor(spec, step)),
-      restoreSpare: (spec, port, step) =>
-        overlap.restoreSpare(accepted(spec), port, stepFor(spec, step)),
+      plan: (spec) => overlap.plan(spec),
+      startSpare: (spec, port, step) => overlap.startSpare(spec, port, stepFor(spec, step)),
+      restoreSpare: (spec, port, step) => overlap.restoreSpare(spec, port, stepFor(spec, step)),
       switchTo: (port, step) => overlap.switchTo(port, stepFor(undefined, step)),
       switchBack: (port, step) => overlap.switchBack(port, stepFor(undefined, step)),
       get spare() {
@@ -68,16 +63,15 @@ export function manageResource(
 
   return {
     async refuses(spec) {
-      if (spec.content === undefined) return 'the spec has no content';
       // Otherwise, a plugin in plain JavaScript would find out in the middle of a rollback.
       if (typeof resource.restore !== 'function') return "its resource has no 'restore' function";
       const problem = await problemWith(kind.content, spec.content);
       if (problem !== undefined) return `invalid spec content: ${problem}`;
-      return resource.refuses?.(accepted(spec));
+      return resource.refuses?.(spec);
     },
     async unsupported({ content }, node) {
       const schema = resource.knownContent ?? kind.content;
-      if (schema === undefined || content === undefined) return undefined;
+      if (schema === undefined) return undefined;
       // The engine adds the manifest, so a kind doesn't have to declare it.
       const { manifest: _, ...own } = content;
       const data = (await problemWith(schema, own)) === undefined ? own : content;
@@ -85,23 +79,23 @@ export function manageResource(
     },
     async prepare(spec, engineStep) {
       const step = stepFor(spec, engineStep);
-      if (resource.prepare !== undefined) await resource.prepare(accepted(spec), step);
+      if (resource.prepare !== undefined) await resource.prepare(spec, step);
       else if (manifestOf(spec) !== undefined) await step.fetchFiles();
     },
     get migrate() {
       return resource.migrate && migrate;
     },
     hasMigration: (content) => resource.hasMigration?.(content) ?? true,
-    activate: async (spec, step) => resource.activate(accepted(spec), stepFor(spec, step)),
-    restore: async (spec, step) => resource.restore(spec && accepted(spec), stepFor(spec, step)),
-    start: async (spec, step) => resource.start?.(spec && accepted(spec), stepFor(spec, step)),
+    activate: async (spec, step) => resource.activate(spec, stepFor(spec, step)),
+    restore: async (spec, step) => resource.restore(spec, stepFor(spec, step)),
+    start: async (spec, step) => resource.start?.(spec, stepFor(spec, step)),
     get startCompanions() {
       return resource.startCompanions && startCompanions;
     },
     get stop() {
       return resource.stop && stop;
     },
-    confirm: async (spec) => resource.confirm?.(accepted(spec)),
+    confirm: async (spec) => resource.confirm?.(spec),
     get service() {
       return resource.service;
     },
@@ -129,13 +123,13 @@ export function manageResource(
     },
     find: async (version) => resource.find?.(version),
     ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
-    difference: async (spec) => resource.difference?.(accepted(spec)),
+    difference: async (spec) => resource.difference?.(spec),
     ...(resource.verify && { verify }),
-    describeUndo: async (spec) => resource.describeUndo?.(spec && accepted(spec)),
+    describeUndo: async (spec) => resource.describeUndo?.(spec),
     warning: async () => resource.warning?.(),
-    preview: async (spec, step) => resource.preview?.(accepted(spec), stepFor(spec, step)),
+    preview: async (spec, step) => resource.preview?.(spec, stepFor(spec, step)),
     ...(resource.isStale && {
-      isStale: async (spec: Spec) => (await resource.isStale?.(accepted(spec))) ?? false,
+      isStale: async (spec: VersionSpec) => (await resource.isStale?.(spec)) ?? false,
     }),
   };
 }

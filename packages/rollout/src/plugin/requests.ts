@@ -54,7 +54,12 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
       const turn = await requests.turn(input);
       if (input.change.type === 'rollback' && turn.status === 'ready') {
         const { resource, version } = input.change;
-        const update = { resource, version, content: turn.draft.content ?? {}, params: {} };
+        const update = {
+          resource,
+          version,
+          content: turn.draft.subject?.content ?? {},
+          params: {},
+        };
         await parts.functions.admit?.({ ...update, files: undefined });
       }
       return turn;

@@ -2,8 +2,10 @@ import type { Engine } from '../engine/engine.js';
 import type { Executor } from '../executor/executor.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { takeFitting } from '../protocol/limits.js';
+import { batchSize, failureLimit } from '../protocol/plan.js';
+import { compare } from '../protocol/precedence.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
-import { batchSize, compare, failureLimit, isSame, type Spec } from '../protocol/spec.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
@@ -22,10 +24,10 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
   const resources = names.map(async (name): Promise<ResourceView[]> => {
     const newest = store.newest(name);
     const progress = rollouts.findLast(({ resource }) => resource === name);
-    const isForgotten = newest !== undefined && newest.content === undefined;
-    if (isForgotten && (progress === undefined || compare(progress.spec, newest) < 0)) return [];
+    const forget = newest ? undefined : store.lastForget(name);
+    if (forget && (progress === undefined || compare(progress.spec, forget) < 0)) return [];
     const state = await executors.stateOf(name);
-    const spec = newest && !isForgotten ? await specOf(newest, engine) : undefined;
+    const spec = newest && (await specOf(newest, engine));
     const here = state && hereOf(state, executors.find(name));
     return [{ name, here, spec, rollout: progress && rolloutOf(progress) }];
   });
@@ -60,13 +62,13 @@ function reconciliationOf(executor: Executor | undefined): 'failed' | 'waiting' 
  * Caches each spec's verified signer, so that the signature is not verified again on every
  * dashboard poll. The spec's `by` field can't be used instead, because it is only a claim.
  */
-const signers = new WeakMap<Spec, string>();
+const signers = new WeakMap<VersionSpec, string>();
 
-async function specOf(spec: Spec, { parts }: Engine): Promise<ResourceView['spec']> {
+async function specOf(spec: VersionSpec, { parts }: Engine): Promise<ResourceView['spec']> {
   const { id, version, before, to, atMs } = spec;
   const by = signers.get(spec) ?? (await parts.verifier.signerOf(spec));
   signers.set(spec, by);
-  const [first, ...others] = spec.isRollback ? [] : (before ?? []);
+  const [first, ...others] = spec.type === 'rollback' ? [] : (before ?? []);
   const previous = others.every((other) => isSame(other, first)) ? first?.version : undefined;
   return { id, version, previous, to, by, at: atMs };
 }

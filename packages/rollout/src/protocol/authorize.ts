@@ -2,8 +2,9 @@
 
 import { clipReason } from './limits.js';
 import type { Rejection } from './messages.js';
+import { compare } from './precedence.js';
 import { isProven, type Statement } from './rollout-key.js';
-import { compare, isStopOrStart, type Spec } from './spec.js';
+import { hasVersion, type Spec } from './spec.js';
 
 /** A coordinator's statement as received by a node, which fills in its own name. */
 export type Claim = Statement & { readonly proof: string | undefined };
@@ -20,13 +21,13 @@ export interface Facts {
   readonly isLeased?: boolean;
   /** Whether the node has seen this rollout finish. */
   readonly isFinished?: boolean;
-  /** The newest committed spec for this node, which may be a stop or a start. */
-  readonly desired?: Spec | undefined;
+  /** The newest committed spec for this node. */
+  readonly latest?: Spec | undefined;
 }
 
 /** Decides whether a node may act on a rollout message. Returns undefined if it may. */
 export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
-  const { spec, verdict, isLeased, isFinished, desired } = facts;
+  const { spec, verdict, isLeased, isFinished, latest } = facts;
   if (!isProven(spec, claim, claim.proof))
     return rejected('bad-proof', `the ${claim.type} is not signed by the rollout's coordinator`);
   // Allow aborting and undoing a rollout even if the operator's key has since been revoked.
@@ -34,17 +35,22 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   if (verdict !== undefined && !isBackingOut) return verdict;
   if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;
 
-  if (desired !== undefined && compare(desired, spec) > 0)
-    return rejected('superseded', supersessionText(desired));
-  if (isFinished || desired?.id === spec.id)
+  if (latest !== undefined && compare(latest, spec) > 0)
+    return rejected('superseded', supersessionText(latest));
+  if (isFinished || latest?.id === spec.id)
     return rejected('finished', 'the rollout has already finished');
   if (!isLeased) return rejected('lease-expired', "the rollout does not hold this node's lease");
   return undefined;
 }
 
 function supersessionText(newer: Spec): string {
-  if (!isStopOrStart(newer)) return `a newer spec requires ${newer.version} on this node`;
-  return `${newer.resource} has been ${newer.isStop ? 'stopped' : 'started'} in the meantime`;
+  if (hasVersion(newer)) return `a newer spec requires ${newer.version} on this node`;
+  const participles: Partial<Record<Spec['type'], string>> = {
+    start: 'started',
+    stop: 'stopped',
+    forget: 'forgotten',
+  };
+  return `${newer.resource} has been ${participles[newer.type] ?? 'changed'} in the meantime`;
 }
 
 export function rejected(code: Rejection['code'], message: string): Rejection {

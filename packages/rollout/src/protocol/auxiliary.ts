@@ -1,8 +1,11 @@
 import { titleLimit } from './history.js';
-import type { Spec } from './spec.js';
+import type { Version } from './spec.js';
 
 /** The fields needed to describe a change to a resource. */
-export type ChangeSummary = Pick<Spec, 'resource' | 'content'>;
+export interface ChangeSummary {
+  readonly resource: string;
+  readonly content?: Version['content'] | undefined;
+}
 
 /**
  * Configures auxiliary resources, which are named `OWNER/NAME` and support the resource `OWNER`,
@@ -34,7 +37,7 @@ export function ownerOf({ auxiliaries }: Kind, resource: string): string | undef
 /** Returns the owner that the rollout of a spec restarts, if any. */
 export function restartedOwner(
   kind: Kind,
-  spec: Pick<Spec, 'resource' | 'restartsOwner'>,
+  spec: { readonly resource: string; readonly restartsOwner?: boolean | undefined },
 ): string | undefined {
   return spec.restartsOwner ? ownerOf(kind, spec.resource) : undefined;
 }

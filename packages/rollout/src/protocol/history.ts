@@ -27,8 +27,8 @@ export const historyEntrySchema = z.object({
     [...rolloutActionSchema.options, 'reconcile', 'stop', 'forget', 'remove', 'purge', 'unknown'],
     'unknown',
   ),
-  /** A placeholder, unless the action is `update`, `rollback` or `reconcile`. */
-  version: versionNameSchema,
+  /** Absent unless the action is `update`, `rollback` or `reconcile`. */
+  version: versionNameSchema.optional(),
   /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
   title: z.string().max(titleLimit).optional(),
   by: nameSchema,

@@ -25,6 +25,7 @@ import {
   sha256Schema,
 } from './content.js';
 import { previewSchema } from './dry-run.js';
+import { envelopeSchema, proofSchema, signedSchema } from './envelope.js';
 import { historyDigestsSchema, historyEntrySchema, historyLogSchema } from './history.js';
 import { impactSchema } from './impact.js';
 import {
@@ -37,7 +38,7 @@ import {
 } from './limits.js';
 import { migratedSchema, migratorStateSchema, versionKeySchema } from './migration.js';
 import { progressSchema } from './progress.js';
-import { envelopeSchema, proofSchema, signedSchema, specSchema, versionSchema } from './spec.js';
+import { commonSpecSchema, versionSchema } from './spec.js';
 import { resourceStateSchema } from './status.js';
 import { viewSchema } from './view.js';
 
@@ -191,7 +192,7 @@ export const engineMessages = {
         /** Undefined if the resource has no migration on this member. */
         migration: migratorStateSchema.optional(),
         /** The specs that the next one must override on this member. */
-        postdated: specSchema.shape.overrides,
+        postdated: commonSpecSchema.shape.overrides,
         /**
          * The versions that the member has installed or knows to be migrated, except those listed
          * in its specs.
@@ -350,7 +351,7 @@ export const engineMessages = {
   find: message(
     { resource: resourceSchema, version: versionNameSchema },
     z.object({
-      content: versionSchema.shape.content,
+      content: versionSchema.shape.content.optional(),
       originals: z.array(signedSchema).max(pageSizes.originals),
     }),
   ),

@@ -1,8 +1,10 @@
 import { openEnum, z } from '@tserf/agent/plugin';
+import { reportedSpecSchema } from './envelope.js';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
-import { envelopeSchema, specSchema, specsLimit, tolerantSpecSchema } from './spec.js';
+import { specsLimit } from './precedence.js';
+import { versionSchema } from './spec.js';
 
 /**
  * The states of a target in a rollout. See docs/internals/protocol/rollouts.md, "States of a
@@ -121,9 +123,9 @@ export const progressSchema = historyEntrySchema
   .pick({ id: true, resource: true, version: true, by: true, coordinator: true, beganMs: true })
   .extend({
     action: rolloutActionSchema,
-    spec: tolerantSpecSchema.extend({ id: z.string(), envelope: envelopeSchema }),
+    spec: reportedSpecSchema,
     /** The other versions that the targets keep or return to, unless the rollout succeeds. */
-    replaces: z.array(specSchema.shape.version).max(specsLimit).optional(),
+    replaces: z.array(versionSchema.shape.version).max(specsLimit).optional(),
     nodeCount: z.int().nonnegative(),
     /**
      * One page of targets, sorted by name with the coordinator last. `readProgress` returns all

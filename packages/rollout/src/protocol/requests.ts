@@ -8,16 +8,17 @@ import {
   sha256Schema,
 } from './content.js';
 import { dryRunSchema } from './dry-run.js';
+import { envelopeSchema, signedSchema } from './envelope.js';
 import { historyEntrySchema } from './history.js';
 import { idSchema, nodeSampleSchema, reasonSchema } from './limits.js';
+import type { Plan } from './plan.js';
 import { progressSchema } from './progress.js';
 import { rollbackProposalSchema, rollbackRefusalSchema } from './rollback.js';
-import { envelopeSchema, type Plan, signedSchema, specSchema, versionSchema } from './spec.js';
+import { updateSchema } from './spec.js';
 import { rolloutRefSchema, statusSchema } from './status.js';
 import { kindNamesSchema } from './view.js';
 
-const { resource, to, by, version, before, migrated } = specSchema.shape;
-const content = versionSchema.shape.content.unwrap();
+const { resource, to, by, version, content, before, migrated, overrides } = updateSchema.shape;
 
 /** The content of a new version, as far as the command knows it. */
 const stageSchema = z.object({
@@ -46,9 +47,9 @@ const changeSchema = z.discriminatedUnion('type', [
      * earlier signed spec for the same version.
      */
     isKept: z.boolean().optional(),
-    restartsOwner: specSchema.shape.restartsOwner,
-    ignoresCache: specSchema.shape.ignoresCache,
-    migrateOn: specSchema.shape.migrateOn,
+    restartsOwner: updateSchema.shape.restartsOwner,
+    ignoresCache: updateSchema.shape.ignoresCache,
+    migrateOn: updateSchema.shape.migrateOn,
   }),
   z.object({
     type: z.literal('rollback'),
@@ -65,21 +66,32 @@ const changeSchema = z.discriminatedUnion('type', [
 /** A change that an operator requests: an update, a rollback, a restart or a start. */
 export type Change = Readonly<z.output<typeof changeSchema>>;
 
-/** The parts of a spec that its signer cannot know. */
-const draftSchema = versionSchema.extend({
+/** What a signer needs to make its spec the newest. */
+const orderSchema = z.object({
+  /** The earliest `atMs` that makes the spec newer than all known specs, apart from `overrides`. */
+  earliestMs: z.number(),
+  overrides,
+});
+
+/** The parts of an update or a rollback that its signer cannot know. */
+const versionDraftSchema = z.object({
+  version,
+  content,
   to,
   before,
   migrated,
   /** Set if a rollback leaves the undone version to other nodes: these, and new ones. */
   keepers: nodeSampleSchema.optional(),
-  /** The stop that an update or a rollback would end. */
+  /** The stop that it would end. */
   endsStop: serviceStopSchema.optional(),
-  /** The earliest `atMs` that makes the spec newer than all known specs, apart from `overrides`. */
-  earliestMs: z.number(),
-  overrides: specSchema.shape.overrides,
   /** The earlier specs to include in the envelope. */
   evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
 });
+
+export type VersionDraft = Readonly<z.output<typeof versionDraftSchema>>;
+
+/** The parts of a spec that its signer cannot know. Only an update or a rollback has a `subject`. */
+const draftSchema = orderSchema.extend({ subject: versionDraftSchema.optional() });
 
 export type Draft = Readonly<z.output<typeof draftSchema>>;
 
@@ -168,7 +180,7 @@ export const engineRequests = {
     }),
     output: startReplySchema,
   },
-  /** Previews what a spec with `isDryRun` would change. Replies once all targets have responded. */
+  /** Previews what the update of a dry run would change. Replies once all targets have responded. */
   dryRun: {
     permission: 'plugin',
     input: z.object({ envelope: envelopeSchema, privateKey: privateKeySchema }),
@@ -213,7 +225,7 @@ export const engineRequests = {
   managed: {
     permission: 'plugin',
     input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
-    output: draftSchema.pick({ version: true, earliestMs: true, overrides: true }).nullable(),
+    output: orderSchema.nullable(),
   },
   /** Stores a committed spec that needs no rollout, because it stops or forgets a resource. */
   declare: {

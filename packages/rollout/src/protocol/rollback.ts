@@ -1,8 +1,8 @@
 import { TserfError, z } from '@tserf/agent/plugin';
 import { nodeSampleSchema } from './limits.js';
-import { specSchema } from './spec.js';
+import { assignmentSchema } from './spec.js';
 
-const { version, to } = specSchema.shape;
+const { version, to } = assignmentSchema.shape;
 
 /** The arguments of a rollback, and what it would replace on which nodes. */
 export const rollbackProposalSchema = z.object({

@@ -56,7 +56,11 @@ export class RolloutKey {
 }
 
 /** Whether the holder of the spec's rollout key has made this statement. */
-export function isProven(spec: Spec, statement: Statement, proof: string | undefined): boolean {
+export function isProven(
+  spec: Pick<Spec, 'id' | 'rolloutKey'>,
+  statement: Statement,
+  proof: string | undefined,
+): boolean {
   if (proof === undefined) return false;
   const key = { format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x: spec.rolloutKey } } as const;
   return verify(null, encode(spec.id, statement), key, Buffer.from(proof, 'base64url'));

@@ -65,7 +65,7 @@ export const specViewSchema = z.object({
 export const rolloutViewSchema = z.object({
   id: name,
   action: openEnum(rolloutActionSchema.options, 'update'),
-  version: name,
+  version: name.optional().describe('Absent for a restart or a start.'),
   by: name,
   at: time,
   coordinator: name,

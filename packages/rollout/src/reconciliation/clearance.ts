@@ -19,7 +19,8 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
-import { batchSize, type Spec } from '../protocol/spec.js';
+import { batchSize } from '../protocol/plan.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { foreseeImpact } from '../switching/overlap.js';
 
 /** Number of members that are surveyed at a time. */
@@ -60,7 +61,7 @@ export class ReconciliationLeases {
   mustOverlap = false;
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  readonly #spec: Spec;
+  readonly #spec: VersionSpec;
   readonly #isLocal: boolean;
   readonly #service: string | undefined;
   readonly #scope: LeaseScope;
@@ -70,7 +71,7 @@ export class ReconciliationLeases {
   readonly #released = new AbortController();
 
   /** @param options `isLocal` means that the change interrupts nothing, so it needs no escorts. */
-  constructor(host: RolloutHost, store: SpecStore, spec: Spec, { isLocal = false } = {}) {
+  constructor(host: RolloutHost, store: SpecStore, spec: VersionSpec, { isLocal = false } = {}) {
     const resource = host.resource(spec.resource);
     const coordinator = host.self.name;
     this.#host = host;
@@ -195,7 +196,7 @@ export class ReconciliationLeases {
     const others = host.members().filter(({ name }) => name !== host.self.name);
     const alive = others.filter(({ status }) => status === 'alive');
     const isTarget = (member: Member) =>
-      this.#store.desiredFor(member, this.#spec.resource)?.content !== undefined;
+      this.#store.desiredFor(member, this.#spec.resource) !== undefined;
     const targets = alive.filter(isTarget);
     const servers = await this.#listedServers(targets);
     const rest = alive.filter((member) => !isTarget(member) && servers.has(member.name));

@@ -25,7 +25,7 @@ async function lackingResource(
   const lacking = executors.all.find((executor) => {
     const { name, desired } = executor;
     if (!isNeeded(name)) return false;
-    return desired?.content !== undefined && !executor.has(desired);
+    return desired !== undefined && !executor.has(desired);
   });
   if (lacking === undefined) return executors.waitForRejected(isNeeded);
   const problem = lacking.stateProblem ?? lacking.failureText ?? (await executors.refusal(lacking));

@@ -12,7 +12,8 @@ import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { compare, isSame, type Spec } from '../protocol/spec.js';
+import { compare } from '../protocol/precedence.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 import { DeclinedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 
@@ -136,7 +137,7 @@ export class Reconciler {
   }
 
   #compare(executor: Executor): void {
-    const { admission, desired, latest, stop, actual, failure } = executor;
+    const { admission, desired, forgetting, latest, stop, actual, failure } = executor;
     if (admission !== undefined && !admission.isFinished) {
       const isDecided = latest !== undefined && compare(latest, admission.spec) >= 0;
       if (!isDecided && !admission.isAbandoned()) return;
@@ -152,17 +153,17 @@ export class Reconciler {
       return;
     }
     const uncommitted = this.#uncommittedAuxiliary(executor);
-    if (uncommitted !== undefined && isOrphaned(uncommitted, desired)) {
+    if (uncommitted !== undefined && isOrphaned(uncommitted, executor)) {
       this.#start(executor, this.#discard(executor, uncommitted));
       return;
     }
     // The journal remembers the commit, so that losing the specs never discards a committed version.
     if (uncommitted !== undefined && desired !== undefined && executor.has(desired))
       inBackground(this.#host, executor.markCommitted(desired));
-    if (desired !== undefined && desired.content === undefined) {
+    if (forgetting !== undefined) {
       const isConfigured = this.#host.resource(executor.name) !== undefined;
-      const isUnderstood = this.#parts.verifier.unsupported(desired) === undefined;
-      if (actual !== undefined && isConfigured && isUnderstood) void executor.forget(desired);
+      const isUnderstood = this.#parts.verifier.unsupported(forgetting) === undefined;
+      if (actual !== undefined && isConfigured && isUnderstood) void executor.forget(forgetting);
       return;
     }
     const spec = desired ?? actual;
@@ -188,7 +189,7 @@ export class Reconciler {
   }
 
   /** Returns the installed spec of an auxiliary resource, unless its commit has been recorded. */
-  #uncommittedAuxiliary({ name, actual }: Executor): Spec | undefined {
+  #uncommittedAuxiliary({ name, actual }: Executor): VersionSpec | undefined {
     const host = this.#host;
     if (actual?.envelope.commit !== undefined || ownerOf(host.kind, name) === undefined)
       return undefined;
@@ -196,12 +197,12 @@ export class Reconciler {
   }
 
   /** Undoes an interrupted first rollout, unless this node has merely missed its commit. */
-  async #discard(executor: Executor, spec: Spec): Promise<void> {
+  async #discard(executor: Executor, spec: VersionSpec): Promise<void> {
     const progress = this.#progressFor(executor, spec);
     if (this.#host.nowMs() < progress.notBeforeMs) return;
     progress.notBeforeMs = this.#host.nowMs() + waitMs.longest;
     if (!(await this.#parts.antiEntropy.catchUp())) return;
-    if (executor.actual === spec && isOrphaned(spec, executor.desired) && isFree(executor))
+    if (executor.actual === spec && isOrphaned(spec, executor) && isFree(executor))
       await executor.discard();
   }
 
@@ -222,7 +223,7 @@ export class Reconciler {
     if (stop !== undefined && isIdle(executor)) await executor.carryOutStop(stop);
   }
 
-  async #converge(executor: Executor, spec: Spec, progress: SpecProgress): Promise<void> {
+  async #converge(executor: Executor, spec: VersionSpec, progress: SpecProgress): Promise<void> {
     const { verifier, antiEntropy, store } = this.#parts;
     const beganMs = this.#host.nowMs();
     const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
@@ -271,7 +272,7 @@ export class Reconciler {
     executor.waitingFor = reason;
   }
 
-  async #refresh(executor: Executor, actual: Spec, progress: SpecProgress): Promise<void> {
+  async #refresh(executor: Executor, actual: VersionSpec, progress: SpecProgress): Promise<void> {
     const resource = this.#host.resource(executor.name);
     if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
@@ -326,7 +327,7 @@ export class Reconciler {
    * Fetches the previous version in the background, so that a rollback works even after every node
    * has been replaced.
    */
-  #prefetchPrevious({ resource, before }: Spec, progress: SpecProgress): void {
+  #prefetchPrevious({ resource, before }: VersionSpec, progress: SpecProgress): void {
     const host = this.#host;
     if (before === undefined || host.nowMs() < progress.prefetchAtMs) return;
     progress.prefetchAtMs = Number.POSITIVE_INFINITY;
@@ -339,7 +340,7 @@ export class Reconciler {
     });
   }
 
-  #progressFor(executor: Executor, { id }: Spec): SpecProgress {
+  #progressFor(executor: Executor, { id }: VersionSpec): SpecProgress {
     const known = this.#progress.get(executor);
     if (known?.specId === id) return known;
     const progress: SpecProgress = {
@@ -359,7 +360,7 @@ export class Reconciler {
   }
 
   async #record(
-    spec: Spec,
+    spec: VersionSpec,
     result: HistoryEntry['result'],
     beganMs: number,
     reason?: string,
@@ -386,8 +387,8 @@ export class Reconciler {
 }
 
 /** Whether the desired state neither replaces an uncommitted spec nor forgets it. */
-function isOrphaned(spec: Spec, desired: Spec | undefined): boolean {
-  return desired === undefined || (desired.content === undefined && compare(spec, desired) > 0);
+function isOrphaned(spec: VersionSpec, { desired, forgetting }: Executor): boolean {
+  return desired === undefined && (forgetting === undefined || compare(spec, forgetting) > 0);
 }
 
 /**

@@ -5,7 +5,6 @@ import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { currentVersion } from '../protocol/spec.js';
 
 /** How long an uninstall waits for other work on the service. */
 const waitLimitMs = 60_000;
@@ -25,8 +24,7 @@ export async function uninstall(
       id: host.newId(),
       resource: name,
       action: deletesData ? 'purge' : 'remove',
-      version: currentVersion.version,
-      by: by || (store.newest(name)?.by ?? ''),
+      by: by || (store.lastForget(name)?.by ?? ''),
       coordinator: host.self.name,
       beganMs,
       endedMs: host.clockMs(),
@@ -55,7 +53,7 @@ async function uninstallWhenIdle(
   await antiEntropy.sync();
   for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
     const { desired } = executor;
-    if (desired?.content !== undefined)
+    if (desired !== undefined)
       throw new TserfError(
         'CONFLICT',
         `${name} ${desired.version} is still the desired state on this node`,

@@ -1,13 +1,11 @@
 import type { Check, RunningCheck, Schema } from '@tserf/agent/experimental';
 import type { FileChange } from '../manifest/changes.js';
 import type { Content } from '../protocol/kind.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import type { Files } from './files.js';
 
 /** A spec whose content has passed the kind's schema and the resource's `refuses`. */
-export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & {
-  readonly content: C;
-};
+export type AcceptedSpec<C extends Content = Content> = VersionSpec & { readonly content: C };
 
 /**
  * Something that a node can have in different versions, such as an app, a file or a feature flag.
@@ -121,11 +119,8 @@ export interface Resource<C extends Content = Content> {
   readonly port?: number | undefined;
   /** Lets a new version start beside the running one, if the load balancers follow `port`. */
   readonly overlap?: Overlap<AcceptedSpec<C>> | undefined;
-  /**
-   * Deletes old versions, except those in `specs` (the current, previous and desired ones). A spec
-   * without content represents a `forget`.
-   */
-  prune?(specs: readonly Spec[]): MaybePromise<void>;
+  /** Deletes old versions, except those in `specs`: the current, previous and desired ones. */
+  prune?(specs: readonly VersionSpec[]): MaybePromise<void>;
   /**
    * Whether there is nothing to serve yet. While this returns true, the `service` is drained.
    * Otherwise, `tserf status` shows this resource's version as the service's version.

@@ -2,7 +2,7 @@ import { propagationMs } from '@tserf/agent/experimental';
 import { alongside, forever } from '../host/alongside.js';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { type ResourceHealth, type Restoration, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { awaitRouting, type Drain } from './balancer-waits.js';
@@ -408,11 +408,11 @@ export async function stopResource({ resource, enter, signal }: ChangeContext): 
 }
 
 /** A spec without content stands for no version. */
-function versionOf({ spec }: Change): Spec | undefined {
-  return spec?.content === undefined ? undefined : spec;
+function versionOf({ spec }: Change): VersionSpec | undefined {
+  return spec;
 }
 
-function requiredVersionOf(change: Change): Spec {
+function requiredVersionOf(change: Change): VersionSpec {
   const version = versionOf(change);
   if (version === undefined) throw new StepError('there is no version to start');
   return version;

@@ -34,7 +34,7 @@
 //       linger
 
 import { interruptedTwice } from '../protocol/messages.js';
-import { isSame, type Spec } from '../protocol/spec.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 
 export const inPlacePhases = [
   /** Takes the service out of rotation, and waits for its requests. */
@@ -134,7 +134,7 @@ export type Course =
 export type Change = Position & {
   readonly course: Course;
   /** Where the change leads. Undefined for the state before the first version. */
-  readonly spec: Spec | undefined;
+  readonly spec: VersionSpec | undefined;
   /** How often the phase has begun. */
   readonly attempts: number;
 };
@@ -196,7 +196,7 @@ export type Mandate = 'granted' | 'doubtful' | 'suspended' | 'revoked' | 'halted
 export interface Facts {
   readonly mandate: Mandate;
   /** The version from before the change. */
-  readonly installed: Spec | undefined;
+  readonly installed: VersionSpec | undefined;
   /** Whether the resource restarts its workers in a phase of their own. */
   readonly hasCompanions: boolean;
 }

@@ -1,8 +1,9 @@
 // See docs/internals/protocol/rollouts.md, "What is on disk".
 
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import { readVersionSpec, storedVersionSchema } from '../protocol/envelope.js';
 import { stepNames } from '../protocol/messages.js';
-import { isSame, readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 import {
   type Change,
   type Confirmation,
@@ -47,7 +48,7 @@ const courseSchema = z.discriminatedUnion('reason', [
 
 const anyChangeSchema = z.object({
   course: courseSchema,
-  spec: storedEnvelopeSchema.optional(),
+  spec: storedVersionSchema.optional(),
   attempts: z.int(),
 });
 
@@ -72,8 +73,8 @@ const confirmationSchema = z.discriminatedUnion('due', [
 
 const journalSchema = z.object({
   resource: z.string(),
-  actual: storedEnvelopeSchema.optional(),
-  before: storedEnvelopeSchema.optional(),
+  actual: storedVersionSchema.optional(),
+  before: storedVersionSchema.optional(),
   startFailure: z.string().optional(),
   confirmation: confirmationSchema.optional(),
   pending: changeSchema.optional(),
@@ -106,8 +107,8 @@ export const markerFormat: StateFormat<JournalMarker> = {
  * can still be deleted then, so the saved journal is only trusted while its marker file exists.
  */
 export class ChangeJournal {
-  actual: Spec | undefined;
-  before: Spec | undefined;
+  actual: VersionSpec | undefined;
+  before: VersionSpec | undefined;
   /** Why a rollback could not activate or start `actual`. Something else may still be running. */
   startFailure: string | undefined;
   /** Undefined once `actual` has been confirmed. */
@@ -123,13 +124,16 @@ export class ChangeJournal {
 
   constructor(resource: string, file: StateFile<SavedJournal>, marker: StateFile<JournalMarker>) {
     const saved = file.salvaged;
-    this.actual = readSpec(saved?.actual);
-    this.before = readSpec(saved?.before);
+    this.actual = readVersionSpec(saved?.actual);
+    this.before = readVersionSpec(saved?.before);
     this.startFailure = saved?.startFailure;
     // A missed rollback may have undone the change.
     this.confirmation = marker.value && saved?.confirmation;
     this.attempt = saved?.attempt;
-    this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
+    this.pending = saved?.pending && {
+      ...saved.pending,
+      spec: readVersionSpec(saved.pending.spec),
+    };
     this.isOutdated = saved !== undefined && marker.value === undefined;
     if (this.isOutdated && this.pending === undefined) this.#assumeUndone(saved?.confirmation);
     this.#resource = resource;
@@ -143,9 +147,9 @@ export class ChangeJournal {
   }
 
   /** The specs whose content must be retained. */
-  get specs(): readonly Spec[] {
+  get specs(): readonly VersionSpec[] {
     const specs = [this.actual, this.before, this.pending?.spec];
-    return specs.filter((spec) => spec?.content !== undefined) as Spec[];
+    return specs.filter((spec) => spec !== undefined);
   }
 
   /** Whether the last change belongs to this rollout, and has not been confirmed. */
@@ -178,14 +182,14 @@ export class ChangeJournal {
 
   /** Records that a change has ended with this version installed, and whether it was started. */
   async end(
-    spec: Spec | undefined,
+    spec: VersionSpec | undefined,
     { startFailure, confirmation }: Partial<Pick<ChangeJournal, 'startFailure' | 'confirmation'>>,
   ): Promise<void> {
     if (!isSame(this.actual, spec)) {
       this.before = this.actual;
       this.actual = spec;
     }
-    this.startFailure = spec?.content && startFailure;
+    this.startFailure = spec && startFailure;
     this.confirmation = confirmation;
     this.pending = undefined;
     this.isOutdated = false;
@@ -200,7 +204,7 @@ export class ChangeJournal {
   }
 
   /** Records that another rollout of the installed version has taken over the last change. */
-  async adopt(spec: Spec, rollout: RolloutRef): Promise<void> {
+  async adopt(spec: VersionSpec, rollout: RolloutRef): Promise<void> {
     this.actual = spec;
     this.confirmation = { ...this.confirmation, due: 'after-rollout', rollout };
     await this.#save();
@@ -213,7 +217,7 @@ export class ChangeJournal {
   }
 
   /** Records that the installed version has been committed, by this spec. */
-  async markCommitted(spec: Spec): Promise<void> {
+  async markCommitted(spec: VersionSpec): Promise<void> {
     this.actual = spec;
     // If the commit is late, the resource has kept what it needed for going back.
     this.confirmation ??= { due: 'now' };

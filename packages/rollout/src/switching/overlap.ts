@@ -5,7 +5,7 @@ import type { RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { Impact } from '../protocol/impact.js';
 import { clipReason } from '../protocol/limits.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import type { Ports } from './change-machine.js';
 
 type OverlapPlan =
@@ -28,7 +28,7 @@ export const moveLimitMs = 15_000;
 export async function planOverlap(
   host: RolloutHost,
   resource: ManagedResource,
-  spec: Spec | undefined,
+  spec: VersionSpec | undefined,
   step?: WaitingStep,
 ): Promise<OverlapPlan> {
   const untilMs = host.nowMs() + moveLimitMs;
@@ -45,10 +45,10 @@ export async function planOverlap(
 async function planNow(
   host: RolloutHost,
   resource: ManagedResource,
-  spec: Spec | undefined,
+  spec: VersionSpec | undefined,
 ): Promise<OverlapPlan> {
   const { overlap, service, port: from } = resource;
-  if (overlap === undefined || service === undefined || spec?.content === undefined) return {};
+  if (overlap === undefined || service === undefined || spec === undefined) return {};
   if (await resource.isEmpty?.()) return {};
   const [routing, plan] = await Promise.all([host.routing(service), overlap.plan(spec)]);
   if (routing.isUnused) return {};
@@ -73,7 +73,7 @@ export function impactOf({ drainMs }: ManagedResource, plan: OverlapPlan): Impac
 export async function foreseeImpact(
   host: RolloutHost,
   name: string,
-  spec: Spec | undefined,
+  spec: VersionSpec | undefined,
   step?: WaitingStep,
 ): Promise<Impact> {
   try {

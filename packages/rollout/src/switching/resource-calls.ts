@@ -50,7 +50,7 @@ export class ResourceCalls {
 
   #isWayBack({ spec, course }: Destination): boolean {
     // A restart also applies the installed spec, which may once have been a rollback.
-    const isRequested = spec?.isRollback === true && spec.id !== this.#journal.actual?.id;
+    const isRequested = spec?.type === 'rollback' && spec.id !== this.#journal.actual?.id;
     return course.direction === 'back' || isRequested || isSame(spec, this.#journal.before);
   }
 }

@@ -1,7 +1,7 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import type { Spec } from '../protocol/spec.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { awaitDrain } from './balancer-waits.js';
 import { type ChangeContext, ChangeDriver, stopResource } from './change-driver.js';
@@ -34,7 +34,7 @@ interface ChangerParts {
   readonly host: RolloutHost;
   readonly journal: ChangeJournal;
   mandateFor(change: Change): Mandate;
-  isDesired(spec: Spec | undefined): boolean;
+  isDesired(spec: VersionSpec | undefined): boolean;
   /** Whether the resource should be stopped, so that going back must not start anything. */
   isStopped(): boolean;
 }
@@ -88,13 +88,13 @@ export class ResourceChanger {
     this.isUnhealthy = false;
   }
 
-  prepare(spec: Spec, context: ChangeContext): Promise<void> {
+  prepare(spec: VersionSpec, context: ChangeContext): Promise<void> {
     const work = () => context.resource.prepare(spec, context);
     return this.#calls.write(forwardTo(spec, context), context, work);
   }
 
   /** If `context.signal` aborts while the plugin keeps running, rejects with a `HaltedError`. */
-  async apply(spec: Spec, context: ChangeContext): Promise<void> {
+  async apply(spec: VersionSpec, context: ChangeContext): Promise<void> {
     const destination = forwardTo(spec, context);
     const { confirmation, actual } = this.#journal;
     const isProven = confirmation !== undefined || this.#parts.isDesired(actual);
@@ -110,7 +110,7 @@ export class ResourceChanger {
   }
 
   /** Goes back from a change that works on this node. */
-  undo(to: Spec | undefined, context: ChangeContext): Promise<void> {
+  undo(to: VersionSpec | undefined, context: ChangeContext): Promise<void> {
     return this.#begin({ spec: to, course: { direction: 'back', reason: 'undo' } }, context);
   }
 
@@ -136,8 +136,7 @@ export class ResourceChanger {
     const { actual, startFailure } = this.#journal;
     try {
       // After a rollback that has not finished, the failed change may still be in effect.
-      if (actual?.content !== undefined && startFailure === undefined)
-        await resource.confirm?.(actual);
+      if (actual !== undefined && startFailure === undefined) await resource.confirm?.(actual);
     } catch (error) {
       const problem = `${this.#parts.name}: cannot confirm ${actual?.version}: ${reasonOf(error)}`;
       if (problem !== this.#confirmProblem) this.#host.log.warn(problem);
@@ -257,7 +256,7 @@ export class ResourceChanger {
   }
 
   async #describeReturn(
-    spec: Spec | undefined,
+    spec: VersionSpec | undefined,
     end: Extract<EndedChange, { recovery: Recovery }>,
     resource: ManagedResource,
   ): Promise<string> {
@@ -269,7 +268,7 @@ export class ResourceChanger {
 
 const now = { due: 'now' } as const;
 
-function forwardTo(spec: Spec, { rollout }: ChangeContext): Destination {
+function forwardTo(spec: VersionSpec, { rollout }: ChangeContext): Destination {
   if (rollout === undefined) return { spec, course: { direction: 'forward', reason: 'catch-up' } };
   return { spec, course: { direction: 'forward', reason: 'rollout', rollout } };
 }
@@ -279,7 +278,7 @@ function isBlameless({ reason }: Recovery): boolean {
 }
 
 async function describeRollback(
-  spec: Spec | undefined,
+  spec: VersionSpec | undefined,
   { outcome, recovery }: Extract<EndedChange, { recovery: Recovery }>,
   resource: ManagedResource,
 ): Promise<string> {
@@ -292,7 +291,7 @@ async function describeRollback(
   return note === undefined ? state : `${state}, but ${note}`;
 }
 
-async function noteOn(restored: Spec | undefined, resource: ManagedResource) {
+async function noteOn(restored: VersionSpec | undefined, resource: ManagedResource) {
   const unknown = (error: unknown) => `its state is unknown: ${reasonOf(error)}`;
   return resource.describeUndo?.(restored).catch(unknown);
 }

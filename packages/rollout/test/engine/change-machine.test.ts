@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Spec } from '../../src/protocol/spec.js';
+import type { VersionSpec } from '../../src/protocol/spec.js';
 import {
   type Change,
   type ChangeEvent,
@@ -14,9 +14,9 @@ import {
   type Position,
 } from '../../src/switching/change-machine.js';
 
-const installed = { version: '1', content: {} } as Spec;
+const installed = { version: '1', content: {} } as VersionSpec;
 const facts = { installed, hasCompanions: true };
-const spec = { version: '2', content: {} } as Spec;
+const spec = { version: '2', content: {} } as VersionSpec;
 const rollout = { resource: 'shop', id: 'a' };
 const ports = { from: 1, to: 2 };
 const inPlace = (phase: (typeof inPlacePhases)[number]) => begun({ mode: 'in-place', phase });

@@ -7,16 +7,13 @@ import {
   type PlanNode,
 } from '../../src/coordinator/plan.js';
 import { authorize, type Facts, rejected } from '../../src/protocol/authorize.js';
+import { readSpec } from '../../src/protocol/envelope.js';
+import { failureLimit } from '../../src/protocol/plan.js';
+import { remember, specsLimit } from '../../src/protocol/precedence.js';
 import { type NodeState, nodeStates } from '../../src/protocol/progress.js';
 import { rollbackPlan } from '../../src/protocol/requests.js';
 import { RolloutKey, type Statement } from '../../src/protocol/rollout-key.js';
-import {
-  failureLimit,
-  readSpec,
-  remember,
-  type Spec,
-  specsLimit,
-} from '../../src/protocol/spec.js';
+import type { Spec } from '../../src/protocol/spec.js';
 
 const limits: Limits = { canary: 1, batch: 2, maxFailures: 0, allowDowntime: false, pauses: false };
 
@@ -269,7 +266,9 @@ function specOf(atMs: number, to: Spec['to'] = { role: 'web' }): Spec {
     atMs,
     resource: 'shop',
     to,
+    type: 'update',
     version: 'v',
+    content: {},
     by: 'ada',
     plan,
     rolloutKey: key.publicKey,
@@ -285,15 +284,15 @@ describe('a node', () => {
     type === 'commit' || type === 'abort' ? { type } : { type, node: 'web-1', fencingToken: 't' };
 
   test.for<[when: string, facts: Partial<Facts>, code: string | undefined, rejects: string]>([
-    ['all is well', { desired: specOf(1) }, undefined, ''],
+    ['all is well', { latest: specOf(1) }, undefined, ''],
     [
       'the key is revoked',
       { verdict: rejected('unauthorized', '') },
       'unauthorized',
       'admit prepare apply commit',
     ],
-    ['a newer spec is committed', { desired: specOf(3) }, 'superseded', steps],
-    ['the spec is committed', { desired: spec }, 'finished', steps],
+    ['a newer spec is committed', { latest: specOf(3) }, 'superseded', steps],
+    ['the spec is committed', { latest: spec }, 'finished', steps],
     ['the rollout has finished', { isFinished: true }, 'finished', steps],
     ['the lease has expired', { isLeased: false }, 'lease-expired', steps],
   ])('decides on each message when %s', ([, facts, code, rejects]) => {

@@ -2,8 +2,8 @@
 import { TestOperator } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
 import type { DryRun } from '../../src/protocol/dry-run.js';
+import type { Plan } from '../../src/protocol/plan.js';
 import { RolloutKey } from '../../src/protocol/rollout-key.js';
-import type { Plan } from '../../src/protocol/spec.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, setWaits } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
@@ -115,7 +115,7 @@ async function startVictim() {
       proof: key.prove(id, { type: 'preview', node }),
       sources: [],
     });
-  return { ...cluster, rogue, fields, preview, dry: seal({ ...fields, isDryRun: true }) };
+  return { ...cluster, rogue, fields, preview, dry: seal({ ...fields, type: 'dry-run' }) };
 }
 
 test('the signature of a dry run can neither start a rollout nor be committed', async () => {
@@ -147,7 +147,10 @@ test('a dry run’s signature is not valid evidence for a kept version or a roll
     [seal(fields).envelope.spec, 'admitted'],
   ]) {
     expect(await admit({ isKept: true }, { original: evidence })).toMatchObject({ status });
-    expect(await admit({ inheritsTargets: true }, { undoes: evidence })).toMatchObject({ status });
+    const back = { original: seal(fields).envelope.spec, undoes: evidence };
+    expect(await admit({ type: 'rollback', inheritsTargets: true }, back)).toMatchObject({
+      status,
+    });
   }
 });
 
@@ -166,7 +169,7 @@ test('only the holder of its key can read the result of a dry run', async () => 
 test('a preview needs a fresh dry run that an operator has signed for this node', async () => {
   const { clock, fields, dry, preview } = await startVictim();
   const mallory = new TestOperator('mallory');
-  const dryFields = { ...fields, isDryRun: true };
+  const dryFields = { ...fields, type: 'dry-run' };
 
   expect(await preview(seal(dryFields, (all) => mallory.sign(all)))).toMatchObject(refusal);
   expect(await preview(seal({ ...dryFields, to: { role: 'db' } }))).toMatchObject(refusal);

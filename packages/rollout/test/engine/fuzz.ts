@@ -13,8 +13,8 @@ import {
   signedEvents,
 } from '../../../agent/test/auth/operators/fuzz.js';
 import type { TestKey } from '../../../signing/test/keys.js';
+import { type Envelope, specIdOf } from '../../src/protocol/envelope.js';
 import { engineMessages, type MessageName, stepNames } from '../../src/protocol/messages.js';
-import { type Envelope, specIdOf } from '../../src/protocol/spec.js';
 import { epochMs, second } from './world/clock.js';
 import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
 import { World } from './world/world.js';
@@ -34,7 +34,7 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   const operators = await withoutFiles(verifier);
   const specs = signSpecs(keys);
   // The node must never accept this spec.
-  const dryRun = seal({ atMs: Date.now(), version: 'dry', isDryRun: true }, (all) =>
+  const dryRun = seal({ atMs: Date.now(), version: 'dry', type: 'dry-run' }, (all) =>
     pick(keys).sign(all),
   );
   for (const sealed of specs) {
@@ -87,9 +87,8 @@ function signSpecs(keys: readonly TestKey[]): Sealed[] {
   const deploys = keys.map((key, index) => sign(key, index));
   const back = sign(pick(keys), keys.length, {
     version: '0',
-    isRollback: true,
+    type: 'rollback',
     inheritsTargets: true,
-    isKept: true,
   });
   const evidence = { original: deploys[0]?.envelope.spec, undoes: deploys[1]?.envelope.spec };
   return [...deploys, { ...back, envelope: { ...back.envelope, ...evidence } }];

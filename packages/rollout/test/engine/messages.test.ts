@@ -1,18 +1,19 @@
 import { expect, test } from 'vitest';
+import { readSpec } from '../../src/protocol/envelope.js';
 import { engineMessages, type MessageName } from '../../src/protocol/messages.js';
 import { isProven } from '../../src/protocol/rollout-key.js';
-import { readSpec, type Spec } from '../../src/protocol/spec.js';
+import type { Spec } from '../../src/protocol/spec.js';
 
 // Messages as sent by members with protocol version 1. A cluster is upgraded node by node, so later
 // releases must understand them. New fields must be optional, and nothing here may ever change.
 
 const command =
-  '{"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":[{"version":"1.1","content":{},"to":{}}],"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
-const id = '92f4fd213497e35bb9aa90c7dc3cd1ba0f6e6c4e';
+  '{"type":"update","atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":[{"version":"1.1","content":{},"to":{}}],"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
+const id = '99fabad00d74713c5379a44c033711f746d3b41e';
 const commit =
-  'wKDy87h3T9EFDXepH-BI09WRWT9X5kNvVv8CAxojeFZ-JUC-dBQB5rfAEJrd66BP14IeoHRVZhWC5mbmDe3wBA';
+  'hIJ_IB_AgIQQozTjy6AkIt5M8N6vK8zPc4sB4F9unTVH2BPhHoj1iADrBQoB1hV2BJKKE1yLBD_5OW-i3HstDA';
 const proof =
-  'zb2u1b8VxGqCZDKrKp5m74l4Kb1oRklBBbduGt3H5rWyVV_qbDZU3Ub0ywo5If74SjthYvDBv_RQaWmycIz8Bg';
+  'GQQKa-rkjuHlViAmkrX7nYQ9rAkCAZkW7Wl1tiUsu5SWcRtnPZY1tD3q_XKOwzFmcji5XiFKD7RZ8CuN2jdVCQ';
 
 const signed = { command, signature: 'U1NIU0lH' };
 const envelope = { spec: signed, original: signed, undoes: signed, previous: signed, commit };

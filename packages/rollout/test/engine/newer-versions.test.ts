@@ -49,6 +49,32 @@ test.for(additions)(
   },
 );
 
+test('a spec with an unknown action is stored and forwarded, but never acted on', async () => {
+  const { world, clock, web, ops, client, deploy, versions } = await runningCluster(2);
+  world.isContentEverywhere = true;
+  const sealed = seal({ type: 'pin', version: '9', atMs: Math.floor(ops.clockMs()) });
+  const rogue = new Rogue(web[0]);
+  const lacks = expect.stringMatching(/runs tserf .* support the action 'pin'/);
+
+  await rogue.lease(sealed);
+  expect(await rogue.admit(sealed)).toMatchObject({ code: 'unsupported', message: lacks });
+  await rogue.release();
+  expect(await rogue.send('commit', { envelope: committed(sealed) })).toEqual({ status: 'ok' });
+  await clock.run(minute);
+  web[1].recreate(1_000);
+  await clock.run(minute);
+
+  expect(web[1].engine().parts.store.all.map(({ id }) => id)).toContain(sealed.id);
+  // The action might forbid the version that is otherwise desired.
+  expect(versions()).toEqual(['1', undefined]);
+  const { resources } = await world.finish(client.requests.status({}));
+  expect(resources[0]?.nodes).toMatchObject([
+    { isCurrent: false, problem: lacks },
+    { isCurrent: false, problem: lacks },
+  ]);
+  expect((await deploy('2')).end?.result).toBe('succeeded');
+});
+
 test('a coordinator starts nothing for a plan that it does not understand', async () => {
   const { deploy, versions } = await runningCluster(2);
   const before = versions();

@@ -1,6 +1,8 @@
 // @module-tag ci
 import { expect, test } from 'vitest';
-import { readSpec, remember, type Spec, type SpecFields } from '../../src/protocol/spec.js';
+import { readSpec } from '../../src/protocol/envelope.js';
+import { remember } from '../../src/protocol/precedence.js';
+import type { Spec, SpecFields } from '../../src/protocol/spec.js';
 import { Client } from './world/client.js';
 import { minute } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
@@ -38,7 +40,7 @@ test('a postdated spec can be forgotten', async () => {
 
   await world.finish(client.operator.forget('shop'));
 
-  expect(store.all.map(({ content }) => content)).toEqual([undefined]);
+  expect(store.all.map(({ type }) => type)).toEqual(['forget']);
 });
 
 test('postdated specs do not come back when their time has come', async () => {

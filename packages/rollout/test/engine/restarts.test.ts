@@ -24,7 +24,7 @@ describe('a restart', () => {
     expect(digestsOf()).toEqual(before);
     for (const { history, store } of [ops, ...web].map((each) => each.engine().parts)) {
       expect(history.withIds([progress.id])).toMatchObject([{ action: 'restart' }]);
-      expect(store.originals.of('shop', progress.spec.version)).toEqual([]);
+      expect(store.originals.specs('shop').map(({ id }) => id)).not.toContain(progress.id);
     }
   });
 
@@ -125,10 +125,10 @@ describe('a restart', () => {
   test('cannot be committed, and is not evidence for content or targets', async () => {
     const { web } = await runningCluster(2);
     const atMs = web[0].clockMs();
-    const restart = seal({ version: '9', atMs, isRestart: true });
+    const restart = seal({ version: '9', atMs, type: 'restart' });
     const update = seal({ version: '9', atMs, to: { zone: 'a' } });
     const kept = committed(seal({ version: '9', atMs, isKept: true }));
-    const back = committed(seal({ version: '9', atMs, isKept: true, inheritsTargets: true }));
+    const back = committed(seal({ version: '9', atMs, type: 'rollback', inheritsTargets: true }));
 
     for (const envelope of [
       committed(restart),

@@ -32,7 +32,9 @@ describe('rollback', () => {
 
     const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
 
-    expect(turn).toMatchObject({ draft: { before: [{ version: back, content: {} }] } });
+    expect(turn).toMatchObject({
+      draft: { subject: { before: [{ version: back, content: {} }] } },
+    });
   });
 
   test.for([true, false])('goes to any kept version (signed: %s)', async (isSigned) => {

@@ -134,7 +134,7 @@ class Simulation {
     const client = new Client(world.machine('ops'));
     for (const service of this.#services) {
       const { store } = world.machine('ops').engine().parts;
-      if (!store.allOf(service).some(({ isStop }) => isStop)) continue;
+      if (!store.allOf(service).some(({ type }) => type === 'stop')) continue;
       await this.#replaceLostFile(service);
       const { end } = await world.finish(client.follow(client.start(service)));
       // A machine that is new since the stop has no copy of the release.
@@ -418,8 +418,8 @@ class Simulation {
     const world = this.#world;
     const { parts } = world.machine(coordinator).engine();
     const running = parts.coordinator.progress(rollout);
-    if (running === undefined) return;
-    const { spec } = running;
+    const spec = running?.spec;
+    if (spec?.type !== 'rollback') return;
     // Machines that come and go may have been unknown to an earlier coordinator.
     const machines = world.remaining.filter(
       ({ name, plugins, services }) =>

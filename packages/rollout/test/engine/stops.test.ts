@@ -241,7 +241,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
     await rollback('1');
     await world.clock.run(minute);
 
-    expect(turn).toMatchObject({ draft: { endsStop: { by: 'ada' } } });
+    expect(turn).toMatchObject({ draft: { subject: { endsStop: { by: 'ada' } } } });
     expect(stopped()).toEqual([false, false]);
     expect(versions()).toEqual(['1', '1']);
   });

@@ -80,7 +80,10 @@ describe('a key with an expiry', () => {
     expect(end?.result).toBe('succeeded');
 
     await clock.run(3 * minute);
-    const sealed = seal({ isRestart: true, atMs }, (all) => bob.sign(all));
+    const sealed = seal(
+      { type: 'restart', plan: { canary: 0, batch: '1', maxFailures: 0 }, atMs },
+      (all) => bob.sign(all),
+    );
     const rogue = new Rogue(web[0]);
     await rogue.lease(sealed);
 

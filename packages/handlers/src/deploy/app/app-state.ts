@@ -107,7 +107,10 @@ export class AppState {
     return (await this.#runtimeAt(release.location).current())?.is(release) ?? false;
   }
 
-  settingsOf({ version, content = {} }: Version): Promise<Settings> {
+  settingsOf({
+    version,
+    content = {},
+  }: Pick<Version, 'version'> & Partial<Version>): Promise<Settings> {
     const release = { version, content, location: this.activeLocation };
     return this.#settings.of({ ...release, definition: this.#list.find(release)?.definition });
   }

@@ -1,5 +1,5 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
-import type { Spec, StepContext } from '@tserf/rollout';
+import type { StepContext, VersionSpec } from '@tserf/rollout';
 
 export interface LogOptions {
   /** The number of recent lines to start with. */
@@ -33,7 +33,7 @@ export interface Removal {
 }
 
 interface SecretsVersion {
-  readonly spec: Pick<Spec, 'id' | 'atMs' | 'overrides'>;
+  readonly spec: Pick<VersionSpec, 'id' | 'atMs' | 'overrides'>;
   readonly values: Readonly<Record<string, string>>;
 }
 

@@ -8,10 +8,10 @@ import {
   type Resource,
   type ResourceHealth,
   type Restoration,
-  type Spec,
   type StepContext,
   StepError,
   type Version,
+  type VersionSpec,
 } from '@tserf/rollout';
 import type {
   AppContext,
@@ -233,14 +233,14 @@ export class App implements Resource {
   }
 
   /** Deletes the oldest releases that no spec needs. */
-  async prune(specs: readonly Spec[]): Promise<void> {
+  async prune(specs: readonly VersionSpec[]): Promise<void> {
     this.#settings.assertReadable();
     await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
     await this.#state.runtime.prune?.();
   }
 
   /** A version that has been healthy on this node keeps its content, even if its tag has moved. */
-  async find(version: string): Promise<Version['content']> {
+  async find(version: string): Promise<Version['content'] | undefined> {
     const good = this.#list.good.filter(
       (each) =>
         each.version === version && !contentProblem(this.#context.name, each, this.#location),
@@ -459,7 +459,12 @@ export class App implements Resource {
 
   async #install(settings: Settings, step: InstallStep): Promise<void> {
     const { install } = this.#settings.optionsOf(settings);
-    if (step.spec.ignoresCache && !step.isReconciling && install === undefined)
+    if (
+      step.spec.type === 'update' &&
+      step.spec.ignoresCache &&
+      !step.isReconciling &&
+      install === undefined
+    )
       throw new StepError("-reinstall has nothing to run, because the app has no 'install'");
     const failed = this.#list.all.filter(hasFailed);
     await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));

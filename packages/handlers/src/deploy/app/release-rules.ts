@@ -1,6 +1,6 @@
 // The decisions of an app's life cycle, as pure functions.
 
-import { manifestOf, type Spec, type Version } from '@tserf/rollout';
+import { manifestOf, type Version, type VersionSpec } from '@tserf/rollout';
 import { definitionFile } from './names.js';
 import {
   definedOptionsOf,
@@ -44,7 +44,7 @@ export function runtimeProblem(app: string, active: Location, next: Location): s
  * Reuse is allowed only if the existing release is not running and has never been healthy.
  */
 export function reuseProblem(
-  spec: Spec,
+  spec: VersionSpec,
   releases: readonly ListedRelease[],
   current: string | undefined,
 ): string | undefined {

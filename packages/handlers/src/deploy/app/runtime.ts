@@ -1,5 +1,5 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
-import type { Preview, ResourceHealth, Spec, StepContext } from '@tserf/rollout';
+import type { Preview, ResourceHealth, StepContext, VersionSpec } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
 import type { AppConsole } from './console.js';
 import type { Masking } from './masking.js';
@@ -121,7 +121,7 @@ export interface JobRun {
 }
 
 export interface InstallStep extends StepContext {
-  readonly spec: Spec;
+  readonly spec: VersionSpec;
 }
 
 /** Resolves to the settings of what is selected, or to undefined if nothing is. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { checkSchema, formatGoDuration, validEntries } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
-import { compareSpecs, specSchema } from '@tserf/rollout/protocol';
+import { commonSpecSchema, compareSpecs } from '@tserf/rollout/protocol';
 import type { AppContext } from './app.js';
 import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
@@ -39,7 +39,7 @@ const startOptions = [
 const dependentOptions = ['after', 'health'] as const;
 
 /** What `compareSpecs` needs of a spec. */
-export const datedSpecSchema = specSchema
+export const datedSpecSchema = commonSpecSchema
   .pick({ atMs: true, overrides: true })
   .extend({ id: z.string() });
 

@@ -1,5 +1,11 @@
 import { type Check, withSignal } from '@tserf/agent/experimental';
-import { type ResourceHealth, runStepCommand, type StepContext, StepError } from '@tserf/rollout';
+import {
+  isKept,
+  type ResourceHealth,
+  runStepCommand,
+  type StepContext,
+  StepError,
+} from '@tserf/rollout';
 import { hookRemedy } from '../../shared/command-remedies.js';
 import { listenersOn } from '../../shared/listeners.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
@@ -128,7 +134,7 @@ export class ContainerRuntime implements Runtime {
     if (isKnown) return this.#images.ensure(release, step);
     // Check the tag only during the original rollout. The tag may be moved later, but by then the
     // targets have already verified the spec.
-    const isNew = !step.isReconciling && !step.spec.isKept && !step.spec.envelope.commit;
+    const isNew = !step.isReconciling && !isKept(step.spec) && !step.spec.envelope.commit;
     if (isNew && release.content['isFromTag']) await this.#images.checkTag(release, step);
   }
 

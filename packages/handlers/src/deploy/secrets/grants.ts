@@ -7,7 +7,7 @@
 
 import { pause } from '@tserf/agent/experimental';
 import { askMembers, type HandlerContext, type InputOf } from '@tserf/agent/plugin';
-import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
+import { ContentUnavailableError, signedText, type VersionSpec } from '@tserf/rollout';
 import { requireLasting, type Verdict } from '@tserf/signing';
 import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
@@ -32,7 +32,7 @@ export type FileKeyRequest = InputOf<typeof secretsProtocol.queries.fileKey>;
  */
 export async function verdictOn(
   { operators }: Pick<HandlerContext, 'operators'>,
-  { resource, envelope }: Spec,
+  { resource, envelope }: VersionSpec,
 ): Promise<Verdict> {
   if (operators === undefined) return { refusal: "the agent has no 'operators' setting" };
   const subject = { action: secretAction, resource };
@@ -45,7 +45,11 @@ export async function verdictOn(
  */
 export async function isGranted(
   context: Pick<HandlerContext, 'operators'>,
-  { grant, secret, key }: { grant: Spec | undefined; secret: Pick<Spec, 'atMs'>; key: string },
+  {
+    grant,
+    secret,
+    key,
+  }: { grant: VersionSpec | undefined; secret: Pick<VersionSpec, 'atMs'>; key: string },
 ): Promise<boolean> {
   if (grant === undefined || grant.atMs <= secret.atMs) return false;
   if (!grantContentSchema.safeParse(grant.content).data?.keys.includes(key)) return false;

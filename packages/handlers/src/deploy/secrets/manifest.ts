@@ -7,12 +7,12 @@ import { readJson } from '@tserf/agent/experimental';
 import {
   type FetchOptions,
   type Files,
-  type Spec,
   StepError,
   type StoredEntry,
   sha256Of,
+  type VersionSpec,
 } from '@tserf/rollout';
-import { readSpec, signedSchema } from '@tserf/rollout/protocol';
+import { readVersionSpec, signedSchema } from '@tserf/rollout/protocol';
 import { secretsLimit } from './names.js';
 import { secretsContentSchema } from './protocol.js';
 
@@ -29,7 +29,7 @@ export interface ListedSecret {
   readonly name: string;
   readonly digest: string;
   /** The spec that set this value. Its signature has not been verified. */
-  readonly origin: Spec;
+  readonly origin: VersionSpec;
   /** Hints that identify the recipients' keys. */
   readonly secretFor: string;
 }
@@ -68,7 +68,7 @@ export async function fetchSecretFiles(files: Files, options: FetchOptions): Pro
  *
  * @throws {StepError} If a value is not the one that its origin names.
  */
-export function readSecrets(spec: Spec, files: readonly StoredFile[]): EncryptedSecret[] {
+export function readSecrets(spec: VersionSpec, files: readonly StoredFile[]): EncryptedSecret[] {
   const byPath = new Map(files.map(({ path, bytes }) => [path, bytes]));
   const names = namesIn(files);
   if (names.length > secretsLimit)
@@ -85,7 +85,7 @@ export function readSecrets(spec: Spec, files: readonly StoredFile[]): Encrypted
   });
 }
 
-function readOrigin(bytes: Uint8Array): Spec | undefined {
+function readOrigin(bytes: Uint8Array): VersionSpec | undefined {
   const spec = readJson(signedSchema, Buffer.from(bytes).toString());
-  return spec && readSpec({ spec });
+  return spec && readVersionSpec({ spec });
 }

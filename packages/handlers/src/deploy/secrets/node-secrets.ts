@@ -1,6 +1,12 @@
 import { pause } from '@tserf/agent/experimental';
 import type { HandlerContext, StateFile } from '@tserf/agent/plugin';
-import { manifestOf, type Rollouts, type Spec, type StepContext, StepError } from '@tserf/rollout';
+import {
+  manifestOf,
+  type Rollouts,
+  type StepContext,
+  StepError,
+  type VersionSpec,
+} from '@tserf/rollout';
 import { compareSpecs } from '@tserf/rollout/protocol';
 import { hasHint } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
@@ -43,24 +49,22 @@ export class NodeSecrets implements AppSecrets {
     this.host = host;
   }
 
-  /** The newest committed spec. It has no content if the secrets were deleted. */
-  get desired(): Spec | undefined {
-    return this.host.rollouts.desired(secretsResourceOf(this.app));
+  /** The committed version. Undefined if there is none, or if the secrets were deleted. */
+  get desired(): VersionSpec | undefined {
+    return desiredVersion(this.host.rollouts, secretsResourceOf(this.app));
   }
 
   /** The version that this node has, unless the secrets have been deleted since. */
   async current(): Promise<OpenedSecrets | undefined> {
     const { current } = (await this.#file()).value;
-    const { desired } = this;
-    if (current === undefined || desired === undefined) return current;
-    return desired.content === undefined && compareSpecs(desired, current.spec) > 0
-      ? undefined
-      : current;
+    const latest = this.host.rollouts.desired(secretsResourceOf(this.app));
+    if (current === undefined || latest?.type !== 'forget') return current;
+    return compareSpecs(latest, current.spec) > 0 ? undefined : current;
   }
 
   async missing(): Promise<string | undefined> {
     const { desired } = this;
-    if (desired?.content === undefined) return undefined;
+    if (desired === undefined) return undefined;
     const current = await this.current();
     // A newer version also counts, because the node is ahead of the desired state during a rollout.
     if (current !== undefined && compareSpecs(current.spec, desired) >= 0) return undefined;
@@ -70,7 +74,8 @@ export class NodeSecrets implements AppSecrets {
   async unrecorded(): Promise<'values' | 'secrets' | 'app' | undefined> {
     const { context, rollouts } = this.host;
     // Without operators, there are no secrets.
-    if (context.operators === undefined || this.desired !== undefined) return undefined;
+    if (context.operators === undefined || rollouts.desired(secretsResourceOf(this.app)))
+      return undefined;
     const { history } = (await this.#file()).value;
     if (history === 'has-held-values') return undefined;
     if (history === 'has-prepared-app') return 'values';
@@ -105,7 +110,7 @@ export class NodeSecrets implements AppSecrets {
 
   async committed(): Promise<OpenedSecrets | undefined> {
     const { desired } = this;
-    if (desired?.content === undefined) return undefined;
+    if (desired === undefined) return undefined;
     const { current, replaced } = (await this.#file()).value;
     return [current, replaced].find(
       (each) => each !== undefined && each.manifest === manifestOf(desired),
@@ -142,7 +147,7 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /** Returns why this node cannot take a spec, as far as the `listing` tells. */
-  async refusal({ id }: Spec): Promise<string | undefined> {
+  async refusal({ id }: VersionSpec): Promise<string | undefined> {
     return this.listing?.specId === id ? this.refusalOf(this.listing.secrets) : undefined;
   }
 
@@ -192,8 +197,8 @@ export class NodeSecrets implements AppSecrets {
     );
   }
 
-  #isGranted(secret: Pick<Spec, 'atMs'>, key: string): Promise<boolean> {
-    const grant = this.host.rollouts.desired(grantResourceOf(this.app));
+  #isGranted(secret: Pick<VersionSpec, 'atMs'>, key: string): Promise<boolean> {
+    const grant = desiredVersion(this.host.rollouts, grantResourceOf(this.app));
     return isGranted(this.host.context, { grant, secret, key });
   }
 
@@ -201,4 +206,12 @@ export class NodeSecrets implements AppSecrets {
     this.#opening ??= this.host.context.stateFile(`secrets-${this.app}.json`, storedSecretsFormat);
     return this.#opening;
   }
+}
+
+function desiredVersion(
+  rollouts: SecretsHost['rollouts'],
+  resource: string,
+): VersionSpec | undefined {
+  const spec = rollouts.desired(resource);
+  return spec?.type === 'forget' ? undefined : spec;
 }

@@ -1,5 +1,10 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
-import { type Auxiliaries, sha256Schema, signedSchema, specSchema } from '@tserf/rollout/protocol';
+import {
+  type Auxiliaries,
+  commonSpecSchema,
+  sha256Schema,
+  signedSchema,
+} from '@tserf/rollout/protocol';
 import { keysProtocol, publicKeySchema } from '../../shared/secrets/claims.js';
 import {
   appOf,
@@ -54,7 +59,7 @@ export const grantContentSchema = z.strictObject({
   keys: z.array(publicKeySchema).max(grantLimit),
 });
 
-const { resource, atMs } = specSchema.shape;
+const { resource, atMs } = commonSpecSchema.shape;
 
 const secretSummarySchema = z.object({
   name: z.string(),

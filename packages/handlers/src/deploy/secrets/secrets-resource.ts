@@ -3,6 +3,7 @@ import {
   type AcceptedSpec,
   ContentUnavailableError,
   type FetchOptions,
+  isKept,
   type Resource,
   type StepContext,
   StepError,
@@ -42,7 +43,7 @@ export class SecretsResource implements Resource {
   async refuses(spec: AcceptedSpec): Promise<string | undefined> {
     const secrets = this.#secrets;
     const content = secretsContentSchema.safeParse(spec.content).data;
-    if (content === undefined || spec.isKept)
+    if (content === undefined || isKept(spec))
       return 'secrets can only be changed with "tserf secret set" and "tserf secret unset"';
     // A committed spec is judged by what `prepare` has fetched, so that `status` never has to wait.
     if (spec.envelope.commit !== undefined) return secrets.refusal(spec);
@@ -137,5 +138,5 @@ export class SecretsResource implements Resource {
 
 function causeOf(spec: AcceptedSpec, step: StepContext): ChangeCause {
   if (step.isReconciling) return 'reconciliation';
-  return spec.restartsOwner ? 'rollout' : 'rollout-without-restart';
+  return spec.type === 'update' && spec.restartsOwner ? 'rollout' : 'rollout-without-restart';
 }

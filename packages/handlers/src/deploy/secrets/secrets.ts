@@ -68,9 +68,10 @@ export class Secrets {
   async #describe(app: string) {
     await this.#host.rollouts.requireSpecs();
     const spec = this.#host.rollouts.desired(secretsResourceOf(app));
+    const none = { spec: spec?.envelope.spec, files: [], secrets: [] };
+    if (spec === undefined || spec.type === 'forget') return none;
     const manifest = manifestOf(spec);
-    if (spec === undefined || manifest === undefined)
-      return { spec: spec?.envelope.spec, files: [], secrets: [] };
+    if (manifest === undefined) return none;
     const fetchFiles = (signal: AbortSignal) =>
       fetchSecretFiles(this.#host.rollouts.files(manifest), { from: [], signal });
     const files = await withSignal([], fetchTimeoutMs, fetchFiles).catch((cause) => {

@@ -104,7 +104,7 @@ export class Dependencies {
   }
 
   async #planNew(wanted: Fingerprint, { spec, signal }: InstallStep): Promise<InstallPlan> {
-    if (!spec.ignoresCache) return this.#planReuse(wanted, signal);
+    if (spec.type !== 'update' || !spec.ignoresCache) return this.#planReuse(wanted, signal);
     // The last result is outdated even if this run fails.
     await this.#forgetLast();
     return { action: 'run', reason: 'the deploy has -reinstall' };

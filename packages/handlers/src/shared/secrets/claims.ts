@@ -1,7 +1,7 @@
 import { memberSelector } from '@tserf/agent/experimental';
 import { askMembers, defineProtocol, type HandlerContext, outputsOf, z } from '@tserf/agent/plugin';
-import type { Spec } from '@tserf/rollout';
-import { specSchema } from '@tserf/rollout/protocol';
+import type { VersionSpec } from '@tserf/rollout';
+import { commonSpecSchema } from '@tserf/rollout/protocol';
 
 export const publicKeySchema = z.string().regex(/^age1\w{58}$/);
 
@@ -28,7 +28,7 @@ const claimedKeysSchema = z.object({
 
 export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
 
-const { resource, to } = specSchema.shape;
+const { resource, to } = commonSpecSchema.shape;
 
 /** The calls with which a plugin that receives secrets makes its nodes' keys known. */
 export function keysProtocol(plugin: string) {
@@ -63,7 +63,7 @@ const timeoutMs = 10_000;
 export async function askForKeys(
   context: HandlerContext,
   { queries }: KeysProtocol,
-  { resource, to }: Pick<Spec, 'resource' | 'to'>,
+  { resource, to }: Pick<VersionSpec, 'resource' | 'to'>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
   const names = context

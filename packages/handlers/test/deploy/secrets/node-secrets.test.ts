@@ -2,7 +2,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestOperator } from '@tserf/agent/testing';
-import type { AcceptedSpec, Files, Spec, StepContext } from '@tserf/rollout';
+import type { Files, SpecOf, StepContext } from '@tserf/rollout';
 import { readSpec } from '@tserf/rollout/protocol';
 import { Operators, parseTrust } from '@tserf/signing';
 import { assert, beforeEach, expect, test, vi } from 'vitest';
@@ -25,6 +25,8 @@ import { openRecipient } from '../../../src/shared/secrets/recipient.js';
 import { testDir } from '../../shared/files.js';
 import { appContext, appFiles } from '../app-context.js';
 
+type Update = SpecOf<'update'>;
+
 const ada = new TestOperator('ada');
 const ci = new TestOperator('ci', { roles: ['deploy.*@tserf', 'secret.blog/*@tserf'] });
 const expired = new TestOperator('bob');
@@ -43,7 +45,7 @@ const operators = new Operators({
 });
 
 /** The committed specs of the cluster, by resource. */
-let desired: Map<string, Spec>;
+let desired: Map<string, Update | SpecOf<'forget'>>;
 const manifests = new Map<unknown, Base['files']>();
 const chunks = new Map<unknown, Uint8Array>();
 /** How each other member responds to a file key request. */
@@ -55,16 +57,23 @@ beforeEach(() => {
   clockMs = Date.UTC(2019, 0);
 });
 
-function sign(resource: string, content: Spec['content'], signer = ada): AcceptedSpec {
+function sign(resource: string, content: Update['content'], signer = ada): Update {
   clockMs += 1;
   const fields = { resource, version: '1', content, atMs: clockMs };
   const sealed = seal(fields, (all) => signer.sign({ ...all, action: 'secret' }));
-  return readSpec(committed(sealed)) as AcceptedSpec;
+  return readSpec(committed(sealed)) as Update;
 }
 
-function commit(spec: AcceptedSpec): AcceptedSpec {
+function commit(spec: Update): Update {
   desired.set(spec.resource, spec);
   return spec;
+}
+
+function forget(resource: string): void {
+  clockMs += 1;
+  const fields = { type: 'forget', resource, atMs: clockMs };
+  const sealed = seal(fields, (all) => ada.sign({ ...all, action: 'secret' }));
+  desired.set(resource, readSpec(committed(sealed)) as SpecOf<'forget'>);
 }
 
 async function grant(node: Node, { app = 'shop', signer = ada } = {}): Promise<void> {
@@ -89,7 +98,7 @@ async function draft(
   const spec = desired.get('shop/secrets');
   const base = {
     spec: spec?.envelope.spec,
-    files: manifests.get(spec?.content?.['manifest']) ?? [],
+    files: manifests.get(spec?.type === 'update' && spec.content['manifest']) ?? [],
   };
   const files = nextManifest(
     base,
@@ -169,14 +178,14 @@ class Node {
     return { app: createApp(context, shop, files), settings };
   }
 
-  async apply(spec: AcceptedSpec, isReconciling = false): Promise<void> {
+  async apply(spec: isReconciling = false): Promise<void> {
     const step = { isReconciling, signal: new AbortController().signal } as StepContext;
     await this.resource.prepare(spec, step);
     await this.resource.activate(spec, step);
   }
 
   /** Asks for the file key of the first value that a spec sets. */
-  async shareFileKey({ content }: AcceptedSpec, to: Node): Promise<string | null> {
+  async shareFileKey({ content }: Update, to: Node): Promise<string | null> {
     const [digest = ''] = Object.values(secretsContentSchema.parse(content).set);
     return this.secrets.shareFileKey({ app: 'shop', digest, key: await to.publicKey() });
   }
@@ -338,7 +347,7 @@ test.for([true, false])('an undo restarts the app if its rollout does: %s', asyn
 test('forgotten secrets leave no trace, restart nothing, and can be set again', async () => {
   const web = new Node();
   await web.apply(await set({ A: 'swordfish' }, [web]), true);
-  commit(sign('shop/secrets', undefined));
+  forget('shop/secrets');
 
   expect(await web.secrets.values()).toEqual({});
   expect(await web.secrets.areDue()).toBe(false);

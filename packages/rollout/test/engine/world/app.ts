@@ -4,7 +4,7 @@ import { App } from '../../../../handlers/src/deploy/app/life-cycle.js';
 import { ReleaseList, releasesFormat } from '../../../../handlers/src/deploy/app/release-list.js';
 import { AppSettings, settingsFormat } from '../../../../handlers/src/deploy/app/settings.js';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
-import type { Spec } from '../../../src/protocol/spec.js';
+import type { VersionSpec } from '../../../src/protocol/spec.js';
 import type { Files } from '../../../src/resource/files.js';
 import type { AcceptedSpec, Overlap, StepContext } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
@@ -17,7 +17,7 @@ import type { Service } from './service.js';
 /** Simulated specs have no files, but an app requires a manifest. */
 const content = { manifest: '0'.repeat(64) };
 
-const accepted = (spec: Spec): AcceptedSpec => ({ ...spec, content });
+const accepted = (spec: VersionSpec): AcceptedSpec => ({ ...spec, content });
 
 /** The files of a release without a definition. */
 const releaseFiles: Pick<Files, 'readFile'> = { readFile: async () => undefined };
@@ -33,7 +33,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
   const app = appLoader(service, agent, files);
   const overlap = () => app().overlap as Overlap;
 
-  function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
+  function stepFor(spec: VersionSpec | undefined, step: EngineStep): StepContext {
     async function fetchFiles() {
       if (spec !== undefined) await store.fetch(spec);
       step.signal.throwIfAborted();
@@ -42,7 +42,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
     return { ...step, fetchFiles };
   }
 
-  function report(direction: Activation['direction'], way: Activation['way'], spec?: Spec) {
+  function report(direction: Activation['direction'], way: Activation['way'], spec?: VersionSpec) {
     monitor.activating(service, { plugin: 'deploy', spec, direction, way });
     if (direction === 'forward') database.activating(service, spec);
   }
@@ -52,7 +52,7 @@ export function appResource(service: Service, agent: Agent, files: StateFiles): 
     monitor.activating(service, { plugin: 'deploy', spec, direction, way: 'overlapping' });
   }
 
-  async function verify(spec: Spec, signal: AbortSignal) {
+  async function verify(spec: VersionSpec, signal: AbortSignal) {
     service.verifications += 1;
     const step = stepFor(spec, { signal, sources: [], enter() {} });
     const damage = await app().verify(accepted(spec), step);

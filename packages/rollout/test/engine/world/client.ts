@@ -1,12 +1,13 @@
 import { type CommandFields, Operator, type SubmitOptions } from '../../../src/client/operator.js';
 import { readProgress } from '../../../src/client/requests.js';
+import type { Plan } from '../../../src/protocol/plan.js';
 import type { Progress } from '../../../src/protocol/progress.js';
 import {
   type EngineRequests,
   engineRequests,
   rollbackPlan,
 } from '../../../src/protocol/requests.js';
-import type { Plan, Spec } from '../../../src/protocol/spec.js';
+import type { Spec } from '../../../src/protocol/spec.js';
 import type { RolloutRef } from '../../../src/protocol/status.js';
 import { epochMs, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
@@ -56,7 +57,7 @@ export class Client {
   /** Uploads a version and starts rolling it out to all web servers, one node at a time. */
   update(resource: string, version: string, options: UpdateOptions = {}) {
     const { to = { role: 'web' }, plan, migrateOn, waits = true, onWait } = options;
-    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version, content: {} });
     return this.operator.submit(
       { type: 'update', resource, version, content: {}, to, migrateOn },
       { ...defaultPlan, ...plan },
@@ -67,7 +68,7 @@ export class Client {
   /** Like `tserf secret set`, which restarts the app on all of its nodes. */
   setSecrets(app: string, version: string, { plan, waits = true, onWait }: UpdateOptions = {}) {
     const resource = secretsOf(app);
-    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version, content: {} });
     return this.operator.submit(
       { type: 'update', resource, version, content: {}, to: {}, restartsOwner: true },
       { ...defaultPlan, ...plan },
@@ -81,7 +82,7 @@ export class Client {
     version: string,
     { to = { role: 'web' }, plan, migrateOn }: UpdateOptions = {},
   ) {
-    this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    this.#machine.agent?.contentOf(this.#plugin).add({ version, content: {} });
     return this.operator.dryRun(
       { type: 'update', resource, version, content: {}, to, migrateOn },
       { ...defaultPlan, ...plan },

@@ -1,4 +1,4 @@
-import type { Spec, Version } from '../../../src/protocol/spec.js';
+import type { Version, VersionSpec } from '../../../src/protocol/spec.js';
 import { ContentUnavailableError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { minute } from './clock.js';
@@ -27,7 +27,7 @@ export class Content {
     const self = this.#machine;
     const key = this.#key(version);
     if (self.disk.content.has(key)) return [self.name];
-    const isForSelf = (spec: Spec) =>
+    const isForSelf = (spec: VersionSpec) =>
       this.#keysOf(spec).includes(key) && (includesRestricted || self.matches(spec.to));
     const sends = (other: Machine) =>
       other.disk.content.has(key) &&
@@ -50,7 +50,7 @@ export class Content {
     this.add(version);
   }
 
-  prune(kept: readonly Spec[]): void {
+  prune(kept: readonly VersionSpec[]): void {
     const { disk, world } = this.#machine;
     const specs = [...kept, ...(this.#agent.engines.get(this.#plugin)?.specs ?? [])];
     const needed = new Set(specs.flatMap((spec) => this.#keysOf(spec)));
@@ -60,7 +60,7 @@ export class Content {
     }
   }
 
-  #keysOf(spec: Spec): string[] {
+  #keysOf(spec: VersionSpec): string[] {
     return [spec, ...(spec.before ?? [])].map((version) => this.#key(version));
   }
 

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { resourceKey } from '../../../src/leases/keys.js';
 import { isInEffect } from '../../../src/protocol/history.js';
+import { compare, remember } from '../../../src/protocol/precedence.js';
 import type { Progress } from '../../../src/protocol/progress.js';
-import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
+import type { RolloutSpec, VersionSpec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
 import { differs, shouldBeStopped } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
@@ -16,14 +17,14 @@ interface Place {
   readonly plugin: PluginName;
   readonly resource: string;
   /** The newest spec for this machine that any live member stores. */
-  readonly desired: Spec | undefined;
+  readonly desired: VersionSpec | undefined;
 }
 
 /** Checks the engine's liveness properties. */
 export class Convergence {
   readonly #world: World;
   /** The specs whose success was reported to an operator. */
-  #promised: Spec[] = [];
+  #promised: RolloutSpec[] = [];
   /**
    * The earliest time at which each machine could have fetched a spec, keyed by machine and spec.
    */
@@ -34,7 +35,7 @@ export class Convergence {
   }
 
   reported({ end, spec }: Progress): void {
-    if (spec.isRestart) return;
+    if (spec.type === 'restart') return;
     if (isInEffect(end?.result) && end?.code !== 'unconfirmed') this.#promised.push(spec);
   }
 
@@ -43,7 +44,7 @@ export class Convergence {
    * that spec is no longer expected to survive.
    */
   losingData(lost: Machine): void {
-    const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
+    const isOn = ({ disk }: Machine, { resource, rolloutKey }: RolloutSpec) =>
       disk.state[pluginOf(resource)].get('specs.json')?.includes(rolloutKey);
     this.#promised = this.#promised.filter((spec) =>
       this.#world.remaining.some((machine) => machine !== lost && isOn(machine, spec)),
@@ -98,7 +99,7 @@ export class Convergence {
           problems.push(['members disagree', where]);
         for (const spec of this.#promised.filter(({ resource }) => pluginOf(resource) === plugin))
           if (remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource))
-            problems.push(['a reported success is forgotten', `${spec.version} in ${where}`]);
+            problems.push(['a reported success is forgotten', `${spec.id} in ${where}`]);
       }
     }
     for (const place of this.#places()) {
@@ -170,7 +171,7 @@ export class Convergence {
     return problems;
   }
 
-  #canFetch(place: Place, desired: Spec): boolean {
+  #canFetch(place: Place, desired: VersionSpec): boolean {
     const { machine, service, plugin, resource } = place;
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
     if (plugin === 'deploy' && shouldBeStopped(service)) return false;
@@ -189,7 +190,7 @@ export class Convergence {
    * Whether a node legitimately lacks its version, because the content is lost, an unchecked file
    * is bad, or the service cannot spare the node.
    */
-  #mustWait(place: Place, desired: Spec): boolean {
+  #mustWait(place: Place, desired: VersionSpec): boolean {
     const { machine, service, plugin } = place;
     if (this.#awaitsFile(place)) return true;
     if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;

@@ -1,5 +1,5 @@
 import { versionKey } from '../../../src/protocol/migration.js';
-import { actionOf, type Spec } from '../../../src/protocol/spec.js';
+import type { VersionSpec } from '../../../src/protocol/spec.js';
 import type { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { minute } from './clock.js';
@@ -8,7 +8,7 @@ import type { Service } from './service.js';
 import type { World } from './world.js';
 
 interface Run {
-  readonly spec: Spec;
+  readonly spec: VersionSpec;
   readonly agent: Agent;
   /** Undefined while it is running, and after an interruption. */
   result?: 'succeeded' | 'failed';
@@ -32,7 +32,7 @@ export class Database {
     return this.runs.map(({ spec, agent }) => `${spec.version} on ${agent.machine.name}`);
   }
 
-  async migrate(agent: Agent, spec: Spec): Promise<void> {
+  async migrate(agent: Agent, spec: VersionSpec): Promise<void> {
     const world = this.#world;
     const run: Run = { spec, agent };
     world.count('migration', `${spec.resource} ${spec.version} on ${agent.machine.name}`);
@@ -45,7 +45,7 @@ export class Database {
   }
 
   /** Called when an app goes forward to a version. */
-  activating({ name, machine }: Service, spec: Spec | undefined): void {
+  activating({ name, machine }: Service, spec: VersionSpec | undefined): void {
     const world = this.#world;
     if (world.migrateMs === undefined || spec === undefined) return;
     const runs = this.runs.filter(
@@ -66,7 +66,7 @@ export class Database {
   #checkStart({ spec, agent }: Run): void {
     const world = this.#world;
     const detail = `${spec.resource} ${spec.version} on ${agent.machine.name}`;
-    if (actionOf(spec) !== 'update') world.violate(`a ${actionOf(spec)} migrates`, detail);
+    if (spec.type !== 'update') world.violate(`a ${spec.type} migrates`, detail);
     if (this.runs.some((run) => run.spec.id === spec.id))
       world.violate('a rollout migrates twice', detail);
     // Skip the remaining checks after a recent partition. Without consensus, a coordinator knows
@@ -82,12 +82,13 @@ export class Database {
           machine.services.has(spec.resource) &&
           machine.agent !== undefined,
       );
-      if (isRemembered && spec.migrateOn === undefined && isSameVersion(run.spec, spec))
+      const isRequested = spec.type === 'update' && spec.migrateOn !== undefined;
+      if (isRemembered && !isRequested && isSameVersion(run.spec, spec))
         world.violate('a version migrates again', detail);
     }
   }
 }
 
-function isSameVersion(one: Spec, other: Spec): boolean {
+function isSameVersion(one: VersionSpec, other: VersionSpec): boolean {
   return one.resource === other.resource && one.version === other.version;
 }

@@ -1,6 +1,6 @@
 import { leaseTtlMs } from '@tserf/agent/experimental';
+import { type Envelope, specIdOf } from '../../../src/protocol/envelope.js';
 import { RolloutKey } from '../../../src/protocol/rollout-key.js';
-import { type Envelope, specIdOf } from '../../../src/protocol/spec.js';
 import { minute, second } from './clock.js';
 import type { Machine } from './machine.js';
 import type { Query } from './network.js';

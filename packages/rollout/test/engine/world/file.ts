@@ -1,5 +1,5 @@
 import type { ManagedResource } from '../../../src/host/managed-resource.js';
-import type { Spec } from '../../../src/protocol/spec.js';
+import type { VersionSpec } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import type { Activation } from './monitor.js';
 import type { Service } from './service.js';
@@ -10,7 +10,7 @@ export function fileResource(service: Service, agent: Agent): ManagedResource {
   const { monitor } = machine.world;
   const content = agent.contentOf('files');
 
-  async function write(spec: Spec | undefined, direction: Activation['direction']) {
+  async function write(spec: VersionSpec | undefined, direction: Activation['direction']) {
     monitor.activating(service, { plugin: 'files', spec, direction, way: 'in place' });
     await service.interrupt(agent);
     service.install('files', spec?.version);

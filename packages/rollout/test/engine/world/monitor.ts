@@ -1,5 +1,6 @@
 import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
-import { batchSize, type Spec } from '../../../src/protocol/spec.js';
+import { batchSize } from '../../../src/protocol/plan.js';
+import { type RolloutSpec, type Spec, versionOf } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import { shouldBeStopped } from './lagging.js';
@@ -139,7 +140,8 @@ export class Monitor {
     const what = action === 'update' && entry.title !== undefined ? 'secrets' : action;
     this.#world.count(`${what} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
     if (!isInEffect(result)) this.#abortedMs.set(id, this.#world.clock.nowMs);
-    else if (this.isHarmful(version)) this.#world.violate('a bad version is committed', version);
+    else if (this.isHarmful(version))
+      this.#world.violate('a bad version is committed', `${version}`);
     if (isInEffect(result)) this.#checkSwitchedNodes(machine, entry);
   }
 
@@ -258,7 +260,7 @@ export class Monitor {
     if (plugin === 'deploy') world.switches.began(service, order);
     const isInstalled = spec?.version === service.installed[plugin];
     const ordered = order?.rollout.spec;
-    const isRestart = (ordered?.isRestart && !ordered.isStart) || ordered?.restartsOwner;
+    const isRestart = ordered?.type === 'restart' || restartsOwner(ordered);
     // If a rollback's spare instance never passed, the failed version is still the one that runs.
     if (isRestart && !isInstalled && spec?.version !== this.#returns.get(service))
       world.violate('a restart changes the version', `${spec?.version} on ${service}`);
@@ -283,7 +285,7 @@ export class Monitor {
     change.rollout = rollout.id;
     if (direction === 'back') world.count('undo');
     else if (plugin === 'deploy') this.onSwitching(service);
-    if (rollout.restartsOwner) world.count('restart for secrets');
+    if (restartsOwner(rollout)) world.count('restart for secrets');
     const endsEmpty = spec === undefined;
     if (!rollout.plan.allowDowntime && !(plugin === 'deploy' && endsEmpty))
       this.#checkAvailability(
@@ -294,9 +296,9 @@ export class Monitor {
       );
     if (this.splitMs < trace.beganMs - minute) this.#checkBatch(change, rollout, trace);
     this.#checkExclusion(service.name, trace);
-    const isBadStep = rollout.restartsOwner
+    const isBadStep = restartsOwner(rollout)
       ? this.isHarmful(service.secrets.stored)
-      : isBad(rollout.version);
+      : isBad(versionOf(rollout));
     if (isBadStep && direction === 'forward' && rollout.plan.canary === 1)
       this.#checkCanary(change, trace, order.sentMs);
   }
@@ -328,7 +330,11 @@ export class Monitor {
     return node.agent?.inventory.listsRelease(name, machine.name) ?? false;
   }
 
-  #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
+  #checkBatch(
+    { service, plugin }: Change,
+    { id, plan, to }: RolloutSpec,
+    { targets }: Trace,
+  ): void {
     // Count every target that has granted its lease, even if it then restarts and misses the
     // admission.
     const leased = this.#world.wiretap
@@ -378,4 +384,8 @@ export class Monitor {
   #changeOf(service: Service, plugin: PluginName): Change | undefined {
     return this.#changes.get(service)?.find((change) => change.plugin === plugin);
   }
+}
+
+function restartsOwner(spec: RolloutSpec | undefined): boolean {
+  return spec?.type === 'update' && spec.restartsOwner === true;
 }

@@ -1,9 +1,9 @@
 import type { LeaseHolder } from '@tserf/agent/experimental';
 import { splitSignedText } from '@tserf/signing';
 import { scopeOf } from '../../../src/leases/keys.js';
+import { type Envelope, specIdOf } from '../../../src/protocol/envelope.js';
 import type { GrantType, MessageName, StepName } from '../../../src/protocol/messages.js';
 import { RolloutKey, type Statement } from '../../../src/protocol/rollout-key.js';
-import { type Envelope, type SpecFields, specIdOf } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
 import type { Machine } from './machine.js';
 import { ada } from './trust.js';
@@ -15,17 +15,17 @@ export interface Sealed {
   readonly key: RolloutKey;
 }
 
-/** Signs a spec for `shop` on all nodes, as an operator. */
+/** Signs a spec for `shop` on all nodes, as an operator. By default, it is an update. */
 export function seal(
-  fields: Pick<SpecFields, 'version' | 'atMs'> & Partial<SpecFields>,
+  fields: { readonly atMs: number; readonly [field: string]: unknown },
   sign: (fields: { action: string; resource: string }) => string = (all) => ada.sign(all),
 ): Sealed {
   const key = new RolloutKey();
   const plan = { canary: 0, batch: '1', maxFailures: 0, allowDowntime: true };
-  const defaults = { action: 'deploy', resource: 'shop', to: {}, by: 'ada', content: {}, plan };
-  const { json, signature } = splitSignedText(
-    sign({ ...defaults, rolloutKey: key.publicKey, ...fields } as typeof defaults),
-  );
+  const update = { type: 'update', ...('version' in fields && { content: {}, plan }) };
+  const defaults = { action: 'deploy', resource: 'shop', to: {}, by: 'ada', ...update };
+  const all = { ...defaults, rolloutKey: key.publicKey, ...fields };
+  const { json, signature } = splitSignedText(sign(all));
   const spec = { command: json, signature: signature.toString('base64') };
   return { id: specIdOf(spec), envelope: { spec }, key };
 }

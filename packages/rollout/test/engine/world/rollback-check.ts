@@ -1,8 +1,8 @@
-import type { Spec } from '../../../src/protocol/spec.js';
+import type { SpecOf, VersionSpec } from '../../../src/protocol/spec.js';
 import type { Machine } from './machine.js';
 
 /** A rollout that an operator has started. Its selector has only literal patterns. */
-export type Started = Pick<Spec, 'resource' | 'version' | 'to'>;
+export type Started = Pick<VersionSpec, 'resource' | 'version' | 'to'>;
 
 /**
  * Judges a rollback by what operators have asked for, without looking at the `before` of any spec.
@@ -11,14 +11,14 @@ export type Started = Pick<Spec, 'resource' | 'version' | 'to'>;
  * @returns Pairs of a violated invariant and a detail.
  */
 export function rollbackViolations(
-  rollback: Spec,
+  rollback: SpecOf<'rollback'>,
   {
     updates,
     desired,
     machines,
   }: {
     readonly updates: readonly Started[];
-    readonly desired: readonly Spec[];
+    readonly desired: readonly VersionSpec[];
     readonly machines: readonly Machine[];
   },
 ): [string, string][] {

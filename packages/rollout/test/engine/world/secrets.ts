@@ -1,6 +1,7 @@
 import type { AppSecrets } from '../../../../handlers/src/deploy/app/app.js';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
-import { compare, type Spec } from '../../../src/protocol/spec.js';
+import { compare } from '../../../src/protocol/precedence.js';
+import type { VersionSpec } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import type { Service } from './service.js';
 
@@ -12,7 +13,7 @@ type Values = Readonly<Record<string, string>>;
 const valuesOf = (version: string | undefined): Values =>
   version === undefined ? {} : { TOKEN: `secret-${version}` };
 
-const opened = (spec: Spec | undefined) =>
+const opened = (spec: VersionSpec | undefined) =>
   spec && {
     spec: { id: spec.id, atMs: spec.atMs, overrides: spec.overrides },
     values: valuesOf(spec.version),
@@ -25,10 +26,10 @@ export class Secrets {
   /** The version that the app was started with. */
   applied: string | undefined;
   readonly #service: Service;
-  readonly #seen = new Map<string | undefined, Spec | undefined>();
-  #current: Spec | undefined;
+  readonly #seen = new Map<string | undefined, VersionSpec | undefined>();
+  #current: VersionSpec | undefined;
   /** The committed version, while a rollout has replaced it. Only the running agent knows it. */
-  #replaced: Spec | undefined;
+  #replaced: VersionSpec | undefined;
 
   constructor(service: Service) {
     this.#service = service;
@@ -68,7 +69,7 @@ export class Secrets {
 
   /** Unlike other content, the values can always be fetched. */
   resource(agent: Agent, onStored: (version: string | undefined) => void): ManagedResource {
-    const store = async (spec: Spec | undefined, { isReconciling }: EngineStep) => {
+    const store = async (spec: VersionSpec | undefined, { isReconciling }: EngineStep) => {
       await agent.pause(20);
       this.#replaced = this.#committedSpec;
       this.#current = spec;
@@ -91,7 +92,7 @@ export class Secrets {
     };
   }
 
-  get #committedSpec(): Spec | undefined {
+  get #committedSpec(): VersionSpec | undefined {
     return [this.#current, this.#replaced].find((each) => each?.version === this.committed);
   }
 }

@@ -1,6 +1,6 @@
 import { abortable, type StateFiles } from '@tserf/agent/experimental';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
-import type { Spec } from '../../../src/protocol/spec.js';
+import type { VersionSpec } from '../../../src/protocol/spec.js';
 import { type Preview, type ResourceHealth, StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { appResource } from './app.js';
@@ -207,7 +207,7 @@ export class Service {
     };
   }
 
-  preview(plugin: PluginName, { version }: Spec): Preview {
+  preview(plugin: PluginName, { version }: VersionSpec): Preview {
     const installed = this.installed[plugin];
     return {
       changes:

@@ -1,5 +1,6 @@
+import { versionOf } from '../../../src/protocol/spec.js';
+import { type Envelope, specIdOf } from '../../../src/protocol/envelope.js';
 import type { MessageReply } from '../../../src/protocol/messages.js';
-import { type Envelope, specIdOf } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
 import type { PluginName } from './machine.js';
 import type { Query } from './network.js';
@@ -47,7 +48,7 @@ function checkCompletion(query: Query): void {
   if (step !== 'apply' || !service || world.monitor.isChanging(service, plugin)) return;
   const order = world.wiretap.lastOrder(service, plugin);
   if (order?.step !== 'apply' || resource !== resourceOf(plugin, service.name)) return;
-  const { id, version } = order.rollout.spec;
-  if (id === rollout && version === service.installed[plugin] && service.unstarted.has(plugin))
+  const { spec } = order.rollout;
+  if (spec.id === rollout && versionOf(spec) === service.installed[plugin] && service.unstarted.has(plugin))
     world.violate('an interrupted command counts as done', `${service}`);
 }

@@ -1,3 +1,4 @@
+import { hasVersion } from '../../../src/protocol/spec.js';
 import { isDeepStrictEqual } from 'node:util';
 import { second } from './clock.js';
 import type { Activation } from './monitor.js';
@@ -71,8 +72,8 @@ export class SwitchMonitor {
     const spec = order?.rollout.spec;
     // If going back fails, the node may return to the version or the secrets that it was leaving.
     if (program.version !== from.version) return;
-    const isSecretsRollout = spec?.resource.endsWith('/secrets');
-    if (current.hasRestored && isSecretsRollout && program.secrets === spec?.version) return;
+    const isSecretsRollout = hasVersion(spec) && spec.resource.endsWith('/secrets');
+    if (current.hasRestored && isSecretsRollout && program.secrets === spec.version) return;
     current.hasRestored = true;
     const world = this.#world;
     const detail = `${service} starts ${Object.values(program)} after ${Object.values(from)}`;

@@ -1,6 +1,7 @@
 import { type LeaseHolder, leaseTtlMs } from '@tserf/agent/experimental';
+import { type Envelope, readRolloutSpec, specIdOf } from '../../../src/protocol/envelope.js';
 import type { StepName } from '../../../src/protocol/messages.js';
-import { type Envelope, readSpec, type Spec, specIdOf } from '../../../src/protocol/spec.js';
+import { type RolloutSpec, versionOf } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
@@ -8,7 +9,7 @@ import { pluginOf, type Service } from './service.js';
 
 /** A rollout, as far as its messages tell. */
 export interface ObservedRollout {
-  readonly spec: Spec;
+  readonly spec: RolloutSpec;
   readonly coordinator: Machine;
   readonly beganMs: number;
   /** The nodes that have admitted it. */
@@ -75,7 +76,7 @@ export class Wiretap {
       (each) =>
         each.beganMs >= beganMs &&
         each.spec.resource === spec.resource &&
-        each.spec.version === spec.version,
+        (versionOf(each.spec) ?? each.spec.type) === (versionOf(spec) ?? spec.type),
     );
   }
 
@@ -126,7 +127,7 @@ export class Wiretap {
     const envelope = input['envelope'] as Envelope;
     const id = specIdOf(envelope.spec);
     const rollout = this.#rollouts.get(id) ?? {
-      spec: readSpec(envelope) as Spec,
+      spec: readRolloutSpec(envelope) as RolloutSpec,
       coordinator: from,
       beganMs: sentMs,
       targets: new Set(),

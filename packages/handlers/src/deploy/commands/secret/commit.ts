@@ -157,7 +157,7 @@ function resultOf(
     if (isStopped) lines.push(`${app} is stopped, so the change applies when it starts`);
     else if (!isReleased)
       lines.push(`${app} has no release yet, so the change applies from its next deploy`);
-    else if (!progress.spec.restartsOwner)
+    else if (progress.spec.type === 'update' && !progress.spec.restartsOwner)
       lines.push(`To apply the change, run "tserf deploy restart ${app}"`);
   }
   const json = { ok: result.exitCode === 0, app, names, committed, rollout: result.json ?? null };

@@ -1,7 +1,7 @@
 import { CommandError } from '@tserf/command';
 import { didYouMean } from '@tserf/command/experimental';
 import { type FileEntry, FileSet, sha256Of } from '@tserf/rollout/commands';
-import { readSpec } from '@tserf/rollout/protocol';
+import { readVersionSpec } from '@tserf/rollout/protocol';
 import { manifestLimits, namesIn, originPath, valuePath } from '../../secrets/manifest.js';
 import { secretsLimit } from '../../secrets/names.js';
 import type { Base } from '../../secrets/protocol.js';
@@ -55,7 +55,7 @@ export function nextManifest(
   };
 
   const old = base.files.map(entryOf);
-  const signed = base.spec && readSpec({ spec: base.spec })?.content?.['manifest'];
+  const signed = base.spec && readVersionSpec({ spec: base.spec })?.content['manifest'];
   if (signed !== fileSetOf(old)?.manifest)
     throw new CommandError(
       'the agent reported secrets that were not signed: do not trust this agent',
