@@ -10,6 +10,7 @@ export {
   NoReleaseError,
   Operator,
   type OperatorOptions,
+  StoppedError,
   type SubmitOptions,
 } from './client/operator.js';
 export { readProgress, readStatus, requestsOf } from './client/requests.js';

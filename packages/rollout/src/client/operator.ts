@@ -2,7 +2,7 @@
 // simulation.
 
 import { randomBytes } from 'node:crypto';
-import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/experimental';
+import { formatGoDuration, type LeaseHolder, pause, type ServiceStop } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { commandJson, commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
@@ -80,14 +80,20 @@ export interface SubmitOptions {
 /** Thrown before signing a restart if no live target runs a version. */
 export class NoReleaseError extends TserfError {
   override readonly name = 'NoReleaseError';
-  readonly isStopped: boolean;
 
-  constructor(resource: string, isStopped: boolean) {
-    const why = isStopped
-      ? `${resource} is stopped`
-      : `no live target has a release of ${resource}`;
-    super('NOT_FOUND', `${why}, so there is nothing to restart`);
-    this.isStopped = isStopped;
+  constructor(resource: string) {
+    super('NOT_FOUND', `no live target has a release of ${resource}, so there is nothing to restart`);
+  }
+}
+
+/** Thrown before signing a change to a resource that is stopped, unless the change starts it. */
+export class StoppedError extends TserfError {
+  override readonly name = 'StoppedError';
+  readonly stop: ServiceStop;
+
+  constructor(resource: string, stop: ServiceStop) {
+    super('CONFLICT', `${resource} is stopped`);
+    this.stop = stop;
   }
 }
 
@@ -112,6 +118,7 @@ export class Operator {
    *
    * @throws {TserfError} `BUSY` if another rollout is ahead and `waits` is false.
    * @throws {NoReleaseError} If there is nothing to restart.
+   * @throws {StoppedError} If the resource is stopped, and the change doesn't start it.
    * @throws {Error} If the agent refuses the change, in which case nothing has changed.
    */
   async submit(
@@ -123,7 +130,8 @@ export class Operator {
     const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
     for (let redrafts = 0; redrafts < redraftsLimit; ) {
       const turn = await requests.turn({ change, by, ticket });
-      if (turn.status === 'no-release') throw new NoReleaseError(change.resource, turn.isStopped);
+      if (turn.status === 'no-release') throw new NoReleaseError(change.resource);
+      if (turn.status === 'stopped') throw new StoppedError(change.resource, turn.stop);
       if (turn.status === 'refused') throw new RollbackRefusedError(turn);
       const reply =
         turn.status === 'ready'
@@ -239,15 +247,15 @@ export class Operator {
 
   async #seal(queued: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
     const change = (await options.rebase?.()) ?? queued;
-    const subject = subjectOf(change, draft.subject);
     options.onDraft?.(draft);
     const key = this.#newKey();
+    const atMs = await this.#timeFrom(draft.earliestMs, options);
     const fields: SpecFields = {
       resource: change.resource,
-      ...subject,
+      ...subjectOf(change, draft.subject, atMs),
       by: this.#options.by,
       plan,
-      atMs: await this.#timeFrom(draft.earliestMs, options),
+      atMs,
       overrides: draft.overrides,
       rolloutKey: key.publicKey,
     };
@@ -299,15 +307,17 @@ export class Operator {
 }
 
 /** Returns the spec fields that describe the change and its targets. */
-function subjectOf(change: Change, draft: VersionDraft | undefined) {
+function subjectOf(change: Change, draft: VersionDraft | undefined, atMs: number) {
   if (change.type === 'restart') return { type: change.type, to: change.to };
   if (change.type === 'start') return { type: change.type, to: {} };
   if (draft === undefined) throw new TserfError('INVALID', 'the agent sent an incomplete draft');
-  const { before, migrated } = draft;
+  // A start that was postdated must not end the stops that are yet to come.
+  const startedMs = change.starts ? atMs : draft.startedMs && Math.min(draft.startedMs, atMs - 1);
+  const history = { before: draft.before, migrated: draft.migrated, startedMs };
   if (change.type === 'update') {
     const { type, version, content, to, restartsOwner, migrateOn, ignoresCache } = change;
     const manner = { migrateOn, ignoresCache, restartsOwner, isKept: change.isKept || undefined };
-    return { type, version, content, to, before, migrated, ...manner };
+    return { type, version, content, to, ...history, ...manner };
   }
   // A rollback takes its content from the agent, and its targets unless the operator named them.
   // Nodes accept these only if the envelope contains evidence for them.
@@ -315,7 +325,7 @@ function subjectOf(change: Change, draft: VersionDraft | undefined) {
   if (version !== change.version)
     throw new TserfError('CONFLICT', `the agent proposed ${version} instead of ${change.version}`);
   const targets = isForAll(change) ? { to: draft.to, inheritsTargets: true } : { to: change.to };
-  return { type: change.type, version, content, ...targets, before, migrated };
+  return { type: change.type, version, content, ...targets, ...history };
 }
 
 function busyError({ description, coordinator }: LeaseHolder): TserfError {

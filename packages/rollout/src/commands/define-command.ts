@@ -13,7 +13,6 @@ import {
   toFlag,
   yesFlag,
 } from '@tserf/command';
-import { NoReleaseError } from '../client/operator.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
@@ -21,8 +20,9 @@ import { rollbackPlan } from '../protocol/requests.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
-import { migrateFlag, paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
+import { hasStart, migrateFlag, paceFlags, planOf, planProblem, restartFlags, startFlag, startProblem, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
+import { refusalResult } from './refusals.js';
 import { submitRollback } from './rollback.js';
 import { stageUpdate } from './stage-update.js';
 import {
@@ -96,13 +96,13 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       definition.description ??
       `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or that join later, catch up automatically.`,
     ...(examples !== undefined && { examples }),
-    flags: { ...definition.flags, ...(definition.canMigrate && migrateFlag), ...updateFlags },
+    flags: { ...definition.flags, ...(definition.canMigrate && migrateFlag), ...(definition.canStop && startFlag), ...updateFlags },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',
     scope: 'cluster',
     check(context) {
       const own = context as UpdateContext<FlagTable>;
-      return pauseProblem(own) ?? planProblem(planOf(own.flags)) ?? definition.check?.(own);
+      return pauseProblem(own) ?? planProblem(planOf(own.flags)) ?? startProblem(own.flags) ?? definition.check?.(own);
     },
     async run(context, client) {
       const { args, flags } = context;
@@ -110,7 +110,8 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       const resource = (await definition.resource?.(own)) ?? args[0] ?? '';
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const migrateOn = (own as UpdateContext<typeof migrateFlag>).flags['migrate-on'];
-      const staged = { ...(await stageUpdate(definition, own, submitter)), migrateOn };
+      const starts = hasStart(flags) || undefined;
+      const staged = { ...(await stageUpdate(definition, own, submitter)), migrateOn, starts };
       const allowRejections = definition.allowsRejections?.(own) || undefined;
       const plan = { ...planOf(own.flags), allowRejections };
       if (flags['dry-run'])
@@ -119,10 +120,13 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
           await submitter.operator.dryRun(staged, plan).catch(withHint(submitter)),
         );
 
-      const rollout = await submitter
+      return submitter
         .submit(staged, { plan, waits: !flags['no-queue'] })
-        .catch(withHint(submitter));
-      return followRollout(submitter, rollout, { review });
+        .catch(withHint(submitter))
+        .then(
+          (rollout) => followRollout(submitter, rollout, { review }),
+          (error) => refusalResult(error, 'update', submitter.options),
+        );
     },
   });
 }
@@ -142,7 +146,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       'Goes back to the version that you name: the previous one, or any that all selected nodes have kept. In a terminal, you can omit the version, and confirm the previous one. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
       'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired on all selected nodes changes nothing and exits with 1, unless it repeats a rollback. For a node that is behind, the desired version counts, not the one that it runs.',
     ],
-    flags: { ...toFlag, ...paceFlags, ...signerFlags },
+    flags: { ...toFlag, ...(definition.canStop && startFlag), ...paceFlags, ...signerFlags },
     examples: example(
       kind,
       definition,
@@ -152,7 +156,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
     failure: 'Error rolling back',
     scope: 'cluster',
     check({ args: [resource = ''], flags }) {
-      if (ownerOf(kind, resource) === undefined) return planProblem(rollbackPlan(flags.batch));
+      if (ownerOf(kind, resource) === undefined) return planProblem(rollbackPlan(flags.batch)) ?? startProblem(flags);
       const remedy = `change it with "tserf ${kind.auxiliaries?.command}"`;
       return showValue(`${resource} cannot be rolled back: ${remedy}`);
     },
@@ -162,12 +166,13 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
       const pace = { plan, waits: !flags['no-queue'] };
-      const rollout = await submitRollback(
-        submitter,
-        { version: args[1], to: flags.to },
-        pace,
-      ).catch(withHint(submitter));
-      return followRollout(submitter, rollout, { review: definition.review });
+      const request = { version: args[1], to: flags.to, starts: hasStart(flags) || undefined };
+      return submitRollback(submitter, request, pace)
+        .catch(withHint(submitter))
+        .then(
+          (rollout) => followRollout(submitter, rollout, { review: definition.review }),
+          (error) => refusalResult(error, 'rollback', submitter.options),
+        );
     },
   });
 }
@@ -192,22 +197,13 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
       const call = { context, client, resource, allowsExpiringKey: true };
       const submitter = await openSubmitter(kind, definition, call);
       const pace = { plan: planOf(flags), waits: !flags['no-queue'] };
-      try {
-        const rollout = await submitter
-          .submit({ type: 'restart', resource, to: flags.to }, pace)
-          .catch(withHint(submitter));
-        return await followRollout(submitter, rollout, { review: printingWarnings(submitter) });
-      } catch (error) {
-        if (!(error instanceof NoReleaseError)) throw error;
-        const remedy = ` (to start it, run "tserf ${kind.command} start ${resource}")`;
-        const reason = error.message + (error.isStopped ? remedy : '');
-        const code = error.isStopped ? 'stopped' : 'no_release';
-        return {
-          note: showValue(`Error restarting: ${reason}`),
-          json: { ok: false, resource, action: 'restart', code, reason },
-          exitCode: 1,
-        };
-      }
+      return submitter
+        .submit({ type: 'restart', resource, to: flags.to }, pace)
+        .catch(withHint(submitter))
+        .then(
+          (rollout) => followRollout(submitter, rollout, { review: printingWarnings(submitter) }),
+          (error) => refusalResult(error, 'restart', submitter.options),
+        );
     },
   });
 }

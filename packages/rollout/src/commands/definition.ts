@@ -78,6 +78,8 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly flags?: Flags;
   /** Adds `-migrate-on`. Set it if the kind's resources may have a `migrate` step. */
   readonly canMigrate?: boolean;
+  /** Adds `-start` to updates and rollbacks. Set it if the kind has commands to stop and start. */
+  readonly canStop?: boolean;
   /** A sample resource name for the examples in the subcommands' help. */
   readonly exampleResource?: string;
   /** The prefix for error messages. Default: `Error starting the rollout`. */

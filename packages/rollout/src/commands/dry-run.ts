@@ -3,7 +3,8 @@ import { type JsonValue, type Result, showValue } from '@tserf/command';
 import { countNodes, showCount } from '@tserf/command/experimental';
 import type { DryRun } from '../protocol/dry-run.js';
 import { type NodeSample, sampleText } from '../protocol/limits.js';
-import { downtimeText, outputLines, skippedMigrationText } from './progress-text.js';
+import { stopJson } from './json.js';
+import { downtimeText, outputLines, skippedMigrationText, stopText } from './progress-text.js';
 import type { Staged } from './submit.js';
 
 type Group = DryRun['groups'][number];
@@ -26,28 +27,41 @@ const resultTexts: Readonly<Record<Group['result'], string>> = {
  * Formats the output of `-dry-run`. The exit code is 1 if the rollout would fail or would exclude a
  * live target.
  */
-export function dryRunResult({ resource, version }: Staged, dryRun: DryRun): Result {
-  const { groups, targetCount, omittedCount, lastServingNode, migration, behind } = dryRun;
+export function dryRunResult({ resource, version, starts }: Staged, dryRun: DryRun): Result {
+  const { groups, targetCount, omittedCount, lastServingNode, migration, behind, stop } = dryRun;
+  const isRefused = stop !== undefined && !starts;
   const hasProblem = ({ result }: Group) =>
     ['failed', 'rejected', 'excluded', 'unreachable'].includes(result);
-  const ok = !groups.some(hasProblem) && lastServingNode === undefined && migration !== 'blocked';
+  const ok = !isRefused && !groups.some(hasProblem) && lastServingNode === undefined && migration !== 'blocked';
+  const shown = isRefused ? withoutSteps(dryRun) : dryRun;
+  const stopEffect = isRefused
+    ? 'Without -start, the rollout would be refused.'
+    : 'The rollout would start it.';
   const sections = [
     [showValue(`Dry run of ${resource} ${version}: ${countNodes(targetCount)}`)],
     ...groups.map((group) => groupLines(group, groups)),
     omittedCount > 0 ? [`Not shown: ${countNodes(omittedCount)}`] : [],
-    migrationLines(dryRun),
-    batchLines(dryRun),
-    dryRun.downtime === undefined ? [] : [downtimeText(dryRun.downtime)],
+    stop === undefined ? [] : [showValue(`${resource} was ${stopText(stop)}. ${stopEffect}`)],
+    migrationLines(shown),
+    batchLines(shown),
+    shown.downtime === undefined ? [] : [downtimeText(shown.downtime)],
     [
       ...(behind === undefined ? [] : [showValue(`The rollout would wait for ${behind}.`)]),
-      `Nothing has changed.${ok ? '' : ' The rollout would not succeed on all targets.'}`,
+      `Nothing has changed.${ok || isRefused ? '' : ' The rollout would not succeed on all targets.'}`,
     ],
   ];
   return {
     text: sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n'),
-    json: { ok, resource, version, ...dryRunJson(dryRun) },
+    json: { ok, resource, version, ...dryRunJson(shown) },
     exitCode: ok ? 0 : 1,
   };
+}
+
+/** Returns the result for a rollout that would be refused before its first step. */
+function withoutSteps({ targetCount, groups, omittedCount, migration, behind, stop }: DryRun): DryRun {
+  const unreached = migration === 'due' ? 'blocked' : migration;
+  const result = { targetCount, groups, omittedCount, behind, stop };
+  return { ...result, migration: unreached, batches: [], laterCount: 0 };
 }
 
 /**
@@ -144,5 +158,6 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
     migration: dryRun.migration ?? null,
     migration_node: dryRun.migrationNode ?? null,
     behind: dryRun.behind ?? null,
+    stop: stopJson(dryRun.stop),
   };
 }

@@ -72,6 +72,21 @@ export const migrateFlag = {
   ),
 } satisfies FlagTable;
 
+/** The flag of the kinds whose resources can be stopped. */
+export const startFlag = {
+  start: bool('If it is stopped, start it on all nodes. Otherwise, the command is refused then.', false),
+} satisfies FlagTable;
+
+/** Whether `-start` is set. Not every kind has that flag. */
+export function hasStart(flags: object): boolean {
+  return 'start' in flags && flags.start === true;
+}
+
+export function startProblem(flags: FlagValues<typeof toFlag>): string | undefined {
+  if (!hasStart(flags) || Object.keys(flags.to).length === 0) return undefined;
+  return "-start can't be combined with -to, because a stop applies to all nodes";
+}
+
 type PlanFlags = Pick<FlagValues<typeof updateFlags>, 'canary' | 'batch'> &
   Partial<FlagValues<typeof updateFlags>>;
 

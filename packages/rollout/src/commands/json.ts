@@ -1,5 +1,6 @@
 // The output of `-format=json`. README.md documents these shapes.
 
+import type { ServiceStop } from '@tserf/agent/experimental';
 import type { JsonValue } from '@tserf/command';
 import { isoTime } from '@tserf/command/experimental';
 import type { HistoryEntry } from '../protocol/history.js';
@@ -41,7 +42,7 @@ export function statusJson(status: Status, details?: StatusDetails): JsonValue {
       name: node.name,
       version: node.version ?? null,
       desired: node.desired ?? null,
-      stop: node.stop ? { by: node.stop.by, at: isoTime(node.stop.atMs) ?? null } : null,
+      stop: stopJson(node.stop),
       port: node.port ?? null,
       current: node.isCurrent,
       maintenance: node.isInMaintenance ?? false,
@@ -73,4 +74,8 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
     node_count: entry.nodes.count,
     nodes: entry.nodes.names,
   };
+}
+
+export function stopJson(stop: ServiceStop | undefined): JsonValue {
+  return stop ? { by: stop.by, at: isoTime(stop.atMs) ?? null } : null;
 }

@@ -10,6 +10,12 @@ import type { Pace, Submitter } from './submit.js';
 /** How far back to look for the rollouts that led up to a rollback. */
 const historyMs = 7 * 86_400_000;
 
+interface RollbackRequest {
+  readonly version: string | undefined;
+  readonly to: Patterns;
+  readonly starts: boolean | undefined;
+}
+
 /**
  * Starts a rollback. If it names no version, the user must confirm the one that the agent proposes.
  *
@@ -17,13 +23,13 @@ const historyMs = 7 * 86_400_000;
  */
 export async function submitRollback(
   submitter: Submitter,
-  { version: named, to }: { readonly version: string | undefined; readonly to: Patterns },
+  { version: named, to, starts }: RollbackRequest,
   pace: Pace,
 ): Promise<RolloutRef> {
   const { kind, resource } = submitter.options;
   try {
     const version = named ?? (await confirmedVersion(submitter, to));
-    return await submitter.submit({ type: 'rollback', resource, version, to }, pace);
+    return await submitter.submit({ type: 'rollback', resource, version, to, starts }, pace);
   } catch (error) {
     if (!(error instanceof RollbackRefusedError)) throw error;
     const lines = [

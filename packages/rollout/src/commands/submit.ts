@@ -177,11 +177,9 @@ export class Submitter {
       ignoreSignal = undefined;
       mayHaveStarted = true;
       if (subject === undefined) return;
-      const { version, to, keepers, endsStop } = subject;
-      if (endsStop !== undefined)
-        this.#report(
-          `${change.resource} was ${stopText(endsStop)}. This starts it on ${targetsText(to)}.`,
-        );
+      const { version, to, keepers, stop } = subject;
+      if (stop !== undefined)
+        this.#report(`${change.resource} was ${stopText(stop)}. This starts it.`);
       if (change.type !== 'rollback') return;
       this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
       if (keepers === undefined) return;

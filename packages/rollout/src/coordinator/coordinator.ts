@@ -49,9 +49,9 @@ export interface CoordinatorParts extends RolloutParts {
  */
 export class Coordinator {
   readonly census: CensusTaker;
+  readonly drafts: Drafts;
   readonly #parts: CoordinatorParts;
   readonly #host: RolloutHost;
-  readonly #drafts: Drafts;
   readonly #queue: Queue;
   readonly #running = new Map<string, Rollout>();
   /** Recently finished rollouts, oldest first. */
@@ -61,7 +61,7 @@ export class Coordinator {
     this.census = new CensusTaker(parts.host, parts.store, parts.antiEntropy);
     this.#parts = parts;
     this.#host = parts.host;
-    this.#drafts = new Drafts(parts.host, parts.store, parts.verifier);
+    this.drafts = new Drafts(parts.host, parts.store, parts.verifier);
     this.#queue = new Queue(parts.host);
   }
 
@@ -105,6 +105,8 @@ export class Coordinator {
    */
   async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
     try {
+      if (hasVersion(change) && change.starts && !isForAll(change))
+        throw new TserfError('INVALID', 'a change that starts a resource must be for all nodes');
       await this.#requireState(change.resource);
       const behind = await this.#queue.ahead(ticket);
       if (behind !== undefined) return await this.#waiting(behind, change, ticket);
@@ -114,16 +116,14 @@ export class Coordinator {
       const census = await this.census.take(intent);
       const blocker = await this.#blocker(census, intent, by, ticket);
       if (blocker !== undefined) return await this.#waiting(blocker, change, ticket);
-      if (change.type === 'restart' && !census.hasRelease) {
+      const refusal = await this.#refusal(change, census);
+      if (refusal !== undefined) {
         this.#queue.leave(ticket);
-        const isStopped = this.#parts.store
-          .allOf(change.resource)
-          .some(({ type }) => type === 'stop');
-        return { status: 'no-release', isStopped };
+        return refusal;
       }
       const needsAll = change.type === 'rollback' && !isForAll(change);
       const relevant = needsAll ? await this.census.take({ ...intent, to: {} }) : census;
-      return { status: 'ready', draft: await this.#drafts.draft(change, relevant) };
+      return { status: 'ready', draft: await this.drafts.draft(change, relevant) };
     } catch (error) {
       this.#queue.leave(ticket);
       throw error;
@@ -144,7 +144,7 @@ export class Coordinator {
         `${holder?.description} is in progress: undo it with "${cancel}", or wait for it to finish and repeat this command`,
       );
     }
-    return (await this.#drafts.rollback({ resource, to }, census)).proposal;
+    return (await this.drafts.rollback({ resource, to }, census)).proposal;
   }
 
   /** Acquires the leases for a spec, and runs its rollout in the background. */
@@ -163,7 +163,7 @@ export class Coordinator {
         envelope,
         privateKey,
         by: await this.#parts.verifier.signerOf(spec),
-        replaces: this.#drafts.replacedBy(spec, census),
+        replaces: this.drafts.replacedBy(spec, census),
         beganMs: host.clockMs(),
         services: [...census.scope.services],
         unknown: sampleOf(census.unknown),
@@ -257,7 +257,15 @@ export class Coordinator {
   async #isCurrent(spec: RolloutSpec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
     await this.#parts.antiEntropy.compareWith(shuffled(this.#host, targets).slice(0, 3));
-    return !(await this.#drafts.isOutdated(spec, census));
+    return !(await this.drafts.isOutdated(spec, census));
+  }
+
+  async #refusal(change: Change, census: Census): Promise<Turn | undefined> {
+    if (change.type === 'start') return undefined;
+    const stop = await this.drafts.describeStop(change.resource, census);
+    const starts = hasVersion(change) && change.starts;
+    if (stop !== undefined && !starts) return { status: 'stopped', stop };
+    return change.type === 'restart' && !census.hasRelease ? { status: 'no-release' } : undefined;
   }
 
   async #blocker(census: Census, intent: Intent, by: string, ticket: string | undefined) {

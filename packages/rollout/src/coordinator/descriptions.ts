@@ -46,7 +46,12 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  return hashOfJson([kind.plugin, intent.resource, intent.type, ...requestOf(intent)]);
+  return hashOfJson([kind.plugin, intent.resource, intent.type, starts(intent), ...requestOf(intent)]);
+}
+
+function starts(intent: Intent): boolean {
+  if (!hasVersion(intent)) return false;
+  return 'atMs' in intent ? intent.startedMs === intent.atMs : intent.starts === true;
 }
 
 /** Only what the operator has asked for counts, not what the agent has filled in. */

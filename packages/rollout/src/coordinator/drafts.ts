@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { ServiceStop } from '@tserf/agent/experimental';
 import { assignmentsBefore, placeSpecs, selectedNames } from '../desired-state/placement.js';
 import { signingOrder } from '../desired-state/signing-order.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
@@ -52,8 +53,9 @@ export class Drafts {
     const before = await this.#before({ ...subject, resource, type: change.type }, census);
     const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
     const evidence = { ...subject.evidence, previous };
-    const endsStop = await this.#endedStop({ resource, to: subject.to }, census);
-    return { ...order, subject: { ...subject, before, migrated, endsStop, evidence } };
+    const startedMs = this.#store.startedMs(resource);
+    const stop = await this.describeStop(resource, census);
+    return { ...order, subject: { ...subject, before, migrated, startedMs, stop, evidence } };
   }
 
   /**
@@ -71,11 +73,15 @@ export class Drafts {
     throw new RollbackRefusedError({ status: 'refused', reason: decision.reason, choices });
   }
 
-  /** Whether another rollout has succeeded since this spec was drafted. */
+  /** Whether the desired state has changed since this spec was drafted. */
   async isOutdated(spec: RolloutSpec, census: Census): Promise<boolean> {
     const newest = this.#store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return true;
+    const stop = this.#stop(spec.resource, census);
+    if (stop !== undefined && !endsStop(spec, stop)) return true;
     if (!hasVersion(spec)) return false;
+    const startedMs = Math.min(this.#store.startedMs(spec.resource) ?? 0, spec.atMs - 1);
+    if ((spec.startedMs ?? 0) < startedMs) return true;
     if (!isDeepStrictEqual(spec.before, await this.#before(spec, census))) return true;
     if (spec.type !== 'rollback') return false;
     const { decision } = await this.#decideRollback(spec, census);
@@ -92,13 +98,16 @@ export class Drafts {
     return [...new Set(versions)];
   }
 
-  async #endedStop({ resource, to }: Pick<Spec, 'resource' | 'to'>, census: Census) {
-    const members = this.#targets(census);
-    const selected = await selectedNames(to, members);
-    const [stop] = members
-      .filter(({ name }) => selected.has(name))
-      .flatMap((member) => this.#store.stopFor(member, resource) ?? []);
+  /** Says who has stopped a resource and when, if that is in force on any target. */
+  async describeStop(resource: string, census: Census): Promise<ServiceStop | undefined> {
+    const stop = this.#stop(resource, census);
     return stop && this.#verifier.describeStop(stop);
+  }
+
+  #stop(resource: string, census: Census): Spec | undefined {
+    return this.#targets(census)
+      .map((member) => this.#store.stopFor(member, resource))
+      .find(Boolean);
   }
 
   async #updateSubject(change: Extract<Change, { type: 'update' }>) {

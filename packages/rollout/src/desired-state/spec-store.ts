@@ -196,10 +196,20 @@ export class SpecStore {
 
   /** The spec that keeps a resource stopped on this member, if any. */
   stopFor(member: Member, resource: string): SpecOf<'stop'> | undefined {
-    const latest = this.allOf(resource).findLast(
-      (spec) => spec.type !== 'unknown' && this.selects(spec, member),
-    );
-    return latest?.type === 'stop' ? latest : undefined;
+    const all = this.allOf(resource);
+    const stop = all.findLast((spec) => spec.type === 'stop');
+    return stop && !this.#isEnded(stop, member) ? stop : undefined;
+  }
+
+  #isEnded(stop: Spec, member: Member): boolean {
+    const specs = this.allOf(stop.resource);
+    return specs.some((spec) => endsStop(spec, stop) && this.selects(spec, member));
+  }
+
+  /** When an operator last started a resource, or forgot it. Undefined if none has. */
+  startedMs(resource: string): number | undefined {
+    const timesMs = this.allOf(resource).flatMap((spec) => startedMsOf(spec) ?? []);
+    return timesMs.length > 0 ? Math.max(...timesMs) : undefined;
   }
 
   /** Whether a spec selects a member. The spec must come from this store. */
@@ -214,6 +224,7 @@ export class SpecStore {
 
   #wouldBeLatest(spec: Spec): boolean {
     const { self } = this.#host;
+    if (spec.type === 'stop') return !this.#isEnded(spec, self) && !this.stopFor(self, spec.resource);
     const known = assignsVersions(spec)
       ? (this.desiredFor(self, spec.resource) ?? this.lastForget(spec.resource))
       : this.latestFor(self, spec.resource);

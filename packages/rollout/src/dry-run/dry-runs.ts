@@ -3,7 +3,8 @@
 import { TserfError } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
 import { availabilityFor } from '../coordinator/availability.js';
-import type { Census, CensusTaker } from '../coordinator/census.js';
+import type { Census } from '../coordinator/census.js';
+import type { Coordinator } from '../coordinator/coordinator.js';
 import { planMigration, rankMigrators } from '../coordinator/migration.js';
 import { limitsOf } from '../coordinator/plan.js';
 import type { Verifier } from '../desired-state/verifier.js';
@@ -53,13 +54,13 @@ const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
 export class DryRuns {
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
-  readonly #census: CensusTaker;
+  readonly #coordinator: Pick<Coordinator, 'census' | 'drafts'>;
   readonly #running = new Set<Update>();
 
-  constructor(host: RolloutHost, verifier: Verifier, census: CensusTaker) {
+  constructor(host: RolloutHost, verifier: Verifier, coordinator: Coordinator) {
     this.#host = host;
     this.#verifier = verifier;
-    this.#census = census;
+    this.#coordinator = coordinator;
   }
 
   /** The specs whose content the targets may fetch. */
@@ -75,11 +76,12 @@ export class DryRuns {
     const spec = previewedUpdate(signed);
     this.#running.add(spec);
     try {
-      const census = await this.#census.take(spec);
+      const census = await this.#coordinator.census.take(spec);
       const migration = planMigration(spec, census);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
       const nodes = nodesOf(this.#host, spec, census, previews);
-      const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, nodes) };
+      const stop = await this.#coordinator.drafts.describeStop(spec.resource, census);
+      const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, nodes), stop };
       if (migration?.state !== 'due') return { ...dryRun, migration: migration && 'done' };
       const migrationNode = migratorOf(spec, census, nodes, dryRun);
       return { ...dryRun, migration: migrationNode ? 'due' : 'blocked', migrationNode };

@@ -62,7 +62,7 @@ export class Engine {
       coordinator,
       target: new Target(shared),
       previews: new Previews(shared),
-      dryRuns: new DryRuns(host, verifier, coordinator.census),
+      dryRuns: new DryRuns(host, verifier, coordinator),
     };
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);

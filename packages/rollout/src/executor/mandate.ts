@@ -10,17 +10,17 @@ interface Records {
   readonly desired: VersionSpec | undefined;
   readonly latest: Spec | undefined;
   readonly actual: VersionSpec | undefined;
+  readonly stop: Spec | undefined;
 }
 
 export function mandateOf({ id }: RolloutRef, { spec }: Change, records: Records): Mandate {
-  const { admission, desired, latest, actual } = records;
+  const { admission, desired, latest, actual, stop } = records;
   // A repeated command, or its commit, takes over a change to the same new version.
   const adopts = (other: Spec | undefined) =>
     other?.id === id ||
     (spec?.id === id && !isSame(spec, actual) && hasVersion(other) && isSame(spec, other));
-  if (desired?.id === id || latest?.id === id) return 'granted';
-  // Only a rollout may end a stop, even with the desired version.
-  if (adopts(desired) && latest?.type !== 'stop') return 'granted';
+  // While a stop is in force, only a rollout that ends it may go on, even to the desired version.
+  if (stop === undefined && (latest?.id === id || adopts(desired))) return 'granted';
   return admission !== undefined && adopts(admission.spec) ? admission.mandate : 'revoked';
 }
 

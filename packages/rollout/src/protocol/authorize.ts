@@ -64,6 +64,7 @@ export function isLasting({ code }: Rejection): boolean {
     'bad-proof',
     'unauthorized',
     'clock-skew',
+    'stopped',
     'refused',
     'unsupported',
   ].includes(code);

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
+import { serviceStopSchema } from '@tserf/agent/experimental';
 import { openEnum, z } from '@tserf/agent/plugin';
 import { changeCountsSchema } from './content.js';
 import { impactSchema } from './impact.js';
@@ -97,6 +98,8 @@ export const dryRunSchema = z.object({
   migrationNode: nameSchema.optional(),
   /** The rollout that this one would have to wait for. */
   behind: reasonSchema.optional(),
+  /** Set if the resource is stopped. The rest of the result assumes that the update starts it. */
+  stop: serviceStopSchema.optional(),
 });
 
 /** The result of a dry run, which describes what a rollout would do. */

@@ -95,6 +95,8 @@ const rejectionSchema = z.object({
       'finished',
       /** A newer spec has been committed. */
       'superseded',
+      /** The resource is stopped, and the spec doesn't start it. */
+      'stopped',
       /** The resource does not accept this content. */
       'refused',
       /** The node's version of tserf lacks something that the command requires. */

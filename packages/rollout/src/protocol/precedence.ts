@@ -1,6 +1,6 @@
 // Which of a resource's specs count. See docs/internals/protocol/rollouts.md, "Specs".
 
-import { hasSameTargets, isForAll, type Spec } from './spec.js';
+import { hasSameTargets, hasVersion, isForAll, type Spec } from './spec.js';
 
 /** Maximum number of specs (for different targets) stored per resource. The newest are kept. */
 export const specsLimit = 100;
@@ -12,6 +12,22 @@ export function compare(one: Dated, other: Dated): number {
   if (overrides(one, other)) return 1;
   if (overrides(other, one)) return -1;
   return one.atMs - other.atMs || (one.id < other.id ? -1 : Number(one.id > other.id));
+}
+
+/**
+ * Whether a spec ends a stop for its targets. Being newer isn't enough, because its signer may not
+ * have known of the stop, as in a partition.
+ */
+export function endsStop(spec: Spec, stop: Dated): boolean {
+  const startedMs = startedMsOf(spec);
+  if (startedMs === undefined || compare(spec, stop) <= 0) return false;
+  return startedMs >= stop.atMs || overrides(spec, stop);
+}
+
+/** Returns the time up to which a spec has ended all stops, if any. */
+export function startedMsOf(spec: Spec): number | undefined {
+  if (spec.type === 'start' || spec.type === 'forget') return spec.atMs;
+  return hasVersion(spec) ? spec.startedMs : undefined;
 }
 
 /**
@@ -41,6 +57,7 @@ function replaces(one: Spec, older: Spec): boolean {
   switch (one.type) {
     case 'update':
     case 'rollback':
+      return older.type !== 'stop' || endsStop(one, older);
     case 'forget':
       return true;
     case 'stop':

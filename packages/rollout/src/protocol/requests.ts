@@ -35,6 +35,9 @@ const stageSchema = z.object({
 
 export type StageRequest = Readonly<z.output<typeof stageSchema>>;
 
+/** Whether an update or a rollback also starts a resource that is stopped. It needs an empty `to`. */
+const starts = z.boolean().optional();
+
 const changeSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('update'),
@@ -50,6 +53,7 @@ const changeSchema = z.discriminatedUnion('type', [
     restartsOwner: updateSchema.shape.restartsOwner,
     ignoresCache: updateSchema.shape.ignoresCache,
     migrateOn: updateSchema.shape.migrateOn,
+    starts,
   }),
   z.object({
     type: z.literal('rollback'),
@@ -58,6 +62,7 @@ const changeSchema = z.discriminatedUnion('type', [
     version,
     /** If empty, all nodes that have a desired version. */
     to,
+    starts,
   }),
   z.object({ type: z.literal('restart'), resource, to }),
   z.object({ type: z.literal('start'), resource }),
@@ -82,8 +87,10 @@ const versionDraftSchema = z.object({
   migrated,
   /** Set if a rollback leaves the undone version to other nodes: these, and new ones. */
   keepers: nodeSampleSchema.optional(),
-  /** The stop that it would end. */
-  endsStop: serviceStopSchema.optional(),
+  /** What the spec carries forward, unless it starts the resource itself. */
+  startedMs: updateSchema.shape.startedMs,
+  /** The stop that it ends. */
+  stop: serviceStopSchema.optional(),
   /** The earlier specs to include in the envelope. */
   evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
 });
@@ -106,7 +113,9 @@ const turnSchema = z.discriminatedUnion('status', [
   /** The same change is already being rolled out. */
   rolloutRefSchema.extend({ status: z.literal('running') }),
   /** No live target of a restart runs a version. */
-  z.object({ status: z.literal('no-release'), isStopped: z.boolean() }),
+  z.object({ status: z.literal('no-release') }),
+  /** The resource is stopped, and the change doesn't start it. */
+  z.object({ status: z.literal('stopped'), stop: serviceStopSchema }),
   rollbackRefusalSchema,
 ]);
 

@@ -81,6 +81,11 @@ const newVersionSchema = commonSpecSchema.extend({
    * it survives even if all the nodes that saw those versions are replaced.
    */
   migrated: migratedSchema.optional(),
+  /**
+   * When an operator last started the resource, which ends all earlier stops. If this spec is to
+   * start it, that is its own `atMs`. Otherwise it is carried forward, and a later stop stays in force.
+   */
+  startedMs: z.int().positive().optional(),
 });
 
 /** Installs a version on the targets, after running its migration unless that has been done. */
@@ -118,10 +123,13 @@ const restartSchema = commonSpecSchema.extend({ type: z.literal('restart'), plan
 /** Ends a stop. Each node activates its desired version, unless that is running. */
 const startSchema = forAllNodesSchema.extend({ type: z.literal('start'), plan: planSchema });
 
-/** Stops the resource on all nodes, which keep their desired versions for a later start. */
+/**
+ * Stops the resource on all nodes, which keep their desired versions for a later start. They refuse
+ * to activate any version until a spec ends the stop: see `endsStop`.
+ */
 const stopSchema = forAllNodesSchema.extend({ type: z.literal('stop') });
 
-/** Discards the desired state. Nodes leave what is installed as it is, and new ones get nothing. */
+/** Discards the desired state. Nodes neither start nor stop anything, and new ones get nothing. */
 const forgetSchema = forAllNodesSchema.extend({ type: z.literal('forget') });
 
 /** Reports what an update would change. It is not a {@link Spec}, so it can never be rolled out. */

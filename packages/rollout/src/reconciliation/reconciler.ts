@@ -140,7 +140,8 @@ export class Reconciler {
     const { admission, desired, forgetting, latest, stop, actual, failure } = executor;
     if (admission !== undefined && !admission.isFinished) {
       const isDecided = latest !== undefined && compare(latest, admission.spec) >= 0;
-      if (!isDecided && !admission.isAbandoned()) return;
+      const isStopped = stop !== undefined && !endsStop(admission.spec, stop);
+      if (!isDecided && !isStopped && !admission.isAbandoned()) return;
       inBackground(this.#host, recordIfAbandoned(this.#parts, executor));
       inBackground(this.#host, executor.finishRollout());
     }
@@ -276,7 +277,7 @@ export class Reconciler {
     const resource = this.#host.resource(executor.name);
     if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
-    if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
+    if ((await this.#parts.executors.rejection(executor, actual)) !== undefined) return;
     const isLocal = onlyReloads(resource);
     const leases = new ReconciliationLeases(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, leases, progress, async () => {

@@ -59,6 +59,7 @@ export const command = defineRolloutCommand(kind, {
     ask: askProcessDetails,
   },
   canMigrate: true,
+  canStop: true,
   exampleResource: 'shop',
   forgetWarning(resource) {
     const app = appOf(resource);
