@@ -21,6 +21,7 @@ import {
 import { CompanionError, overallHealth } from './companions.js';
 import type { ChangeDowntime } from './downtime.js';
 import { checkMs, HealthWatch, passes } from './health-watch.js';
+import { begin, clearsMarkers } from './interruptions.js';
 import type { Attempt, ChangeJournal } from './journal.js';
 import { ResourceCalls } from './resource-calls.js';
 import { overlapOf, type Spare } from './spare.js';
@@ -124,14 +125,14 @@ export class ChangeDriver {
 
   /** Runs the phase until it ends or the machine leaves it, and returns the next state. */
   async #runPhase(): Promise<Change | EndedChange> {
-    const { course, attempts } = this.change;
+    const { course, phaseState } = this.change;
     const { enter } = this.#context;
     const { signal } = course.direction === 'forward' ? this.#context : this.#host;
     const prefix = isRecovery(course) ? 'rolling back: ' : '';
     const context = {
       ...this.#context,
       enter: (phase: string) => enter(prefix + phase),
-      isResuming: attempts > 0,
+      isResuming: phaseState === 'interrupted',
     };
     if (isRecovery(course)) this.#parts.downtime.markFailed(course.cause.message);
     try {
@@ -165,13 +166,12 @@ export class ChangeDriver {
   async #record(): Promise<void> {
     const { host, journal, name } = this.#parts;
     const { change } = this;
-    const begun = { ...change, attempts: change.attempts + 1 };
+    const begun = begin(change);
     if (isUntouched(begun)) return;
     // A rollback that cannot be recorded starts over after each restart. Only its markers keep it
     // from restarting the agent forever.
     const needsMarkers = change.course.direction === 'back' && journal.isOutdated;
-    if ((change.phase === 'activate' || change.phase === 'switch') && !needsMarkers)
-      await host.restartMarkers(name).clear();
+    if (clearsMarkers(change) && !needsMarkers) await host.restartMarkers(name).clear();
     await journal.enter(begun, this.#context.attempt);
     if (host.signal.aborted) await journal.enter(change, this.#context.attempt);
     host.signal.throwIfAborted();

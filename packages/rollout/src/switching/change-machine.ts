@@ -13,10 +13,10 @@
 // moved. `undo` and `late-failure` begin like any change. A running change enters through `turnBack`.
 // The instance without visitors is stopped after the change, by `Spare`.
 //
-// `ChangeDriver` counts an attempt and writes the state to the journal before it performs a phase.
-// After a crash of the agent or the machine, the phase therefore runs again. The app's supervisor
-// keeps both instances running, or boots them. A phase that changes something fails at its second
-// crash, also on the way back.
+// `ChangeDriver` writes the state to the journal before it performs a phase. After a crash of the agent
+// or the machine, the phase therefore runs again. The app's supervisor keeps both instances running, or
+// boots them. A phase that changes something fails at its second crash, whatever has happened in
+// between. The way back has its own count.
 //
 // A crash also ends the lease. A catch-up and the way back need none. A rollout's change goes on as
 // usual once the lease is back. Otherwise, `afterRestart` and `underMandate` add up to:
@@ -34,7 +34,13 @@
 //       linger
 
 import { interruptedTwice } from '../protocol/messages.js';
-import { isSame, type VersionSpec } from '../protocol/spec.js';
+import { isSame, type Spec } from '../protocol/spec.js';
+import {
+  hasCrashedTooOften,
+  type Interruptions,
+  interrupt,
+  uninterrupted,
+} from './interruptions.js';
 
 export const inPlacePhases = [
   /** Takes the service out of rotation, and waits for its requests. */
@@ -131,13 +137,12 @@ export type Course =
   | { readonly direction: 'back'; readonly reason: 'undo' }
   | Recovery;
 
-export type Change = Position & {
-  readonly course: Course;
-  /** Where the change leads. Undefined for the state before the first version. */
-  readonly spec: VersionSpec | undefined;
-  /** How often the phase has begun. */
-  readonly attempts: number;
-};
+export type Change = Position &
+  Interruptions & {
+    readonly course: Course;
+    /** Where the change leads. Undefined for the state before the first version. */
+    readonly spec: Spec | undefined;
+  };
 
 /** When `Resource.confirm` is due. */
 export type Confirmation =
@@ -201,9 +206,6 @@ export interface Facts {
   readonly hasCompanions: boolean;
 }
 
-/** An interrupted command runs again once. */
-const attemptsLimit = 2;
-
 const markerRemedy = 'a hook that restarts the agent must first run: touch "$TSERF_RESTART_MARKER"';
 
 export const haltCause: Failure = { message: 'the change was stopped', output: '' };
@@ -225,6 +227,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
   const mandate = change.course.reason === 'rollout' ? facts.mandate : 'granted';
   switch (event.type) {
     case 'tick':
+      if (hasCrashedTooOften(change)) return afterFailure(change, crashFailure(change), facts);
       return underMandate(change, mandate, facts);
     case 'done':
       return afterPhase(change, mandate, facts);
@@ -263,9 +266,9 @@ export function isRecovery(course: Course): course is Recovery {
 }
 
 /** Whether nothing has happened but a drain. Such a change isn't in the journal, so a crash ends it. */
-export function isUntouched({ phase, attempts, course }: Change): boolean {
+export function isUntouched({ phase, phaseState, course }: Change): boolean {
   if (isRecovery(course)) return false;
-  return phase === 'drain' || ((phase === 'activate' || phase === 'spare') && attempts === 0);
+  return phase === 'drain' || ((phase === 'activate' || phase === 'spare') && phaseState === 'due');
 }
 
 /** Rule 2: without the lease, no new traffic moves to the version, and what serves keeps serving. */
@@ -342,14 +345,14 @@ function arrived(change: Change): EndedChange {
 }
 
 function afterFailure(change: Change, failure: Failure, facts: Facts): Change | EndedChange {
-  const { mode, phase, course, spec } = change;
+  const { mode, phase, course } = change;
   if (isUntouched(change)) return { outcome: 'not-begun', failure };
   // This is the old instance's failure, and says nothing about the new one.
   if (phase === 'withdraw') return turnBack(change, 'abandonment', abandonmentCause, facts);
   const outcome = ['check', 'recheck', 'watch'].includes(phase) ? 'unhealthy' : 'not-restored';
   if (isRecovery(course))
     return needsRestart(change, course)
-      ? { mode: 'in-place', phase: 'drain', course, spec, attempts: 0 }
+      ? inPlaceAt(change, 'drain')
       : { outcome, recovery: course, failure };
   const back = turnBack(change, 'failure', failure, facts);
   // The way back from undoing a restart would restore the very settings that have just failed.
@@ -375,34 +378,17 @@ function afterRestart(
   change: Change,
   { plannedRestarts, isJournalOutdated }: Extract<ChangeEvent, { type: 'restarted' }>,
   facts: Facts,
-): Change | EndedChange {
+): Change {
   if (isJournalOutdated) return afterLostRecord(change, facts);
-  const again = (interruptions: number, message = interruptedTwice) =>
-    interruptions < attemptsLimit ? change : afterFailure(change, { message, output: '' }, facts);
-  switch (change.phase) {
-    // These change something, and may be what has killed the agent.
-    case 'activate':
-    case 'spare':
-    case 'switch':
-      return again(change.attempts);
-    case 'start':
-      return again(change.attempts - plannedRestarts, `${interruptedTwice}; ${markerRemedy}`);
-    case 'companions':
-      return again(change.attempts - plannedRestarts);
-    // After a reboot the service is starting, and has to prove itself again.
-    case 'watch':
-    case 'linger':
-      return change.mode === 'overlap' ? at(change, 'check') : at(change, 'recheck');
-    // These can be repeated any number of times.
-    case 'drain':
-    case 'verify':
-    case 'check':
-    case 'recheck':
-    case 'hold':
-    case 'withdraw':
-    case 'stay':
-      return change;
-  }
+  const interrupted = interrupt(change, plannedRestarts);
+  if (change.phase !== 'watch' && change.phase !== 'linger') return interrupted;
+  // After a reboot the service is starting, and has to prove itself again.
+  return interrupted.mode === 'overlap' ? at(interrupted, 'check') : at(interrupted, 'recheck');
+}
+
+function crashFailure({ phase }: Position): Failure {
+  const message = phase === 'start' ? `${interruptedTwice}; ${markerRemedy}` : interruptedTwice;
+  return { message, output: '' };
 }
 
 /** Only the way back goes on without being recorded, so it starts over. */
@@ -422,12 +408,18 @@ function turnBack(
 ): Change & { readonly course: Recovery } {
   const from = isSame(change.spec, installed) ? 'restart' : 'update';
   const course = { direction: 'back', reason, cause, from } as const;
-  const back = { course, spec: installed, attempts: 0 };
+  const back = { ...uninterrupted, course, spec: installed };
   if (change.mode === 'in-place') return { ...back, mode: 'in-place', phase: 'drain' };
   const ports = { from: change.ports.to, to: change.ports.from };
   return { ...back, mode: 'overlap', phase: hasTraffic(change) ? 'verify' : 'stay', ports };
 }
 
 function at<Same extends Change>(change: Same, phase: Same['phase']): Same {
-  return { ...change, phase, attempts: 0 };
+  return { ...change, phase, phaseState: 'due' };
+}
+
+/** Like `at`, but also gives up an overlap. */
+function inPlaceAt(change: Change, phase: (typeof inPlacePhases)[number]): Change {
+  const { course, spec, crashes, usedMarkers } = change;
+  return { mode: 'in-place', phase, phaseState: 'due', course, spec, crashes, usedMarkers };
 }

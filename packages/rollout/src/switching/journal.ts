@@ -12,6 +12,7 @@ import {
   type RolloutRef,
   recoveryReasons,
 } from './change-machine.js';
+import { changingPhases, phaseStates, uninterrupted } from './interruptions.js';
 
 /** Identifies the spec and step that a change belongs to. */
 const attemptSchema = z.object({
@@ -48,8 +49,10 @@ const courseSchema = z.discriminatedUnion('reason', [
 
 const anyChangeSchema = z.object({
   course: courseSchema,
-  spec: storedVersionSchema.optional(),
-  attempts: z.int(),
+  spec: storedEnvelopeSchema.optional(),
+  phaseState: z.enum(phaseStates),
+  crashes: z.partialRecord(z.enum(changingPhases), z.int()),
+  usedMarkers: z.int(),
 });
 
 /** See `Change`. */
@@ -248,7 +251,7 @@ export class ChangeJournal {
       ports,
       course,
       spec: this.actual,
-      attempts: 0,
+      ...uninterrupted,
     };
   }
 

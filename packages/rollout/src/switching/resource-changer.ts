@@ -18,6 +18,7 @@ import {
   type Recovery,
 } from './change-machine.js';
 import { ChangeDowntime } from './downtime.js';
+import { uninterrupted } from './interruptions.js';
 import type { ChangeJournal } from './journal.js';
 import { foreseeImpact, impactOf, planOverlap } from './overlap.js';
 import { type Destination, ResourceCalls } from './resource-calls.js';
@@ -158,7 +159,7 @@ export class ResourceChanger {
 
   async #begin(destination: Destination, context: ChangeContext): Promise<void> {
     const position = await this.#plan(destination, context);
-    await this.#drive({ ...destination, ...position, attempts: 0 }, context, { type: 'tick' });
+    await this.#drive({ ...destination, ...position, ...uninterrupted }, context, { type: 'tick' });
   }
 
   async #plan({ spec, course }: Destination, context: ChangeContext): Promise<Position> {

@@ -13,6 +13,7 @@ import {
   overlapPhases,
   type Position,
 } from '../../src/switching/change-machine.js';
+import { begin, uninterrupted } from '../../src/switching/interruptions.js';
 
 const installed = { version: '1', content: {} } as VersionSpec;
 const facts = { installed, hasCompanions: true };
@@ -52,7 +53,7 @@ test.for([
   [overlap('linger'), 'granted', 'completed'],
   [overlap('companions'), 'halted', '<verify <switch <companions <check rolled-back'],
 ] as const)('$0.mode in $0.phase, if $1, goes on with $2', ([change, mandate, expected]) => {
-  expect(run(change, mandate).map(nameOf).join(' ')).toBe(expected);
+  expect(namesOf(run(change, mandate))).toBe(expected);
 });
 
 test.for(everyChange)('after a crash in $mode $phase, the mandate decides', (change) => {
@@ -103,11 +104,19 @@ test('the failed undo of a restart is not repeated', () => {
 });
 
 test('a command that is interrupted twice fails, unless it has restarted the agent on purpose', () => {
-  const change = { ...inPlace('start'), attempts: 2 };
   const after = (plannedRestarts: number) =>
-    nextChange(change, { ...events.restarted, plannedRestarts }, { mandate: 'granted', ...facts });
+    run(crash(crash({ ...inPlace('start'), ...uninterrupted }), plannedRestarts), 'granted')[0];
 
-  expect([after(0), after(1)].map(nameOf)).toEqual(['<drain', 'start']);
+  expect([after(0), after(1)]).toMatchObject([{ phase: 'drain' }, { phase: 'start' }]);
+});
+
+test('the second crash in a switch fails it, although the lease has gone and come back', () => {
+  const crashed = crash({ ...overlap('switch'), ...uninterrupted });
+  const again = reach('switch', reach('hold', crashed, 'suspended'), 'granted');
+
+  expect(namesOf(run(crash(again), 'suspended'))).toBe(
+    '<verify <switch <companions <check rolled-back',
+  );
 });
 
 test("a rollout's change is confirmed after the rollout, and a catch-up needs neither it nor a lease", () => {
@@ -121,7 +130,18 @@ test("a rollout's change is confirmed after the rollout, and a catch-up needs ne
 
 function begun(position: Position): Change {
   const course = { direction: 'forward', reason: 'rollout', rollout } as const;
-  return { ...position, course, spec, attempts: 1 };
+  return begin({ ...position, ...uninterrupted, course, spec });
+}
+
+/** Begins the phase, and returns the state after a crash in it. */
+function crash(state: Change | EndedChange, plannedRestarts = 0): Change | EndedChange {
+  if ('outcome' in state) return expect.unreachable(`the change is ${state.outcome}`);
+  const event = { ...events.restarted, plannedRestarts };
+  return nextChange(begin(state), event, { mandate: 'suspended', ...facts });
+}
+
+function reach(name: string, from: Change | EndedChange, mandate: Mandate): Change | EndedChange {
+  return run(from, mandate).find((state) => nameOf(state) === name) ?? expect.unreachable(name);
 }
 
 /** Lists the phases that run until the change ends or waits, if each has this result. */
@@ -134,7 +154,11 @@ function run(
   const due = nextChange(state, events.tick, { mandate, ...facts });
   if (due !== state) return run(due, mandate, result);
   if (state.phase === 'hold' || state.phase === 'linger') return [state];
-  return [state, ...run(nextChange(state, result, { mandate, ...facts }), mandate, result)];
+  return [state, ...run(nextChange(begin(state), result, { mandate, ...facts }), mandate, result)];
+}
+
+function namesOf(states: readonly (Change | EndedChange)[]): string {
+  return states.map(nameOf).join(' ');
 }
 
 /** The phases of the way back start with `<`. */
