@@ -72,7 +72,7 @@ export class Executor {
       journal: this.#journal,
       mandateFor: (change) => this.#mandateFor(change),
       isDesired: (spec) => isSame(spec, this.desired),
-      isStopped: () => this.stop !== undefined,
+      shouldBeStopped: () => this.stop !== undefined,
     });
     this.#admission = Admission.restore(parts.host, admissions.file(name));
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>

@@ -26,7 +26,7 @@ import type { Attempt, ChangeJournal } from './journal.js';
 import { ResourceCalls } from './resource-calls.js';
 import { overlapOf, type Spare } from './spare.js';
 
-/** How soon a running phase notices that its mandate has changed. */
+/** How soon a running phase notices that its mandate has changed, or that a stop has arrived. */
 const tickMs = 250;
 
 /** The resource being changed, and the context passed to its functions. */
@@ -57,7 +57,7 @@ interface DriverParts {
   readonly spare: Spare;
   readonly downtime: ChangeDowntime;
   mandateFor(change: Change): Mandate;
-  isStopped(): boolean;
+  shouldBeStopped(): boolean;
   /** Called when the version has passed its first check. */
   onHealthy(): void;
 }
@@ -102,22 +102,19 @@ export class ChangeDriver {
   }
 
   #after(event: ChangeEvent): Change | EndedChange {
-    const { journal, mandateFor } = this.#parts;
+    const { journal, mandateFor, shouldBeStopped } = this.#parts;
     // A stop of the plugin decides nothing. The next start resumes the change.
     this.#host.signal.throwIfAborted();
     const mandate = this.#context.signal.aborted ? 'halted' : mandateFor(this.change);
-    const facts = { mandate, installed: journal.actual, hasCompanions: this.#hasCompanions };
-    return nextChange(this.change, event, facts);
-  }
-
-  /** A resource that was stopped before the change is stopped again in place of its start. */
-  get #endsStopped(): boolean {
-    const { mode, course } = this.change;
-    return mode === 'in-place' && course.direction === 'back' && this.#parts.isStopped();
+    return nextChange(this.change, event, {
+      mandate,
+      installed: journal.actual,
+      hasCompanions: this.#hasCompanions,
+      shouldBeStopped: shouldBeStopped(),
+    });
   }
 
   get #hasCompanions(): boolean {
-    if (this.#endsStopped) return false;
     return (
       this.#context.resource.startCompanions !== undefined && versionOf(this.change) !== undefined
     );
@@ -143,7 +140,7 @@ export class ChangeDriver {
           const result = await this.#perform(this.change, { ...context, signal });
           return this.#after({ type: result ?? 'done' });
         },
-        (signal) => (course.reason === 'rollout' ? this.#untilLeft(signal) : forever(signal)),
+        (signal) => this.#untilLeft(signal),
       );
     } catch (error) {
       if (signal.aborted) return this.#after({ type: 'tick' });
@@ -185,7 +182,9 @@ export class ChangeDriver {
       case 'activate':
         return this.#activate(change, step);
       case 'start':
-        return this.#endsStopped ? stopResource(step) : this.#start(change, step);
+        return this.#start(change, step);
+      case 'stop':
+        return this.#stop(step);
       case 'spare':
         return this.#startSpare(change, step);
       case 'verify':
@@ -242,6 +241,11 @@ export class ChangeDriver {
       host.log.warn(`${name}: ${message} (ignored until ${resource.service} has a release)`);
     }
     await this.#calls.requireSpace(change);
+  }
+
+  async #stop(step: ChangeContext): Promise<void> {
+    await this.#drain(step);
+    await this.#calls.run(step, () => stopResource(step));
   }
 
   #startSpare(change: OverlappingChange, step: ChangeContext): Promise<void> {
@@ -369,11 +373,10 @@ export class ChangeDriver {
     });
   }
 
-  /** Undoing the first version, or the end of a stop, may leave nothing to check. */
+  /** Undoing the first version may leave nothing to check. */
   async #isCheckable({ resource, awaitsRelease }: ChangeContext): Promise<boolean> {
     if (awaitsRelease) return false;
-    const shouldRun = versionOf(this.change) !== undefined && !this.#endsStopped;
-    return shouldRun || !(await resource.isEmpty?.());
+    return versionOf(this.change) !== undefined || !(await resource.isEmpty?.());
   }
 
   #overallWatch(step: ChangeContext): HealthWatch | undefined {

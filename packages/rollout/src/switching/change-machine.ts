@@ -2,8 +2,8 @@
 // are those of docs/internals/protocol/rollouts.md, "Switching on a node".
 //
 //   in place:  drain ─► activate ─► start ─► companions ─► check ─► watch
-//                                                           ▲ ▼      ▲ ▼
-//                                                           hold   recheck
+//                         │         ▲                       ▲ ▼      ▲ ▼
+//                         └─────► stop                      hold   recheck
 //
 //   overlap:   spare ─► verify ─► switch ─► companions ─► check ─► watch ─► linger
 //                        ▲ ▼        ▼
@@ -12,6 +12,8 @@
 // The way back takes the same phases toward the old version, or only `stay` if the traffic hasn't
 // moved. `undo` and `late-failure` begin like any change. A running change enters through `turnBack`.
 // The instance without visitors is stopped after the change, by `Spare`.
+//
+// While the resource should be stopped, the way back is in place, and ends with `stop`. See `underStop`.
 //
 // `ChangeDriver` writes the state to the journal before it performs a phase. After a crash of the agent
 // or the machine, the phase therefore runs again. The app's supervisor keeps both instances running, or
@@ -48,6 +50,8 @@ export const inPlacePhases = [
   /** Calls `activate`, or on the way back, `restore`. */
   'activate',
   'start',
+  /** Ends all that the resource runs. It is the last phase of a way back that must start nothing. */
+  'stop',
   /** Restarts the workers. */
   'companions',
   /** Waits for the first passing checks. */
@@ -168,6 +172,14 @@ export type EndedChange =
       readonly outcome: 'not-restored' | 'unhealthy';
       readonly recovery: Recovery;
       readonly failure: Failure;
+    }
+  /** The way back has restored its version, and nothing runs. An undo has no `recovery`. */
+  | { readonly outcome: 'stopped'; readonly recovery: Recovery | undefined }
+  /** It has restored its version, but either version may still be running. */
+  | {
+      readonly outcome: 'not-stopped';
+      readonly recovery: Recovery | undefined;
+      readonly failure: Failure;
     };
 
 export type ChangeEvent =
@@ -204,6 +216,8 @@ export interface Facts {
   readonly installed: VersionSpec | undefined;
   /** Whether the resource restarts its workers in a phase of their own. */
   readonly hasCompanions: boolean;
+  /** Whether a stop is the node's desired state. A rollout ends it only with its commit. */
+  readonly shouldBeStopped: boolean;
 }
 
 const markerRemedy = 'a hook that restarts the agent must first run: touch "$TSERF_RESTART_MARKER"';
@@ -225,6 +239,9 @@ export function firstPosition(plan: {
 /** Returns the state after an event, which is `change` itself if its phase is to go on. */
 export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Change | EndedChange {
   const mandate = change.course.reason === 'rollout' ? facts.mandate : 'granted';
+  if (event.type === 'restarted') return afterRestart(change, event, facts);
+  const diverted = underStop(change, event, facts);
+  if (diverted !== undefined) return diverted;
   switch (event.type) {
     case 'tick':
       if (hasCrashedTooOften(change)) return afterFailure(change, crashFailure(change), facts);
@@ -235,8 +252,6 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
       return at(change, 'check');
     case 'failed':
       return afterFailure(change, event.failure, facts);
-    case 'restarted':
-      return afterRestart(change, event, facts);
   }
 }
 
@@ -271,6 +286,30 @@ export function isUntouched({ phase, phaseState, course }: Change): boolean {
   return phase === 'drain' || ((phase === 'activate' || phase === 'spare') && phaseState === 'due');
 }
 
+/** Whether a change must start nothing. Only the way forward may run a resource that should be stopped. */
+export function endsStopped({ direction }: Course, shouldBeStopped: boolean): boolean {
+  return direction === 'back' && shouldBeStopped;
+}
+
+/**
+ * Rule 5: the way back leads to what should run now, also if a stop arrives or ends in the middle of
+ * it. Returns where to go if the phase no longer fits, in which case its result doesn't matter.
+ */
+function underStop(change: Change, event: ChangeEvent, facts: Facts): Change | undefined {
+  const { mode, phase, phaseState, course } = change;
+  // This phase would restart the workers on the old version.
+  if (phase === 'withdraw' && facts.shouldBeStopped)
+    return turnBack(change, 'abandonment', abandonmentCause, facts);
+  if (endsStopped(course, facts.shouldBeStopped)) {
+    if (mode === 'overlap') return inPlaceAt(change, 'activate');
+    const isBeforeStart = phase === 'drain' || phase === 'activate';
+    return isBeforeStart || phase === 'stop' ? undefined : at(change, 'stop');
+  }
+  // A stop that was cut short could still end what the start has begun.
+  const isUnderWay = event.type === 'tick' && phaseState === 'running';
+  return phase === 'stop' && !isUnderWay ? at(change, 'start') : undefined;
+}
+
 /** Rule 2: without the lease, no new traffic moves to the version, and what serves keeps serving. */
 function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | EndedChange {
   switch (mandate) {
@@ -302,7 +341,9 @@ function afterPhase(change: Change, mandate: Mandate, facts: Facts): Change | En
     case 'drain':
       return at(change, 'activate');
     case 'activate':
-      return at(change, 'start');
+      return at(change, endsStopped(course, facts.shouldBeStopped) ? 'stop' : 'start');
+    case 'stop':
+      return { outcome: 'stopped', recovery: recoveryOf(change) };
     case 'start':
       return at(change, facts.hasCompanions ? 'companions' : 'check');
     case 'spare':
@@ -347,6 +388,7 @@ function arrived(change: Change): EndedChange {
 function afterFailure(change: Change, failure: Failure, facts: Facts): Change | EndedChange {
   const { mode, phase, course } = change;
   if (isUntouched(change)) return { outcome: 'not-begun', failure };
+  if (phase === 'stop') return { outcome: 'not-stopped', recovery: recoveryOf(change), failure };
   // This is the old instance's failure, and says nothing about the new one.
   if (phase === 'withdraw') return turnBack(change, 'abandonment', abandonmentCause, facts);
   const outcome = ['check', 'recheck', 'watch'].includes(phase) ? 'unhealthy' : 'not-restored';
@@ -412,6 +454,10 @@ function turnBack(
   if (change.mode === 'in-place') return { ...back, mode: 'in-place', phase: 'drain' };
   const ports = { from: change.ports.to, to: change.ports.from };
   return { ...back, mode: 'overlap', phase: hasTraffic(change) ? 'verify' : 'stay', ports };
+}
+
+function recoveryOf({ course }: Change): Recovery | undefined {
+  return isRecovery(course) ? course : undefined;
 }
 
 function at<Same extends Change>(change: Same, phase: Same['phase']): Same {

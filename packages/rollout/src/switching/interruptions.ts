@@ -7,6 +7,7 @@
 export const changingPhases = [
   'activate',
   'start',
+  'stop',
   'companions',
   'spare',
   'switch',

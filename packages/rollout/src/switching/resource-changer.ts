@@ -11,6 +11,8 @@ import {
   type Change,
   type ChangeEvent,
   type EndedChange,
+  endsStopped,
+  type Failure,
   firstPosition,
   isCostlyToHalt,
   type Mandate,
@@ -35,9 +37,9 @@ interface ChangerParts {
   readonly host: RolloutHost;
   readonly journal: ChangeJournal;
   mandateFor(change: Change): Mandate;
-  isDesired(spec: VersionSpec | undefined): boolean;
-  /** Whether the resource should be stopped, so that going back must not start anything. */
-  isStopped(): boolean;
+  isDesired(spec: Spec | undefined): boolean;
+  /** See `Facts.shouldBeStopped`. */
+  shouldBeStopped(): boolean;
 }
 
 /**
@@ -164,7 +166,8 @@ export class ResourceChanger {
 
   async #plan({ spec, course }: Destination, context: ChangeContext): Promise<Position> {
     const { resource, mustOverlap, signal } = context;
-    if (course.direction === 'back' && this.#parts.isStopped())
+    // There is no traffic to keep, and so no reason to ask the load balancers.
+    if (endsStopped(course, this.#parts.shouldBeStopped()))
       return { mode: 'in-place', phase: 'drain' };
     const ports = course.direction === 'back' && (await this.spare.wayBack(resource, signal));
     if (ports) return { mode: 'overlap', phase: 'switch', ports };
@@ -228,17 +231,28 @@ export class ResourceChanger {
         throw new StepError(end.failure.message, end.failure.output);
       case 'rolled-back':
       case 'still-serving': {
-        const { cause } = end.recovery;
         const state = await this.#describeReturn(spec, end, resource);
         const confirmation = end.outcome === 'rolled-back' ? now : journal.confirmation;
         await journal.end(spec, { startFailure, confirmation });
-        const reason = `${cause.message} (${state})`;
-        if (isBlameless(end.recovery)) throw new HaltedError('undone', reason);
-        throw new (spec === undefined ? StepError : RestoredError)(reason, cause.output);
+        throw returnError(spec, end.recovery, state);
+      }
+      case 'stopped':
+        this.isUnhealthy = false;
+        if (end.recovery === undefined) return journal.end(spec, { confirmation: now });
+        await journal.end(spec, { startFailure, confirmation: now });
+        throw returnError(spec, end.recovery, 'it is stopped again');
+      case 'not-stopped': {
+        const { message, output } = end.failure;
+        this.isUnhealthy = true;
+        this.downtime.observe(undefined, this.#host.nowMs());
+        await journal.end(spec, { startFailure: message });
+        if (end.recovery === undefined)
+          throw new StepError(`it has not stopped: ${message}`, output);
+        throw failedReturnError(end.recovery, 'stopping it', end.failure);
       }
       case 'not-restored':
       case 'unhealthy': {
-        const { cause, from } = end.recovery;
+        const { from } = end.recovery;
         const hasStarted = end.outcome === 'unhealthy';
         // If the versions overlap, one of them is still serving.
         this.isUnhealthy = change.mode === 'in-place' || hasStarted;
@@ -249,9 +263,7 @@ export class ResourceChanger {
           spec === undefined || from === 'restart' ? 'undoing it' : 'the previous version';
         const note = hasStarted && spec ? await noteOn(spec, resource) : undefined;
         const subject = note === undefined ? what : `${what}, ${note},`;
-        const reason = `${cause.message} (${subject} also failed: ${end.failure.message})`;
-        if (isBlameless(end.recovery)) throw new HaltedError('undo-failed', reason);
-        throw new StepError(reason, cause.output);
+        throw failedReturnError(end.recovery, subject, end.failure);
       }
     }
   }
@@ -261,7 +273,6 @@ export class ResourceChanger {
     end: Extract<EndedChange, { recovery: Recovery }>,
     resource: ManagedResource,
   ): Promise<string> {
-    if (this.#parts.isStopped() && (await resource.isEmpty?.())) return 'it is stopped again';
     if (this.#journal.startFailure === undefined) return describeRollback(spec, end, resource);
     return `an earlier rollback to ${spec?.version} has still not finished`;
   }
@@ -272,6 +283,19 @@ const now = { due: 'now' } as const;
 function forwardTo(spec: VersionSpec, { rollout }: ChangeContext): Destination {
   if (rollout === undefined) return { spec, course: { direction: 'forward', reason: 'catch-up' } };
   return { spec, course: { direction: 'forward', reason: 'rollout', rollout } };
+}
+
+/** The error of a change whose way back has ended in this state. */
+function returnError(spec: Spec | undefined, recovery: Recovery, state: string): StepError {
+  const reason = `${recovery.cause.message} (${state})`;
+  if (isBlameless(recovery)) return new HaltedError('undone', reason);
+  return new (spec === undefined ? StepError : RestoredError)(reason, recovery.cause.output);
+}
+
+function failedReturnError(recovery: Recovery, subject: string, failure: Failure): StepError {
+  const reason = `${recovery.cause.message} (${subject} also failed: ${failure.message})`;
+  if (isBlameless(recovery)) return new HaltedError('undo-failed', reason);
+  return new StepError(reason, recovery.cause.output);
 }
 
 function isBlameless({ reason }: Recovery): boolean {

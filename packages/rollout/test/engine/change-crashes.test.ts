@@ -30,7 +30,15 @@ interface Transition extends World {
   readonly next: Change | EndedChange;
 }
 
-const changing = ['activate', 'start', 'companions', 'spare', 'switch', 'withdraw'];
+const changing = [
+  'activate',
+  'start',
+  'stop',
+  'companions',
+  'spare',
+  'switch',
+  'withdraw',
+] as const;
 const installed = { version: '1', content: {} } as Spec;
 const spec = { version: '2', content: {} } as Spec;
 const failure = { message: 'refused', output: '' };
@@ -49,9 +57,7 @@ const positions: Position[] = [
   { mode: 'overlap', phase: 'switch', ports },
 ];
 
-const everyFacts = (['granted', 'doubtful', 'suspended', 'revoked', 'halted'] as const).flatMap(
-  (mandate) => [true, false].map((hasCompanions): Facts => ({ mandate, installed, hasCompanions })),
-);
+const mandates = ['granted', 'doubtful', 'suspended', 'revoked', 'halted'] as const;
 
 const transitions = explore();
 
@@ -72,6 +78,7 @@ test('a phase that changes something never runs again after its second crash', (
     'forward withdraw': 2,
     'back activate': 2,
     'back start': 2,
+    'back stop': 2,
     'back companions': 2,
     'back spare': 2,
     'back switch': 2,
@@ -94,54 +101,110 @@ test('a change turns back only once', () => {
   expect(resumed.slice(0, 1)).toEqual([]);
 });
 
+test('while the resource should be stopped, no phase runs that starts the old version', () => {
+  const performed = transitions
+    .filter(
+      ({ facts, event, change, next }) =>
+        facts.shouldBeStopped && event.type === 'tick' && next === change,
+    )
+    .map(({ change }) => change)
+    .filter(({ course, phase }) => course.direction === 'back' || phase === 'withdraw');
+
+  expect(new Set(performed.map(({ phase }) => phase))).toEqual(
+    new Set(['drain', 'activate', 'stop']),
+  );
+});
+
+test('a way back ends stopped, or says what has failed, exactly if the resource should be stopped', () => {
+  const endsIf = (shouldBeStopped: boolean) =>
+    new Set(
+      transitions.flatMap(({ change, facts, next }) =>
+        change.course.direction === 'back' &&
+        facts.shouldBeStopped === shouldBeStopped &&
+        'outcome' in next
+          ? [next.outcome]
+          : [],
+      ),
+    );
+
+  expect(endsIf(true)).toEqual(new Set(['stopped', 'not-stopped', 'not-restored', 'not-begun']));
+  expect(endsIf(false)).toEqual(
+    new Set([
+      'completed',
+      'rolled-back',
+      'still-serving',
+      'unhealthy',
+      'not-restored',
+      'not-begun',
+    ]),
+  );
+});
+
 function failureOf({ change, next }: Transition): Failure | undefined {
   if ('outcome' in next) return 'failure' in next ? next.failure : undefined;
   return next.course !== change.course && isRecovery(next.course) ? next.course.cause : undefined;
 }
 
-/** Drives the machine as `ChangeDriver` does, through every sequence of events and facts. */
+/**
+ * Drives the machine as `ChangeDriver` does, through every sequence of events and facts. Transitions that
+ * differ only in the counts of other phases are all explored, but returned once.
+ */
 function explore(): Transition[] {
-  const found: Transition[] = [];
-  const seen = new Set<string>();
-  const queue: { world: World; isRunning: boolean }[] = [];
-
-  function visit(world: World, isRunning: boolean) {
-    const { course, spec, ...rest } = world.change;
-    const way = [course.reason, isRecovery(course) && course.from, spec?.version];
-    const key = JSON.stringify([way, rest, world.crashes, world.markers, isRunning]);
-    if (!seen.has(key)) queue.push({ world, isRunning });
-    seen.add(key);
-  }
+  const found = new Map<string, Transition>();
+  const worlds = new Map<string, World>();
+  const visit = (world: World) => {
+    const { change, crashes, markers } = world;
+    const counts = changing.map((phase) => `${crashes[phase] ?? 0}${change.crashes[phase] ?? 0}`);
+    worlds.set(`${nameOf(change)} ${counts} ${markers} ${change.usedMarkers}`, world);
+  };
 
   for (const course of courses)
     for (const position of positions)
-      for (const to of [spec, installed]) {
-        const change = { ...position, ...uninterrupted, course, spec: to };
-        visit({ change, crashes: {}, markers: 0 }, false);
-      }
+      for (const to of [spec, installed])
+        visit({
+          change: { ...position, ...uninterrupted, course, spec: to },
+          crashes: {},
+          markers: 0,
+        });
 
-  for (const { world: before, isRunning } of queue) {
+  // The iterator also yields the worlds that are added meanwhile.
+  for (const before of worlds.values()) {
+    const isRunning = before.change.phaseState === 'running';
     for (const [event, world] of isRunning ? whileRunning(before) : whileDue(before)) {
-      const answers = new Map<string, Change>();
-      for (const facts of everyFacts) {
-        const next = nextChange(world.change, event, facts);
-        found.push({ ...world, event, facts, next });
-        if (event.type === 'tick' && next === world.change) {
-          if (!isRunning) visit(running(world), true);
-        } else if (!('outcome' in next)) answers.set(`${next.phase} ${next.course.reason}`, next);
-      }
-      // A machine without a limit would be explored forever.
-      if (Object.values(world.crashes).some((count) => count > 2)) continue;
-      const { course } = world.change;
-      const startsOver =
-        event.type === 'restarted' && event.isJournalOutdated && course.direction === 'back';
-      for (const change of answers.values()) {
-        const hasTurned = isRecovery(change.course) && !isRecovery(course) && !startsOver;
-        visit({ ...world, change, crashes: hasTurned ? {} : world.crashes }, false);
+      const { change, crashes, markers } = world;
+      for (const facts of factsFor(change, event)) {
+        const next = nextChange(change, event, facts);
+        const key = `${nameOf(change)} ${crashes[change.phase]} ${event.type} ${facts.shouldBeStopped} ${nameOf(next)}`;
+        found.set(key, { change, crashes, markers, event, facts, next });
+        // A machine without a limit would be explored forever.
+        if ('outcome' in next || (crashes[change.phase] ?? 0) > 2) continue;
+        if (next !== change)
+          visit({ change: next, crashes: hasTurned(change, event, next) ? {} : crashes, markers });
+        else if (event.type === 'tick' && !isRunning) visit(running(world));
       }
     }
   }
-  return found;
+  return [...found.values()];
+}
+
+/** Only a rollout has a mandate, and the companions only decide what follows a finished phase. */
+function* factsFor({ course }: Change, event: ChangeEvent): Generator<Facts> {
+  for (const mandate of course.reason === 'rollout' ? mandates : (['granted'] as const))
+    for (const hasCompanions of event.type === 'done' ? [true, false] : [true])
+      for (const shouldBeStopped of [true, false])
+        yield { mandate, installed, hasCompanions, shouldBeStopped };
+}
+
+/** An undo that starts over because its record is lost still leads to the same version. */
+function hasTurned({ course }: Change, event: ChangeEvent, next: Change): boolean {
+  if (event.type === 'restarted' && course.direction === 'back') return false;
+  return isRecovery(next.course) && !isRecovery(course);
+}
+
+function nameOf(state: Change | EndedChange): string {
+  if ('outcome' in state) return `${state.outcome} ${'failure' in state && state.failure.message}`;
+  const { mode, phase, phaseState, course, spec } = state;
+  return `${mode} ${phase} ${phaseState} ${course.reason} ${spec?.version}`;
 }
 
 function running(world: World): World {
@@ -162,7 +225,9 @@ function* whileRunning(world: World): Generator<[ChangeEvent, World]> {
   yield [{ type: 'failed', failure }, world];
   if (phase !== 'hold' && phase !== 'linger') yield [{ type: 'done' }, world];
   if (phase === 'activate' && course.direction === 'back') yield [{ type: 'unchanged' }, world];
-  const crash = changing.includes(phase) ? { [phase]: (crashes[phase] ?? 0) + 1 } : {};
+  const crash = changing.some((each) => each === phase)
+    ? { [phase]: (crashes[phase] ?? 0) + 1 }
+    : {};
   yield [restarted(markers), { ...world, crashes: { ...crashes, ...crash } }];
   if (['start', 'companions', 'withdraw'].includes(phase) && markers === 0)
     yield [restarted(1), { ...world, markers: 1 }];

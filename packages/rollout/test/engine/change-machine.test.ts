@@ -15,9 +15,9 @@ import {
 } from '../../src/switching/change-machine.js';
 import { begin, uninterrupted } from '../../src/switching/interruptions.js';
 
-const installed = { version: '1', content: {} } as VersionSpec;
-const facts = { installed, hasCompanions: true };
-const spec = { version: '2', content: {} } as VersionSpec;
+const installed = { version: '1', content: {} } as Spec;
+const facts = { installed, hasCompanions: true, shouldBeStopped: false };
+const spec = { version: '2', content: {} } as Spec;
 const rollout = { resource: 'shop', id: 'a' };
 const ports = { from: 1, to: 2 };
 const inPlace = (phase: (typeof inPlacePhases)[number]) => begun({ mode: 'in-place', phase });
@@ -31,7 +31,7 @@ const events = {
 } as const satisfies Record<string, ChangeEvent>;
 
 const everyChange = [
-  ...inPlacePhases.map(inPlace),
+  ...inPlacePhases.filter((phase) => phase !== 'stop').map(inPlace),
   ...overlapPhases.filter((phase) => phase !== 'stay').map(overlap),
 ];
 

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
@@ -123,6 +123,20 @@ describe('a stop', () => {
     expect(stopped()).toEqual([true, true, true]);
   });
 
+  test('that arrives during an overlapping change starts no worker of the old release', async () => {
+    const { world, web, client, stopped } = await cluster(2, { overlapping: ['shop'] });
+    const service = web[0].service();
+    const rollout = await world.finish(client.update('shop', '2'));
+    await world.until(() => service.worker?.version === '2');
+    const restartWorker = vi.spyOn(service, 'restartWorker');
+
+    await world.finish(client.operator.stop('shop'));
+    await world.finish(client.operator.control('cancel', 'shop', rollout));
+    await world.until(() => stopped().every(Boolean));
+
+    expect(restartWorker).not.toHaveBeenCalled();
+  });
+
   test('is confirmed by the nodes that have had no version since the app was forgotten', async () => {
     const { world, client, deploy, stop } = await cluster(2);
     await world.finish(client.operator.forget('shop'));
@@ -230,6 +244,45 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
       expect(warnings()).toEqual([]);
     },
   );
+
+  test('that cannot be stopped after a failed deploy says so, and stops later', async () => {
+    const { world, web, deploy, stop, stopped, starts } = await cluster(1, options);
+    await stop();
+    web[0].service().hasBrokenStop = true;
+
+    const { end } = await deploy('bad');
+
+    expect(end?.reason).toMatch(/\(stopping it also failed: the unit is stuck\)$/);
+    web[0].service().hasBrokenStop = false;
+    await world.until(() => stopped().every(Boolean));
+    expect(starts()).toEqual(['1,bad']);
+  });
+
+  test('is stopped again although the agent crashes on the way back', async () => {
+    const { world, web, begin, stop, stopped, starts } = await cluster(1, options);
+    await stop();
+    const rollout = begin('shop', 'bad');
+    const phase = () => web[0].engine().parts.executors.find('shop')?.phase;
+    await world.until(() => phase() === 'rolling back: stopping');
+
+    web[0].crash(second);
+
+    expect((await world.finish(rollout)).end?.reason).toMatch(/\(it is stopped again\)$/);
+    expect([stopped(), starts()]).toEqual([[true], ['1,bad']]);
+  });
+
+  test('runs if its stop ends while the way back is stopping it', async () => {
+    const { world, web, begin, stop, starts } = await cluster(1, options);
+    await stop();
+    const rollout = begin('shop', 'bad');
+    const { executors, store } = web[0].engine().parts;
+    await world.until(() => executors.find('shop')?.phase === 'rolling back: stopping');
+
+    vi.spyOn(store, 'stopFor').mockReturnValue(undefined);
+
+    expect((await world.finish(rollout)).end?.reason).toMatch(/\(rolled back to 1\)$/);
+    expect([web[0].service().isServing, starts()]).toEqual([true, ['1,bad,1']]);
+  });
 
   test('is started by a rollback, whose draft says so', async () => {
     const { world, client, deploy, rollback, stop, stopped, versions } = await cluster(2, options);
