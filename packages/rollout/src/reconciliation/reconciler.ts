@@ -12,8 +12,8 @@ import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { compare } from '../protocol/precedence.js';
-import { isSame, type VersionSpec } from '../protocol/spec.js';
+import { type VersionSpec, isSame } from '../protocol/spec.js';
+import { compare, endsStop } from '../protocol/precedence.js';
 import { DeclinedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 

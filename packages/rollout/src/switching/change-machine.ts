@@ -20,8 +20,8 @@
 // boots them. A phase that changes something fails at its second crash, whatever has happened in
 // between. The way back has its own count.
 //
-// A crash also ends the lease. A catch-up and the way back need none. A rollout's change goes on as
-// usual once the lease is back. Otherwise, `afterRestart` and `underMandate` add up to:
+// A crash also ends the lease. A catch-up needs none. A rollout's change goes on as usual once the
+// lease is back. Otherwise, `afterRestart` and `underMandate` add up to:
 //
 //   crash in                          until the lease is back    if it never is
 //   in place:
@@ -34,9 +34,32 @@
 //     switch, withdraw                withdraw, hold             the old instance keeps serving
 //     companions, check, watch,       goes as far as linger      switches back
 //       linger
+//
+// The way back needs no lease either, and goes on at once:
+//
+//   crash on the way back in          goes on with               after the second
+//   in place:
+//     drain, check, recheck           the same phase             no limit
+//     watch                           recheck                    no limit
+//     activate, start, companions     the same phase             not-restored
+//   overlap:
+//     verify, check, stay             the same phase             no limit
+//     watch                           check                      no limit
+//     spare, switch                   the same phase             restarts in place, or after a late
+//                                                                  failure, not-restored
+//     companions                      the same phase             not-restored
+//   while it should be stopped:
+//     drain                           drain, activate, stop      no limit
+//     activate                        activate, stop             not-restored
+//     stop                            stop                       not-stopped
+//     another phase in place          stop                       no limit
+//     a phase of an overlap           activate, stop             no limit
+//
+// An undo differs in two ways. A crash in its `drain` ends it, since nothing has happened. A second crash
+// makes it return to the version that it was undoing, except in `stop` or if it undoes a restart in place.
 
 import { interruptedTwice } from '../protocol/messages.js';
-import { isSame, type Spec } from '../protocol/spec.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 import {
   hasCrashedTooOften,
   type Interruptions,
@@ -145,7 +168,7 @@ export type Change = Position &
   Interruptions & {
     readonly course: Course;
     /** Where the change leads. Undefined for the state before the first version. */
-    readonly spec: Spec | undefined;
+    readonly spec: VersionSpec | undefined;
   };
 
 /** When `Resource.confirm` is due. */

@@ -49,7 +49,7 @@ const courseSchema = z.discriminatedUnion('reason', [
 
 const anyChangeSchema = z.object({
   course: courseSchema,
-  spec: storedEnvelopeSchema.optional(),
+  spec: storedVersionSchema.optional(),
   phaseState: z.enum(phaseStates),
   crashes: z.partialRecord(z.enum(changingPhases), z.int()),
   usedMarkers: z.int(),

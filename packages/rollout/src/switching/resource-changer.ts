@@ -37,7 +37,7 @@ interface ChangerParts {
   readonly host: RolloutHost;
   readonly journal: ChangeJournal;
   mandateFor(change: Change): Mandate;
-  isDesired(spec: Spec | undefined): boolean;
+  isDesired(spec: VersionSpec | undefined): boolean;
   /** See `Facts.shouldBeStopped`. */
   shouldBeStopped(): boolean;
 }
@@ -286,7 +286,7 @@ function forwardTo(spec: VersionSpec, { rollout }: ChangeContext): Destination {
 }
 
 /** The error of a change whose way back has ended in this state. */
-function returnError(spec: Spec | undefined, recovery: Recovery, state: string): StepError {
+function returnError(spec: VersionSpec | undefined, recovery: Recovery, state: string): StepError {
   const reason = `${recovery.cause.message} (${state})`;
   if (isBlameless(recovery)) return new HaltedError('undone', reason);
   return new (spec === undefined ? StepError : RestoredError)(reason, recovery.cause.output);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { interruptedTwice } from '../../src/protocol/messages.js';
-import type { Spec } from '../../src/protocol/spec.js';
+import type { VersionSpec } from '../../src/protocol/spec.js';
 import {
   type Change,
   type ChangeEvent,
@@ -39,8 +39,8 @@ const changing = [
   'switch',
   'withdraw',
 ] as const;
-const installed = { version: '1', content: {} } as Spec;
-const spec = { version: '2', content: {} } as Spec;
+const installed = { version: '1', content: {} } as VersionSpec;
+const spec = { version: '2', content: {} } as VersionSpec;
 const failure = { message: 'refused', output: '' };
 const ports = { from: 1, to: 2 };
 

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { VersionSpec } from '../../src/protocol/spec.js';
 import {
   type Change,
@@ -8,16 +8,18 @@ import {
   hasTraffic,
   inPlacePhases,
   isRecovery,
+  isUntouched,
   type Mandate,
   nextChange,
   overlapPhases,
   type Position,
+  type Recovery,
 } from '../../src/switching/change-machine.js';
 import { begin, uninterrupted } from '../../src/switching/interruptions.js';
 
-const installed = { version: '1', content: {} } as Spec;
+const installed = { version: '1', content: {} } as VersionSpec;
 const facts = { installed, hasCompanions: true, shouldBeStopped: false };
-const spec = { version: '2', content: {} } as Spec;
+const spec = { version: '2', content: {} } as VersionSpec;
 const rollout = { resource: 'shop', id: 'a' };
 const ports = { from: 1, to: 2 };
 const inPlace = (phase: (typeof inPlacePhases)[number]) => begun({ mode: 'in-place', phase });
@@ -30,10 +32,10 @@ const events = {
   restarted: { type: 'restarted', plannedRestarts: 0, isJournalOutdated: false },
 } as const satisfies Record<string, ChangeEvent>;
 
-const everyChange = [
-  ...inPlacePhases.filter((phase) => phase !== 'stop').map(inPlace),
-  ...overlapPhases.filter((phase) => phase !== 'stay').map(overlap),
-];
+const everyPhase = [...inPlacePhases.map(inPlace), ...overlapPhases.map(overlap)];
+
+/** Those on the way forward. */
+const everyChange = everyPhase.filter(({ phase }) => phase !== 'stop' && phase !== 'stay');
 
 test.for([
   [inPlace('drain'), 'granted', 'drain activate start companions check watch completed'],
@@ -66,6 +68,114 @@ test.for(everyChange)('after a crash in $mode $phase, the mandate decides', (cha
     [],
   );
   if (!hasTraffic(change)) expect(run(resumed, 'suspended').filter(isExposed)).toEqual([]);
+});
+
+describe('the table of crashes on the way forward', () => {
+  const restart = '<drain <activate <start <companions <check rolled-back';
+  const switchBack = '<verify <switch <companions <check rolled-back';
+
+  test('a drain is not recorded, so a crash ends the change', () => {
+    expect(everyChange.filter(isUntouched)).toEqual([inPlace('drain')]);
+  });
+
+  test.for([
+    [inPlace('activate'), 'activate start companions check hold', restart],
+    [inPlace('start'), 'start companions check hold', restart],
+    [inPlace('companions'), 'companions check hold', restart],
+    [inPlace('check'), 'check hold', restart],
+    [inPlace('hold'), 'hold', restart],
+    [inPlace('watch'), 'recheck watch completed', 'orphaned'],
+    [inPlace('recheck'), 'recheck watch completed', 'orphaned'],
+    [overlap('spare'), 'spare verify hold', '<stay still-serving'],
+    [overlap('verify'), 'verify hold', '<stay still-serving'],
+    [overlap('hold'), 'hold', '<stay still-serving'],
+    [overlap('switch'), 'withdraw hold', '<stay still-serving'],
+    [overlap('withdraw'), 'withdraw hold', '<stay still-serving'],
+    [overlap('companions'), 'companions check watch linger', switchBack],
+    [overlap('check'), 'check watch linger', switchBack],
+    [overlap('watch'), 'check watch linger', switchBack],
+    [overlap('linger'), 'check watch linger', switchBack],
+  ] as const)('$0.mode $0.phase goes on with $1, and then $2', ([change, meanwhile, atLast]) => {
+    const states = run(crash(change), 'suspended');
+    const last = states.findLast((state) => 'phase' in state) ?? change;
+
+    expect([states, run(last, 'revoked')].map(namesOf)).toEqual([meanwhile, atLast]);
+  });
+});
+
+describe('the table of crashes on the way back', () => {
+  const restart = '<drain <activate <start <companions <check <watch rolled-back';
+  const undo = (change: Change): Change => ({
+    ...change,
+    course: { direction: 'back', reason: 'undo' },
+  });
+
+  /** What runs after this many crashes in a row. The lease is gone, which must not matter. */
+  function after(crashes: number, change: Change, shouldBeStopped = false): string {
+    let state: Change | EndedChange = change;
+    for (let count = 0; count < crashes; count += 1) state = crash(state);
+    return namesOf(run(state, 'revoked', events.done, shouldBeStopped));
+  }
+
+  test.for([
+    [back(inPlace('drain')), restart],
+    [back(inPlace('check')), '<check <watch rolled-back'],
+    [back(inPlace('recheck')), '<recheck <watch rolled-back'],
+    [back(inPlace('watch')), '<recheck <watch rolled-back'],
+    [back(overlap('verify')), '<verify <switch <companions <check rolled-back'],
+    [back(overlap('check')), '<check rolled-back'],
+    [back(overlap('stay')), '<stay still-serving'],
+    [undo(overlap('watch')), '<check <watch completed'],
+  ] as const)('$0.mode $0.phase goes on with $1, without a limit', ([change, expected]) => {
+    expect([after(1, change), after(50, change)]).toEqual([expected, expected]);
+  });
+
+  test.for([
+    [back(inPlace('activate')), '<activate <start <companions <check <watch', 'not-restored'],
+    [back(inPlace('start')), '<start <companions <check <watch', 'not-restored'],
+    [back(inPlace('companions')), '<companions <check <watch', 'not-restored'],
+    [
+      back(overlap('spare'), 'late-failure'),
+      '<spare <verify <switch <companions <check',
+      'not-restored',
+    ],
+    [back(overlap('switch'), 'late-failure'), '<switch <companions <check', 'not-restored'],
+    [back(overlap('switch')), '<switch <companions <check', restart],
+    [back(overlap('companions')), '<companions <check', 'not-restored'],
+  ] as const)(
+    '$0.mode $0.phase goes on with $1, and the second time $2',
+    ([change, first, second]) => {
+      expect([after(1, change), after(2, change)]).toEqual([`${first} rolled-back`, second]);
+    },
+  );
+
+  test.for(everyPhase)('$mode $phase leads to a stop if one is desired', (position) => {
+    const change = back(position);
+    const exceptions: Partial<Record<Change['phase'], string[]>> = {
+      drain: ['<drain <activate <stop stopped', '<drain <activate <stop stopped'],
+      activate: ['<activate <stop stopped', 'not-restored'],
+      stop: ['<stop stopped', 'not-stopped'],
+    };
+    const usual = change.mode === 'overlap' ? '<activate <stop stopped' : '<stop stopped';
+
+    expect([after(1, change, true), after(2, change, true)]).toEqual(
+      exceptions[change.phase] ?? [usual, usual],
+    );
+  });
+
+  test('a stop that has ended meanwhile is replaced by a start', () => {
+    expect(after(1, back(inPlace('stop')))).toBe('<start <companions <check <watch rolled-back');
+  });
+
+  test('an undo ends with a crash in its drain, and turns around after a second crash', () => {
+    expect(isUntouched(undo(inPlace('drain')))).toBe(true);
+    expect(after(2, undo(inPlace('start')))).toBe(restart);
+    expect(after(2, undo(overlap('switch')))).toBe(
+      '<verify <switch <companions <check rolled-back',
+    );
+    expect(after(2, undo(inPlace('stop')), true)).toBe('not-stopped');
+    expect(after(2, { ...undo(inPlace('start')), spec: installed })).toBe('not-restored');
+  });
 });
 
 test.for(everyChange)('a change ends even if everything fails from $mode $phase on', (change) => {
@@ -133,6 +243,16 @@ function begun(position: Position): Change {
   return begin({ ...position, ...uninterrupted, course, spec });
 }
 
+function back(change: Change, reason: Recovery['reason'] = 'failure'): Change {
+  const course = {
+    direction: 'back',
+    reason,
+    cause: events.failed.failure,
+    from: 'update',
+  } as const;
+  return { ...change, course, spec: installed };
+}
+
 /** Begins the phase, and returns the state after a crash in it. */
 function crash(state: Change | EndedChange, plannedRestarts = 0): Change | EndedChange {
   if ('outcome' in state) return expect.unreachable(`the change is ${state.outcome}`);
@@ -149,12 +269,15 @@ function run(
   state: Change | EndedChange,
   mandate: Mandate,
   result: ChangeEvent = events.done,
+  shouldBeStopped = false,
 ): (Change | EndedChange)[] {
   if ('outcome' in state) return [state];
-  const due = nextChange(state, events.tick, { mandate, ...facts });
-  if (due !== state) return run(due, mandate, result);
+  const now = { ...facts, mandate, shouldBeStopped };
+  const from = (next: Change | EndedChange) => run(next, mandate, result, shouldBeStopped);
+  const due = nextChange(state, events.tick, now);
+  if (due !== state) return from(due);
   if (state.phase === 'hold' || state.phase === 'linger') return [state];
-  return [state, ...run(nextChange(begin(state), result, { mandate, ...facts }), mandate, result)];
+  return [state, ...from(nextChange(begin(state), result, now))];
 }
 
 function namesOf(states: readonly (Change | EndedChange)[]): string {

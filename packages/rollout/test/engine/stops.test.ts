@@ -1,4 +1,5 @@
 // @module-tag ci
+import { endsStop } from '../../src/protocol/precedence.js';
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { describe, expect, test, vi } from 'vitest';
