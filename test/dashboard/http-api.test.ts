@@ -7,7 +7,7 @@ import { root } from '../harness/pages.ts';
 import { Running } from '../harness/processes.ts';
 import { generous } from '../harness/site.ts';
 
-/* The tests run in order against the cluster from examples/dashboard. */
+/* The test runs against the cluster from examples/dashboard. */
 
 let example: Running;
 let url: URL;
@@ -35,13 +35,6 @@ const shop = async () => stateSchema.parse(await read('state')).resources[0] as 
 
 const shopBecomes = (part: object) =>
   eventually(async () => expect(await shop()).toMatchObject(part), generous);
-
-async function post(path: string, fields: object, token = url.hash.replace('#token=', '')) {
-  const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
-  const body = JSON.stringify({ kind: 'deploy', resource: 'shop', ...fields });
-  const response = await fetch(`${url.origin}/api/${path}`, { method: 'POST', headers, body });
-  return { status: response.status, ...((await response.json()) as { hasChanged?: boolean }) };
-}
 
 test('any agent shows the failed node, the failing check and the broken release', async () => {
   await eventually(async () => {
@@ -74,34 +67,6 @@ test('any agent shows the failed node, the failing check and the broken release'
     const [app] = stateSchema.parse(await answer.json()).resources;
     expect(app?.rollout?.nodes[0]?.output).toContain('discounts');
   }, generous);
-  expect(stateSchema.parse(await read('state')).refusals.rollouts).toContain(
-    'lacks the permission',
-  );
+  expect(stateSchema.parse(await read('state')).refusals.event).toContain('lacks the permission');
   expect(await (await fetch(url)).text()).toContain('page.js');
-});
-
-test('a rollout that has failed can be restarted and canceled', async () => {
-  const rollout = (await shop()).rollout?.id;
-  expect(await post('restart', { rollout }, '')).toMatchObject({ status: 403 });
-
-  expect(await post('restart', { rollout })).toEqual({ status: 200, hasChanged: true });
-  expect(await post('restart', { rollout })).toMatchObject({ status: 409 });
-  await shopBecomes({ rollout: { by: 'dashboard@lb-1', nodes: [{ state: 'applying' }, {}] } });
-
-  expect(await post('cancel', { rollout: (await shop()).rollout?.id })).toMatchObject({
-    hasChanged: true,
-  });
-  const node = { version: '1.1', state: 'current' };
-  await shopBecomes({ rollout: { end: { result: 'canceled' } }, nodes: [node, node] });
-});
-
-test('a double click rolls back once', async () => {
-  const spec = (await shop()).spec?.id;
-  expect(await post('rollback', { spec: 'older' })).toMatchObject({ status: 409 });
-
-  const both = await Promise.all([post('rollback', { spec }), post('rollback', { spec })]);
-
-  expect(both.map(({ hasChanged }) => hasChanged).sort()).toEqual([false, true]);
-  await shopBecomes({ spec: { version: '1.0' }, nodes: [{ version: '1.0' }, { version: '1.0' }] });
-  expect(await post('rollback', { spec })).toEqual({ status: 200, hasChanged: false });
 });

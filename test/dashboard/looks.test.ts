@@ -51,7 +51,7 @@ const scenes: readonly Scene[] = [
     name: 'dialog',
     view: 'releases',
     act: (page) => click(page, 'Cancel the rollout…'),
-    shows: 'Cancel and roll back',
+    shows: 'How to cancel the rollout',
   },
   { name: 'lost', act: (_, agent) => agent.stop(), shows: 'has not responded' },
 ];

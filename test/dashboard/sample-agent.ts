@@ -100,8 +100,7 @@ export class SampleAgent {
     if (request.method === 'GET') return reply(200, detail);
 
     this.posts.push([path, await json(request)]);
-    if (this.failure) return reply(409, { error: this.failure });
-    if (path !== 'api/query') return reply(200, { hasChanged: true });
+    if (this.failure) return reply(400, { error: this.failure });
     const run = state.runs[0] as Run;
     const answers = run.confirmed
       .slice(1)

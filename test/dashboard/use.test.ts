@@ -134,53 +134,20 @@ test('a cluster without resources suggests the command for each rollout kind', a
 });
 
 test.each([
-  [
-    'Cancel the rollout…',
-    'deploy cancel -rollout=rollout- shop',
-    'Cancel and roll back',
-    ['api/cancel', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
-  ],
-  [
-    'Roll back to 5.11…',
-    'deploy rollback -to role=api api 5.11',
-    'Roll back on 5 nodes',
-    ['api/rollback', { kind: 'deploy', resource: 'api', spec: 'spec-5.12' }],
-  ],
-  [
-    'Try 5.13 again…',
-    'deploy -to role=api',
-    'Roll out to 5 nodes',
-    ['api/restart', { kind: 'deploy', resource: 'api', rollout: 'rollout-5.13' }],
-  ],
-])(
-  '"%s" shows its command and asks for confirmation',
-  async (button, command, confirmation, post) => {
-    const { page, agent } = await open('releases');
+  ['Cancel the rollout…', 'deploy cancel -rollout=rollout- shop', sampleCluster],
+  ['Roll back to 5.11…', 'deploy rollback -to role=api api 5.11', sampleCluster],
+  ['Try 5.13 again…', 'deploy -to role=api', sampleCluster],
+  ['Promote…', 'deploy promote -rollout=rollout- shop', pausedCluster],
+])('"%s" shows the command to copy, and sends nothing', async (button, command, sample) => {
+  const { page, agent } = await open('releases', sample());
 
-    await click(page, button);
-    await expectText(page.locator('dialog code')).toContain(`tserf ${command}`);
-    await page.keyboard.press('Enter');
-    await expectText(page.locator('dialog')).toBe('');
-    expect(agent.posts).toEqual([]);
-    await click(page, button);
-    await click(page, confirmation);
+  await click(page, button);
 
-    await expectText(page.locator('dialog')).toBe('');
-    expect(agent.posts).toEqual([post]);
-  },
-);
-
-test('a paused rollout can be promoted', async () => {
-  const { page, agent } = await open('releases', pausedCluster());
-
-  await click(page, 'Promote…');
-  await expectText(page.locator('dialog code')).toContain('tserf deploy promote -rollout=');
-  await click(page, 'Roll out to 6 nodes');
-
+  await expectText(page.locator('dialog code')).toContain(`tserf ${command}`);
+  await expectText(page.locator('dialog .buttons')).toBe('Close');
+  await click(page, 'Close');
   await expectText(page.locator('dialog')).toBe('');
-  expect(agent.posts).toEqual([
-    ['api/promote', { kind: 'deploy', resource: 'shop', rollout: 'rollout-2.8.1' }],
-  ]);
+  expect(agent.posts).toEqual([]);
 });
 
 test('the releases view explains why a reconciliation has failed or is waiting', async () => {
@@ -198,26 +165,17 @@ test('a large rollout counts the nodes that it does not list', async () => {
   await expectText(page.getByLabel('shop', { exact: true })).toContain('Done 688 489 not listed');
 });
 
-test('a failed action shows the reason', async () => {
-  const { page, agent } = await open('releases');
-  agent.failure = 'another rollout runs';
+test('an event that the agent rejects shows the reason', async () => {
+  const { page, agent } = await open('query');
+  agent.failure = 'the event is too large';
+  await click(page, 'Event');
+  await page.getByLabel('Name').fill('reload');
 
-  await click(page, 'Roll back to 5.11…');
-  await click(page, 'Roll back on 5 nodes');
+  await click(page, 'Send event…');
+  await page.locator('dialog .primary').click();
 
-  await expectText(page.getByRole('alert')).toBe('Another rollout runs.');
-});
-
-test('an action that is not allowed shows the reason and the command instead of a button', async () => {
-  const sample = sampleCluster();
-  sample.state.refusals = { rollouts: 'commands must be signed' };
-  const { page } = await open('releases', sample);
-
-  await click(page, 'Roll back to 5.11…');
-
-  await expectText(page.locator('dialog')).toMatch(
-    /Commands must be signed\. tserf deploy rollback -to role=api api 5.11 Close$/,
-  );
+  await expectText(page.getByRole('alert')).toBe('The event is too large.');
+  expect(agent.posts).toMatchObject([['api/event', { name: 'reload' }]]);
 });
 
 test('a hidden tab does not keep the agent busy', async () => {

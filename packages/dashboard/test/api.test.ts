@@ -217,7 +217,7 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
     reason: 'disk is full',
     nodes: { count: 12, names: ['db/1'] },
   };
-  const { json, request } = await pair(withPlugin('flags', { view, history: [ended] }));
+  const { json } = await pair(withPlugin('flags', { view, history: [ended] }));
 
   const resource = {
     kind: { ...kind, plugin: 'flags' },
@@ -234,8 +234,6 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   );
 
   expect((await json('/api/state')).kinds).toEqual([resource.kind]);
-  const refusal = await request('/api/rollback', { kind: 'flags', resource: name, spec: 'o' });
-  expect(await refusal.text()).toContain('use an agent that has this plugin');
 });
 
 test('a reader does not see the output of a failed step or reconciliation', async () => {
@@ -336,7 +334,6 @@ test('explains why a request is invalid', async () => {
     ['/api/event', undefined, 405, 'POST'],
     ['/api/history?limit=x', undefined, 400, 'limit'],
     ['/api/nodes/%zz', undefined, 404, 'no node'],
-    ['/api/rollback', { kind: 'flags', resource: 'shop', spec: '1' }, 404, 'no resource'],
   ];
 
   for (const [path, body, status, text] of cases) {

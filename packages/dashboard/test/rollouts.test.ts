@@ -36,14 +36,7 @@ async function startNode(node: string, broken: readonly string[] = []) {
         expect(resource).toMatchObject(part);
         return resource;
       }, patient),
-    async post(path: string, fields: object) {
-      const response = await request(
-        `/api/${path}`,
-        { kind: 'dial', resource: 'volume', ...fields },
-        headers,
-      );
-      return response.ok ? response.json() : response.status;
-    },
+    post: async (path: string, body: object) => (await request(path, body, headers)).status,
     async problemsOf(name: string) {
       const { nodes } = stateSchema.parse(await json('/api/state', headers));
       return nodes.find((each) => each.name === name)?.problems;
@@ -53,27 +46,20 @@ async function startNode(node: string, broken: readonly string[] = []) {
   };
 }
 
-test('a paused rollout can be canceled, restarted, promoted and rolled back', async () => {
+test('a paused rollout is shown, but no request changes it, even in an unsigned cluster', async () => {
   const [one, two] = await Promise.all([startNode('one'), startNode('two')]);
   await two.join(one);
-  await one.rollOut('1');
-  const paused = { pausedUntil: expect.any(Number), counts: { done: 1, waiting: 1 } };
-  const first = await one.rollOut('2', { ...plan, pauseMs: 600_000 });
+  const spec = await one.rollOut('1');
+  const rollout = await one.rollOut('2', { ...plan, pauseMs: 600_000 });
+  const paused = { id: rollout, pausedUntil: expect.any(Number), counts: { done: 1, waiting: 1 } };
   await two.shows({ rollout: paused });
 
-  expect(await two.post('cancel', { rollout: first })).toEqual({ hasChanged: true });
-  await two.shows({ rollout: { end: { result: 'canceled' }, counts: { undone: 1 } } });
-  expect(await two.post('cancel', { rollout: first })).toEqual({ hasChanged: false });
+  const resource = { kind: 'dial', resource: 'volume' };
+  for (const path of ['/api/promote', '/api/cancel', '/api/restart'])
+    expect(await two.post(path, { ...resource, rollout })).toBe(404);
+  expect(await two.post('/api/rollback', { ...resource, spec })).toBe(404);
 
-  expect(await two.post('restart', { rollout: first })).toEqual({ hasChanged: true });
-  const second = (await two.shows({ rollout: { ...paused, coordinator: 'two' } }))?.rollout?.id;
-  expect(await two.post('promote', { rollout: first })).toBe(409);
-  expect(await two.post('promote', { rollout: second })).toEqual({ hasChanged: true });
-  await two.shows({ spec: { id: second }, rollout: { end: { result: 'succeeded' } } });
-  expect(await two.post('cancel', { rollout: second })).toBe(409);
-
-  expect(await two.post('rollback', { spec: second })).toEqual({ hasChanged: true });
-  await two.shows({ spec: { version: '1' }, nodes: [{ version: '1' }, { version: '1' }] });
+  await two.shows({ spec: { id: spec }, rollout: paused });
 });
 
 test('a failed reconciliation shows its output, and appears once in the timeline', async () => {

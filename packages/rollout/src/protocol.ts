@@ -50,8 +50,8 @@ export {
 export type { Plan } from './protocol/plan.js';
 export { compare as compareSpecs } from './protocol/precedence.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
-export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
-export { type RollbackProposal, RollbackRefusedError } from './protocol/rollback.js';
+export type { Change, EngineRequests } from './protocol/requests.js';
+export type { RollbackProposal } from './protocol/rollback.js';
 export { commonSpecSchema, type Spec, type Version, type VersionSpec } from './protocol/spec.js';
 export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
 export {

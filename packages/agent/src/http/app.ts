@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Asker, Client, HandlerRecord } from '@tserf/client';
+import type { Asker } from '@tserf/client';
 import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '@tserf/core';
 import type { Action } from '../auth/permissions.js';
 import type { ClusterStatus } from '../status/protocol.js';
@@ -100,8 +100,4 @@ export interface HttpHost {
    * `servicesQuery` and `timelineQuery` of `@tserf/agent/plugin`.
    */
   readonly ask: Asker['ask'];
-  /** Sends a declared request to one of this agent's plugins, like `client.call`. */
-  readonly call: Client['call'];
-  /** The handlers of this agent, with the traits, counters and gauges of its plugins. */
-  handlers(): readonly HandlerRecord[];
 }

@@ -107,8 +107,6 @@ function hostOf(agent: Agent): HttpHost {
     subscribe: (listener) => agent.subscribe(listener),
     query: (name, payload, options) => agent.query(name, payload, options),
     ask: agent.ask,
-    call: (request, input, options) => agent.call(request, input, options),
-    handlers: () => agent.handlers(),
   };
 }
 

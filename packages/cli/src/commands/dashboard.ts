@@ -15,16 +15,9 @@ const browserMs = 10_000;
 
 /**
  * The token gets only the permissions that the dashboard needs, so that a leaked URL cannot expose
- * the encryption key.
+ * the encryption key or change a release.
  */
-const dashboardPermissions = [
-  'read',
-  'monitor',
-  'event',
-  'query',
-  'plugin:deploy',
-  'plugin:config-push',
-];
+const dashboardPermissions = ['read', 'monitor', 'event', 'query'];
 
 export const command = defineAgentCommand({
   usage: 'dashboard [options]',

@@ -217,7 +217,7 @@ export const stateSchema = z.object({
       'False until the first replies arrive. Until then, resources and load data may be missing.',
     ),
   refusals: z
-    .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
+    .partialRecord(z.enum(['ping', 'query', 'event', 'log']), z.string())
     .describe('The actions that this client is not allowed to perform, with the reasons.'),
   headline: headlineSchema,
   services: z.array(serviceSchema).describe('Worst first.'),
@@ -301,22 +301,6 @@ export const sendRequestSchema = z.strictObject({
     .describe('How long to wait for replies, in milliseconds.'),
 });
 
-export const rollbackRequestSchema = z.strictObject({
-  kind: name.describe("The `plugin` of the resource's kind."),
-  resource: name.describe('The name of the resource.'),
-  spec: name.describe('The `id` of the spec to be undone.'),
-});
-
-export const rolloutRequestSchema = z.strictObject({
-  kind: name.describe("The `plugin` of the resource's kind."),
-  resource: name.describe('The name of the resource.'),
-  rollout: name.describe('The `id` of the rollout.'),
-});
-
-export const outcomeSchema = z.object({
-  hasChanged: z.boolean().describe('False if the action had already been performed.'),
-});
-
 export const failureSchema = z.object({ error: z.string() });
 
 export type Status = z.output<typeof statusSchema>;
@@ -341,7 +325,4 @@ export type Kind = z.output<typeof kindSchema>;
 export type Handler = z.output<typeof handlerSchema>;
 export type Detail = z.output<typeof detailSchema>;
 export type SendRequest = z.input<typeof sendRequestSchema>;
-export type RollbackRequest = z.input<typeof rollbackRequestSchema>;
-export type RolloutRequest = z.input<typeof rolloutRequestSchema>;
-export type Outcome = z.output<typeof outcomeSchema>;
 export type Failure = z.output<typeof failureSchema>;

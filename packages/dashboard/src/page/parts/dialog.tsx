@@ -1,9 +1,6 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { State } from '../../api/schemas.js';
-import { errorText } from '../agent/request.js';
-import { refusals } from '../agent/state.js';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import { sentence } from '../format/words.js';
 import { Button } from './controls.js';
 import { Marked } from './marks.js';
@@ -12,13 +9,12 @@ import { Command } from './text.js';
 interface Content {
   readonly title: string;
   readonly text: ComponentChildren;
-  /** The equivalent CLI command. */
+  /** A CLI command to copy. */
   readonly command?: string;
   readonly action?: {
-    readonly needs: keyof State['refusals'];
-    /** Names the effect, such as "Roll back on 7 nodes". */
+    /** Names the effect, such as "Send to 7 nodes". */
     readonly label: string;
-    readonly run: () => unknown;
+    readonly run: () => void;
   };
 }
 
@@ -39,21 +35,11 @@ export function DialogOutlet() {
 
 function Dialog({ title, text, command, action }: Content) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [isBusy, setBusy] = useState(false);
-  const [failure, setFailure] = useState<string>();
   useLayoutEffect(() => dialog.current?.showModal(), []);
-  const refusal = action && refusals.value[action.needs];
-  const isOffered = action !== undefined && refusal === undefined;
   const close = () => dialog.current?.close();
-  const confirm = async () => {
-    setBusy(true);
-    try {
-      await action?.run();
-      close();
-    } catch (error) {
-      setFailure(errorText(error));
-      setBusy(false);
-    }
+  const confirm = () => {
+    action?.run();
+    close();
   };
   return (
     <dialog
@@ -65,13 +51,11 @@ function Dialog({ title, text, command, action }: Content) {
     >
       <h2>{title}</h2>
       <div>{text}</div>
-      <Refusal reason={refusal} />
-      <Failure reason={failure} />
       {command && <Command>{command}</Command>}
       <div class="buttons">
         <Button onClick={close}>Close</Button>
-        {isOffered && (
-          <Button look="button primary" disabled={isBusy} onClick={confirm}>
+        {action && (
+          <Button look="button primary" onClick={confirm}>
             {action.label}
           </Button>
         )}

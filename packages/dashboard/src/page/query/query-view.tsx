@@ -47,7 +47,7 @@ export function QueryView() {
       title: `Send “${name}” to ${audience}?`,
       text: `Its handlers run on ${names?.length ? listParts(names).join('') : audience} simultaneously.`,
       command,
-      action: { needs: 'event', label: `Send to ${audience}`, run: () => send(kind, message) },
+      action: { label: `Send to ${audience}`, run: () => send(kind, message) },
     });
   }
 

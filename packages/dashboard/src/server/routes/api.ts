@@ -2,21 +2,18 @@ import type { IncomingMessage } from 'node:http';
 import { unescape as decode } from 'node:querystring';
 import type { HttpClient, HttpExchange, HttpHost } from '@tserf/agent/http';
 import { HttpStatusError, sendJson } from '@tserf/agent/http';
-import { createMutex } from '@tserf/core/internal';
 import type { Recorder } from '../timeline/recorder.js';
 import { Runs } from '../view/runs.js';
 import { Viewers } from '../view/viewers.js';
 import { readBody } from './bodies.js';
 import { openApiDocument } from './openapi.js';
 import { readRoutes } from './read-routes.js';
-import { rolloutRoutes } from './rollout-routes.js';
 import type { Call, Route } from './route.js';
 import { sendRoutes } from './send-routes.js';
 
 export const routes: Readonly<Record<string, Route>> = {
   ...readRoutes,
   ...sendRoutes,
-  ...rolloutRoutes,
   openapi: {
     method: 'GET',
     path: '/api/openapi.json',
@@ -33,7 +30,7 @@ export class Api {
   constructor(host: HttpHost, recorder: Recorder) {
     const runs = new Runs(host, recorder);
     const viewers = new Viewers(host, recorder, runs);
-    this.#parts = { host, recorder, runs, viewers, withLock: createMutex() };
+    this.#parts = { host, recorder, runs, viewers };
   }
 
   /** @throws {HttpStatusError} */

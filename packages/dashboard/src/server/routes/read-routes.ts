@@ -43,7 +43,7 @@ export const readRoutes = {
     output: stateSchema,
     async run(call) {
       const view = await call.viewers.completeView();
-      return stateFor(call, view, await refusalsOf(call));
+      return stateFor(call, view);
     },
   }),
 
@@ -57,7 +57,6 @@ export const readRoutes = {
     events: { state: stateSchema, change: changeSchema },
     async run(call) {
       const { viewers, client, response } = call;
-      const refusals = await refusalsOf(call);
       const view = await viewers.view();
       const stop = viewers.listen(view, (change) => {
         if (!client.hasPermission('read')) return void response.destroy();
@@ -65,7 +64,7 @@ export const readRoutes = {
         const resources = change.resources?.map((resource) => visibleResource(resource, client));
         sendEvent(response, 'change', { ...change, entries, resources });
       });
-      sendEvent(response, 'state', stateFor(call, view, refusals));
+      sendEvent(response, 'state', stateFor(call, view));
       await closed(response);
       stop();
     },
@@ -123,16 +122,12 @@ export const readRoutes = {
   }),
 };
 
-function stateFor(
-  { viewers, client }: Call,
-  view: ClusterView,
-  refusals: State['refusals'],
-): State {
+function stateFor({ viewers, client }: Call, view: ClusterView): State {
   const state = viewers.state(view);
   return {
     ...state,
     resources: state.resources.map((resource) => visibleResource(resource, client)),
-    refusals,
+    refusals: refusalsOf(client),
   };
 }
 

@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { HttpClient, HttpHost } from '@tserf/agent/http';
 import type { z } from '@tserf/agent/plugin';
-import type { Mutex } from '@tserf/core/internal';
 import type { Recorder } from '../timeline/recorder.js';
 import type { Runs } from '../view/runs.js';
 import type { Viewers } from '../view/viewers.js';
@@ -16,8 +15,6 @@ export interface Call {
   /** Names the client in the timeline. */
   readonly by: string;
   readonly response: ServerResponse;
-  /** Serializes work across all requests. */
-  readonly withLock: Mutex;
 }
 
 /** An operation of the API. Input validation and the OpenAPI document are derived from it. */

@@ -179,14 +179,6 @@ export class ClusterView {
     ];
   }
 
-  /** Refetches a resource from this node and from its rollout's coordinator. */
-  async refresh({ kind, rollout }: Resource): Promise<void> {
-    const nodes = new Set([this.#host.local.name, ...(rollout ? [rollout.coordinator] : [])]);
-    const reports = this.#kindViews.get(kind.plugin)?.reports;
-    await reports?.ask([...nodes].filter((node) => this.#troubles.has(node) && reports.of(node)));
-    await this.#update();
-  }
-
   /**
    * Runs the first three rounds of queries in order, because each depends on the earlier ones. The
    * node reports list the rollout kinds, and the nodes and kinds together determine which entries
