@@ -188,3 +188,17 @@ test.for([
     expect((await deploy('2')).downtime).toBe(downtime);
   },
 );
+
+test('maintenance need not keep the last server of an app that is being stopped', async () => {
+  const { world, web, client } = await runningCluster(1);
+  const app = web[0].service();
+  void client.operator.stop('shop');
+  await world.until(() => web[0].agent?.services.known('shop')?.availability === 'empty');
+  // The node announces the stop before it drains.
+  expect(app.isServing).toBe(true);
+
+  await command('start', web[0]);
+
+  expect(world.counts.get('serving node drained for maintenance')).toBe(1);
+  await world.until(() => app.isStopped);
+});

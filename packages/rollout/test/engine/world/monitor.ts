@@ -209,6 +209,8 @@ export class Monitor {
   #checkDrain(cause: 'maintenance' | 'standby', service: Service, sinceMs: number): void {
     const world = this.#world;
     world.count(`serving node drained for ${cause}`);
+    // An app that is being stopped serves for a moment longer, but nobody has to keep it available.
+    if (shouldBeStopped(service)) return;
     const all = world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
     if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
     if (!all.some((other) => other !== service && other.isServing))
