@@ -112,11 +112,13 @@ export class NodeServices {
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const declarations = this.#declarationsOf(name);
       const isBuilding = declarations.some((each) => each.isBuilding);
+      const owner = declarations.findLast((each) => each.owner)?.owner;
       const version = declarations.findLast((each) => each.version)?.version;
       const stop = declarations.findLast((each) => each.stop)?.stop;
       const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
+        ...(owner && { owner }),
         condition: isBuilding || this.#isEmpty(name) ? 'empty' : running,
         ...(isBuilding && { isBuilding }),
         ...(version && { version }),

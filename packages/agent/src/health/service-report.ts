@@ -26,6 +26,13 @@ export const stopperLimit = 100;
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
+  /**
+   * The service that this one is a background process of, such as `shop` for `shop.worker`. The name
+   * doesn't tell, because `shop.example.com` may be a service in its own right.
+   *
+   * @experimental
+   */
+  readonly owner?: string | undefined;
   readonly condition: ServiceCondition;
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
@@ -75,6 +82,7 @@ export interface ServiceDeclaration {
 /** One of this node's services, as published to other members. */
 export interface LocalService {
   readonly name: string;
+  readonly owner?: string | undefined;
   readonly condition: PublishedCondition;
   readonly isBuilding?: boolean | undefined;
   readonly isBehind?: boolean | undefined;

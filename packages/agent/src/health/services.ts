@@ -362,8 +362,9 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
   return services.map((service) => {
-    const { name, condition, isDrained, isExpected, version, standing, port } = service;
+    const { name, owner, condition, isDrained, isExpected, version, standing, port } = service;
     checkName(name);
+    if (owner !== undefined) checkName(owner);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
     if (!serviceConditions.includes(condition))
@@ -379,6 +380,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       throw new TypeError(`the stop of the service "${name}" needs a time in milliseconds`);
     return {
       name,
+      ...(owner && { owner }),
       condition,
       isDrained: Boolean(isDrained),
       ...(port !== undefined && { port }),

@@ -179,6 +179,8 @@ const inventoryNodeSchema = z.object({
     .array(
       z.object({
         name: z.string(),
+        /** The service that this one is a background process of, such as `shop` for `shop.worker`. */
+        owner: z.string().optional(),
         /** `empty` means that the service is configured, but has no release. */
         condition: openEnum(publishedConditions, 'starting'),
         /** Whether the node lacks part of the service's desired state. */

@@ -272,6 +272,18 @@ test.each<[string, LocalService[], string[]]>([
   },
 );
 
+test('a worker that is removed from the disk while a node is absent keeps its owner there', async () => {
+  const worker = { ...notes, name: 'notes.worker', owner: 'notes' };
+  for (const name of ['web-1', 'web-2']) await network.change(name, { services: [worker] });
+  await network.stop('web-2', 'failed');
+  const empty = { name: 'notes.worker', owner: 'notes', condition: 'empty' } as const;
+
+  await network.change('web-1', { services: [empty] });
+
+  const nodes = network.agent('monitor').inventory.nodes();
+  expect(nodes.find(({ node }) => node === 'web-2')?.services).toEqual([empty]);
+});
+
 test('moving a service off one node does not hide a later outage', async () => {
   await network.stop('web-1', 'left');
   await network.start('web-1', []);

@@ -58,6 +58,7 @@ const entrySchema = z.object({
     .array(
       z.object({
         name: z.string().regex(serviceNamePattern),
+        owner: z.string().regex(serviceNamePattern).optional(),
         condition: openEnum(publishedConditions, 'starting'),
         isBuilding: z.boolean().optional(),
         isBehind: z.boolean().optional(),

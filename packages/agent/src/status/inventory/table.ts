@@ -174,11 +174,12 @@ export class InventoryTable {
     const released = rows.filter(({ entry }) => releasesOf(entry).includes(service));
     if (!released.every(wasAbsent)) return [];
     const isConfigured = !rows.every(wasAbsent);
-    const replacement = isConfigured ? [{ name: service, condition: 'empty' } as const] : [];
+    const replacementOf = ({ name, owner }: Entry['services'][number]) =>
+      isConfigured ? [{ name, ...(owner && { owner }), condition: 'empty' } as const] : [];
     const changed = isConfigured ? released : rows;
     for (const { entry, absence } of changed) {
       const services = entry.services.flatMap((each) =>
-        each.name === service ? replacement : [each],
+        each.name === service ? replacementOf(each) : [each],
       );
       this.#put({ ...entry, revision: entry.revision + 1, services }, absence);
     }
