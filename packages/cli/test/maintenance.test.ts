@@ -127,7 +127,8 @@ test('maintenance says when the node keeps its visitors, because no other has th
     async setup({ services }) {
       await services.declare([
         { name: 'shop', condition: 'ready', isDrained: false, version: '1' },
-        { name: 'shop.worker', condition: 'ready', isDrained: false, version: '1' },
+        { name: 'shop.example.com', condition: 'ready', isDrained: false, version: '1' },
+        { name: 'shop.worker', owner: 'shop', condition: 'ready', isDrained: false, version: '1' },
         { name: 'blog', condition: 'ready', isDrained: false, version: '1' },
       ]);
       const servers = [{ node: 'web-2', state: 'used' }] as const;
@@ -142,7 +143,7 @@ test('maintenance says when the node keeps its visitors, because no other has th
 
   expect(await drain('web-1')).not.toContain('visitors');
   const named = (await drain('web-2')).match(/\S+(?= may still get visitors there)/g);
-  expect(named?.sort()).toEqual(['blog', 'shop']);
+  expect(named?.sort()).toEqual(['blog', 'shop', 'shop.example.com']);
 });
 
 test('maintenance expires automatically, and needs no signature without operators', async () => {

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readInventory } from '@tserf/agent/experimental';
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { TestCluster, TestHandler, TestOperator, waitFor } from '@tserf/agent/testing';
 import { text } from '@tserf/command';
@@ -318,6 +319,29 @@ test('a resource is not checked while its service has no release, and its rollou
   const result = await invokeCommand(defineRolloutCommand(plainKind), ['file', '1'], { env });
 
   expect(result.stdout).toContain('file 1 succeeded on 1 node');
+});
+
+test('the other members learn which service a background service belongs to', async () => {
+  const withWorker = defineRolloutPlugin({
+    kind: plainKind,
+    setup: () => ({
+      resourceNames: () => ['shop.example.com', 'shop.worker'],
+      resource: (service) => ({ service, activate() {}, restore() {}, isEmpty: () => true }),
+      serviceOwners: () => new Map([['shop.worker', 'shop']]),
+    }),
+  });
+  const nodes = ['a', { name: 'other', hasPlugin: false }];
+  await using cluster = await TestCluster.start(withWorker, { nodes, options: { unsigned: true } });
+
+  const owners = async () => {
+    const [a] = await readInventory(cluster.node('other').client);
+    return a?.services.map(({ name, owner }) => [name, owner]);
+  };
+
+  await expect.poll(owners, { timeout: 30_000 }).toEqual([
+    ['shop.example.com', undefined],
+    ['shop.worker', 'shop'],
+  ]);
 });
 
 test.for(['a', 'c'])('no node changes if %s does not know a part of the content', async (old) => {

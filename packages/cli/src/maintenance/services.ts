@@ -47,14 +47,15 @@ export async function whyBehind(client: RpcClient, node: string): Promise<string
 /** Returns the apps of a node in maintenance that may get visitors, and that no other node serves. */
 export async function appsWithoutSubstitute(client: RpcClient, node: string): Promise<string[]> {
   const { status } = await readStatus(client);
-  const isWorker = (name: string) => status.services.some((app) => name.startsWith(`${app.name}.`));
+  const { services = [] } = (await readInventory(client)).find(({ name }) => name === node) ?? {};
+  const workers = services.filter(({ owner }) => owner !== undefined).map(({ name }) => name);
   return status.services
     .filter(({ name, serving, nodes }) => {
       const own = nodes.find((each) => each.node === node);
       // In maintenance, a node serves only if a pool has kept it.
       if (own?.state === 'serving' || own?.state === 'unchecked') return true;
       // A balancer may not have said so yet.
-      return serving === 0 && own?.version !== undefined && !isWorker(name);
+      return serving === 0 && own?.version !== undefined && !workers.includes(name);
     })
     .map(({ name }) => name);
 }

@@ -10,6 +10,7 @@ import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema } from './app/names.js';
 import { kindOf, optionsSchema } from './app/options.js';
 import { assignPorts } from './app/ports.js';
+import { serviceOwnersOf } from './app/processes.js';
 import { reviewApps } from './app/review.js';
 import { appsWithSettings, hasSettings } from './app/settings.js';
 import { Consoles } from './console/consoles.js';
@@ -120,6 +121,7 @@ export default defineRolloutPlugin({
         throw new TserfError('NOT_FOUND', `this node has no app ${name} in its 'apps' option`);
       },
       resourceNames: () => [...apps.keys()],
+      serviceOwners: () => serviceOwnersOf(apps),
       admit({ resource, version }) {
         const [issue] =
           updateSchema.safeParse({ app: appOf(resource), version }).error?.issues ?? [];

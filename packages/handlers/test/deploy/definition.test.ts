@@ -9,7 +9,7 @@ import {
   resolveOptions,
 } from '../../src/deploy/app/definition.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
-import { mainServiceOf, separatedData } from '../../src/deploy/app/processes.js';
+import { mainServiceOf, separatedData, serviceOwnersOf } from '../../src/deploy/app/processes.js';
 import { definitionFromProcfile } from '../../src/deploy/commands/procfile.js';
 
 const parse = (text: string) => parseDefinition(Buffer.from(text));
@@ -28,6 +28,20 @@ const shop = {
   env: { CURRENCY: 'EUR', LANG: 'de' },
   shared: ['media'],
 };
+
+test('the service of every process but `web` is owned by its app', () => {
+  const health = { timeoutMs: 0, healthyForMs: 0, async check() {}, output: async () => '' };
+  const apps = new Map([
+    ['shop', { service: 'shop', companions: new Map([['shop.mailer', health]]) }],
+    ['blog', { service: 'blog.worker' }],
+    ['blog.example.com', { service: 'blog.example.com' }],
+  ]);
+
+  expect(Object.fromEntries(serviceOwnersOf(apps))).toEqual({
+    'shop.mailer': 'shop',
+    'blog.worker': 'blog',
+  });
+});
 
 describe('a file', () => {
   test.for([

@@ -32,7 +32,7 @@ const job = (run: string, cron = '*/5 * * * *'): Job => ({
 class Server {
   jobs: Record<string, Job> = { report: job('v1') };
   standing: ReturnType<Rollouts['standing']> = 'current';
-  service = 'shop';
+  service: { name: string; owner?: string } = { name: 'shop' };
   condition: 'ready' | 'empty' = 'ready';
   isInMaintenance = false;
   handler: TestHandler | undefined;
@@ -99,7 +99,7 @@ class Server {
 
 function inventoryOf(server: Server): TestInventoryNode {
   const { name, service, condition, standing, isStopped, isInMaintenance } = server;
-  const services = [{ name: service, condition, isBehind: standing === 'behind' }];
+  const services = [{ ...service, condition, isBehind: standing === 'behind' }];
   return { name, services, isAlive: !isStopped, hasShutDown: isStopped, isInMaintenance };
 }
 
@@ -139,11 +139,20 @@ describe('a job', () => {
     const servers = await start(3);
     const [empty, worker] = servers;
     Object.assign(empty, { condition: 'empty', jobs: {} });
-    worker.service = 'shop.worker';
+    worker.service = { name: 'shop.worker', owner: 'shop' };
 
     await until(400);
 
     expect(servers.map(({ runs }) => runs)).toEqual([[], [['v1', 300]], []]);
+  });
+
+  test('does not wait for a node of another app whose name begins alike', async () => {
+    const [other, own] = await start(2);
+    Object.assign(other, { service: { name: 'shop.example.com' }, jobs: {} });
+
+    await until(400);
+
+    expect(own.runs).toEqual([['v1', 300]]);
   });
 
   test('moves off a node in maintenance, without repeating the run in progress', async () => {

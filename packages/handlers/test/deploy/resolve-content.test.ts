@@ -25,7 +25,10 @@ test.each([
 
 test('-reinstall is refused for a version that a node runs, but has not confirmed', async () => {
   const context = {
-    inventory: async () => [{ name: 'web-1', services: [{ name: 'shop.worker', version: '1' }] }],
+    inventory: async () => [
+      { name: 'web-1', services: [{ name: 'shop.worker', owner: 'shop', version: '1' }] },
+      { name: 'web-2', services: [{ name: 'shop.example.com', version: '2' }] },
+    ],
   } as unknown as HandlerContext;
   const rollouts = { find: async () => ({ silent: [] }) } as unknown as Rollouts;
   const update = { resource: 'shop', content: { manifest: 'a' }, params: { mustBeNew: true } };

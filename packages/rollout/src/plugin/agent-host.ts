@@ -19,10 +19,13 @@ const eventTextLimit = 300;
 export function agentHost(
   context: RolloutContext,
   kind: RolloutKind,
-  resources: Pick<
+  {
+    serviceOwners,
+    ...resources
+  }: Pick<
     RolloutHost,
     'resource' | 'whyMissing' | 'resources' | 'action' | 'locate' | 'prefetch'
-  >,
+  > & { serviceOwners(): ReadonlyMap<string, string> | undefined },
 ): RolloutHost {
   const { log, signal, leases } = context;
   if (leases === undefined)
@@ -61,7 +64,10 @@ export function agentHost(
     inventory: (options) => context.inventory(options),
     ask: network.ask,
     askAgent: network.askAgent,
-    declare: (declared) => services.declare(declared),
+    async declare(declared) {
+      const owners = serviceOwners();
+      await services.declare(declared.map((each) => ({ ...each, owner: owners?.get(each.name) })));
+    },
     routing: context.services.routing,
     announce: (entry) => announceResult(context, kind, entry),
     report: (problems) => context.problem(problemText(problems)),

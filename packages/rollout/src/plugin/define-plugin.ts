@@ -154,6 +154,7 @@ async function start(
     resource: (name) => lookUp(name).resource,
     whyMissing: (name) => lookUp(name).reason ?? `this node has no ${kind.noun} ${name}`,
     resources: () => functions.resourceNames?.(context) ?? [],
+    serviceOwners: () => functions.serviceOwners?.(),
     action: (name) => functions.action?.(name) ?? actionFor(kind, name),
     async locate(version) {
       const manifest = manifestOf(version);

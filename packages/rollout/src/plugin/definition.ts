@@ -110,6 +110,13 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    */
   resourceNames?(context: RolloutContext<Options>): readonly string[];
   /**
+   * Maps the names of this node's background services, such as `shop.worker`, to the services that
+   * they belong to. The inventory shows the result as `owner`.
+   *
+   * @experimental
+   */
+  serviceOwners?(): ReadonlyMap<string, string>;
+  /**
    * Returns the action that a resource's specs must be signed for, if it differs from the kind's.
    * See the command's `otherActions`.
    */

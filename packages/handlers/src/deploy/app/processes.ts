@@ -2,7 +2,7 @@
 
 import { shortList } from '@tserf/agent/experimental';
 import type { InventoryNode } from '@tserf/agent/plugin';
-import type { ResourceHealth } from '@tserf/rollout';
+import type { Resource, ResourceHealth } from '@tserf/rollout';
 import { mainProcessOf, webProcess } from './names.js';
 import type { Layer } from './options.js';
 import type { Runtime } from './runtime.js';
@@ -28,6 +28,17 @@ export function companionsOf(
   return companions;
 }
 
+/** Maps the service of each process but `web` to its app. */
+export function serviceOwnersOf(
+  apps: ReadonlyMap<string, Pick<Resource, 'service' | 'companions'>>,
+): ReadonlyMap<string, string> {
+  const owners = new Map<string, string>();
+  for (const [app, { service = app, companions }] of apps)
+    for (const name of [service, ...(companions?.keys() ?? [])])
+      if (name !== app) owners.set(name, app);
+  return owners;
+}
+
 /** Warns about a worker that would look in vain for what the web servers have stored. */
 export function separatedData({ processes, shared = [] }: Layer): string | undefined {
   if (processes === undefined || processes.includes(webProcess) || shared.length === 0)
@@ -48,10 +59,14 @@ export function nodesWithApp(
   return nodes.filter(({ services }) =>
     services
       .filter((service) => version === undefined || service.version === version)
-      .some(({ name }) => isServiceOf(app, name)),
+      .some((service) => isServiceOf(app, service)),
   );
 }
 
-export function isServiceOf(app: string, service: string): boolean {
-  return service === app || service.startsWith(`${app}.`);
+/** Names don't tell: `shop.worker` may be a process of `shop`, or another node's app. */
+export function isServiceOf(
+  app: string,
+  { name, owner = name }: InventoryNode['services'][number],
+): boolean {
+  return owner === app;
 }

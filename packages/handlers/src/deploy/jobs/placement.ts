@@ -2,6 +2,7 @@
 
 import { Owners } from '@tserf/agent/experimental';
 import type { ClusterStatus, InventoryNode } from '@tserf/agent/plugin';
+import { isServiceOf } from '../app/processes.js';
 
 /** A node that has a release of the app. */
 export interface JobNode {
@@ -26,9 +27,7 @@ export function jobNodes(
   const summaries = new Map(nodes.map((node) => [node.name, node]));
   return inventory.flatMap(({ name, isAlive, services }) => {
     const { maintenance, sinceMs = 0 } = summaries.get(name) ?? {};
-    const own = services.filter(
-      (each) => each.condition !== 'empty' && each.name.split('.')[0] === app,
-    );
+    const own = services.filter((each) => each.condition !== 'empty' && isServiceOf(app, each));
     if (own.length === 0 || (!isAlive && atMs - sinceMs > restartGraceMs)) return [];
     const isBehind = own.some((each) => each.isBehind);
     return { name, isInMaintenance: maintenance !== undefined, isBehind };

@@ -17,11 +17,11 @@ export function poolMembers(
   return selected.filter(({ name, tags }) => {
     if (publishedPorts(tags).has(service)) return true;
     // A check or a file with the name of the service doesn't show that the node has the app.
-    const apps = (servicesByNode.get(name) ?? [])
-      .filter(({ version, condition }) => version !== undefined || condition === 'empty')
-      .map((app) => app.name);
-    if (apps.includes(service)) return true;
-    if (apps.some((app) => app.startsWith(`${service}.`))) return false;
+    const apps = (servicesByNode.get(name) ?? []).filter(
+      ({ version, condition }) => version !== undefined || condition === 'empty',
+    );
+    if (apps.some((app) => app.name === service)) return true;
+    if (apps.some((app) => app.owner === service)) return false;
     const drained = drainedServices(tags);
     return port !== undefined || (drained !== 'all' && drained.includes(service));
   });

@@ -8,7 +8,7 @@ let servers: string[];
 /** The addresses that the balancer uses. Undefined for a file. */
 let inUse: string[] | undefined;
 /** The app that each node lists in the inventory. */
-let apps: Record<string, string>;
+let apps: Record<string, { name: string; owner?: string }>;
 
 const target: PoolTarget = {
   name: 'target',
@@ -25,6 +25,7 @@ const balancer: PoolTarget = {
     servers: new Map(inUse?.map((address) => [address, { state: 'used' }])),
   }),
 };
+const worker = { name: 'shop.worker', owner: 'shop' };
 const schema = z.strictObject(backEndOptions).superRefine(checkBackEndOptions);
 const plugin = defineHandler({
   name: 'pool',
@@ -50,7 +51,7 @@ async function start(
   const inventory = () =>
     Object.entries(apps).map(([name, app]) => ({
       name,
-      services: [{ name: app, condition: 'ready', version: '1' } as const],
+      services: [{ ...app, condition: 'ready', version: '1' } as const],
     }));
   const handler = await TestHandler.start(plugin, { options, members, inventory });
   onTestFinished(() => handler.stop());
@@ -65,7 +66,7 @@ async function reported(handler: Awaited<ReturnType<typeof start>>) {
 }
 
 test('with only a service, the servers are the members that publish its port', async () => {
-  apps = { worker: 'shop.worker' };
+  apps = { worker };
   const handler = await start(
     { service: 'shop' },
     {
@@ -92,7 +93,7 @@ test('a new port takes effect at once, without a drain', async () => {
 });
 
 test('a node that has the app but publishes no port is reported', async () => {
-  apps = { b: 'shop' };
+  apps = { b: { name: 'shop' } };
   const handler = await start({ service: 'shop' }, { a: { ports: 'shop:81' }, b: {} });
 
   expect(handler.problem).toMatch('b publishes no port for shop');
@@ -104,7 +105,7 @@ test("the pool's own port wins, and a node leaves once it is known to run only w
     { service: 'shop', select: web, port: 80 },
     { a: { ...web, ports: 'shop:81' }, serf: web, worker: web },
   );
-  apps = { worker: 'shop.worker' };
+  apps = { worker, serf: { name: 'shop.example.com' } };
   await vi.advanceTimersByTimeAsync(1_500);
 
   expect(servers).toEqual(['a:80', 'serf:80']);

@@ -83,7 +83,7 @@ export async function isKnownUnreleased(client: RpcClient, app: string): Promise
   ]);
   const services = inventory
     .flatMap((node) => node.services)
-    .filter(({ name }) => isServiceOf(app, name));
+    .filter((service) => isServiceOf(app, service));
   return (
     services.every(({ condition }) => condition === 'empty') &&
     reports.every(({ version, desired }) => (version ?? desired) === undefined)
