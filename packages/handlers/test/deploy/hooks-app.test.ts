@@ -214,7 +214,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     journal,
     mandateFor: () => 'granted',
     isDesired: () => true,
-    isStopped: () => false,
+    shouldBeStopped: () => false,
   });
   const change = {
     ...context,

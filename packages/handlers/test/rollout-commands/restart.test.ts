@@ -31,7 +31,7 @@ test('a restart that fails says how many nodes have restarted', async () => {
 });
 
 test('restarting an app without a release fails with a distinct code', async () => {
-  const agent = agentWith({ turn: [{ status: 'no-release', isStopped: false }] });
+  const agent = agentWith({ turn: [{ status: 'no-release' }] });
 
   const { code, stdout, stderr } = await run([...restart, '-format=json'], agent);
 

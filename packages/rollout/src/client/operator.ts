@@ -2,7 +2,12 @@
 // simulation.
 
 import { randomBytes } from 'node:crypto';
-import { formatGoDuration, type LeaseHolder, pause, type ServiceStop } from '@tserf/agent/experimental';
+import {
+  formatGoDuration,
+  type LeaseHolder,
+  pause,
+  type ServiceStop,
+} from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { commandJson, commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
@@ -82,7 +87,10 @@ export class NoReleaseError extends TserfError {
   override readonly name = 'NoReleaseError';
 
   constructor(resource: string) {
-    super('NOT_FOUND', `no live target has a release of ${resource}, so there is nothing to restart`);
+    super(
+      'NOT_FOUND',
+      `no live target has a release of ${resource}, so there is nothing to restart`,
+    );
   }
 }
 

@@ -20,7 +20,17 @@ import { rollbackPlan } from '../protocol/requests.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
-import { hasStart, migrateFlag, paceFlags, planOf, planProblem, restartFlags, startFlag, startProblem, updateFlags } from './flags.js';
+import {
+  hasStart,
+  migrateFlag,
+  paceFlags,
+  planOf,
+  planProblem,
+  restartFlags,
+  startFlag,
+  startProblem,
+  updateFlags,
+} from './flags.js';
 import { followRollout } from './follow.js';
 import { refusalResult } from './refusals.js';
 import { submitRollback } from './rollback.js';
@@ -96,13 +106,23 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
       definition.description ??
       `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or that join later, catch up automatically.`,
     ...(examples !== undefined && { examples }),
-    flags: { ...definition.flags, ...(definition.canMigrate && migrateFlag), ...(definition.canStop && startFlag), ...updateFlags },
+    flags: {
+      ...definition.flags,
+      ...(definition.canMigrate && migrateFlag),
+      ...(definition.canStop && startFlag),
+      ...updateFlags,
+    },
     ...(argument !== undefined && { argument }),
     failure: definition.failure ?? 'Error starting the rollout',
     scope: 'cluster',
     check(context) {
       const own = context as UpdateContext<FlagTable>;
-      return pauseProblem(own) ?? planProblem(planOf(own.flags)) ?? startProblem(own.flags) ?? definition.check?.(own);
+      return (
+        pauseProblem(own) ??
+        planProblem(planOf(own.flags)) ??
+        startProblem(own.flags) ??
+        definition.check?.(own)
+      );
     },
     async run(context, client) {
       const { args, flags } = context;
@@ -156,7 +176,8 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
     failure: 'Error rolling back',
     scope: 'cluster',
     check({ args: [resource = ''], flags }) {
-      if (ownerOf(kind, resource) === undefined) return planProblem(rollbackPlan(flags.batch)) ?? startProblem(flags);
+      if (ownerOf(kind, resource) === undefined)
+        return planProblem(rollbackPlan(flags.batch)) ?? startProblem(flags);
       const remedy = `change it with "tserf ${kind.auxiliaries?.command}"`;
       return showValue(`${resource} cannot be rolled back: ${remedy}`);
     },

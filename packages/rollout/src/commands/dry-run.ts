@@ -32,7 +32,11 @@ export function dryRunResult({ resource, version, starts }: Staged, dryRun: DryR
   const isRefused = stop !== undefined && !starts;
   const hasProblem = ({ result }: Group) =>
     ['failed', 'rejected', 'excluded', 'unreachable'].includes(result);
-  const ok = !isRefused && !groups.some(hasProblem) && lastServingNode === undefined && migration !== 'blocked';
+  const ok =
+    !isRefused &&
+    !groups.some(hasProblem) &&
+    lastServingNode === undefined &&
+    migration !== 'blocked';
   const shown = isRefused ? withoutSteps(dryRun) : dryRun;
   const stopEffect = isRefused
     ? 'Without -start, the rollout would be refused.'
@@ -58,7 +62,14 @@ export function dryRunResult({ resource, version, starts }: Staged, dryRun: DryR
 }
 
 /** Returns the result for a rollout that would be refused before its first step. */
-function withoutSteps({ targetCount, groups, omittedCount, migration, behind, stop }: DryRun): DryRun {
+function withoutSteps({
+  targetCount,
+  groups,
+  omittedCount,
+  migration,
+  behind,
+  stop,
+}: DryRun): DryRun {
   const unreached = migration === 'due' ? 'blocked' : migration;
   const result = { targetCount, groups, omittedCount, behind, stop };
   return { ...result, migration: unreached, batches: [], laterCount: 0 };

@@ -74,7 +74,10 @@ export const migrateFlag = {
 
 /** The flag of the kinds whose resources can be stopped. */
 export const startFlag = {
-  start: bool('If it is stopped, start it on all nodes. Otherwise, the command is refused then.', false),
+  start: bool(
+    'If it is stopped, start it on all nodes. Otherwise, the command is refused then.',
+    false,
+  ),
 } satisfies FlagTable;
 
 /** Whether `-start` is set. Not every kind has that flag. */

@@ -46,7 +46,13 @@ export function holderOf(
 
 /** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
-  return hashOfJson([kind.plugin, intent.resource, intent.type, starts(intent), ...requestOf(intent)]);
+  return hashOfJson([
+    kind.plugin,
+    intent.resource,
+    intent.type,
+    starts(intent),
+    ...requestOf(intent),
+  ]);
 }
 
 function starts(intent: Intent): boolean {

@@ -5,13 +5,21 @@ import { signingOrder } from '../desired-state/signing-order.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type Member, type RolloutHost } from '../host/host.js';
-import { type Version, type Assignment, type Spec, type VersionSpec, type RolloutSpec, hasVersion, isSame } from '../protocol/spec.js';
-import { type Signed } from '../protocol/envelope.js';
-import { compare, endsStop } from '../protocol/precedence.js';
+import type { Signed } from '../protocol/envelope.js';
 import { sampleOf } from '../protocol/limits.js';
 import { migratedLimit } from '../protocol/migration.js';
+import { compare, endsStop } from '../protocol/precedence.js';
 import type { Change, Draft } from '../protocol/requests.js';
 import { RollbackRefusedError } from '../protocol/rollback.js';
+import {
+  type Assignment,
+  hasVersion,
+  isSame,
+  type RolloutSpec,
+  type Spec,
+  type Version,
+  type VersionSpec,
+} from '../protocol/spec.js';
 import type { Census } from './census.js';
 import { decideRollback, type Fleet, type Rollback, rollbackChoices } from './rollback.js';
 

@@ -4,11 +4,11 @@ import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { ownerOf } from '../protocol/auxiliary.js';
-import { type Spec, type SpecOf, type VersionSpec, hasVersion } from '../protocol/spec.js';
-import { type Envelope, storedEnvelopeSchema, readSpec } from '../protocol/envelope.js';
-import { compare, endsStop, startedMsOf, remember } from '../protocol/precedence.js';
+import { type Envelope, readSpec, storedEnvelopeSchema } from '../protocol/envelope.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
+import { compare, endsStop, remember, startedMsOf } from '../protocol/precedence.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
+import { hasVersion, type Spec, type SpecOf, type VersionSpec } from '../protocol/spec.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
 import type { Verifier } from './verifier.js';
@@ -224,7 +224,8 @@ export class SpecStore {
 
   #wouldBeLatest(spec: Spec): boolean {
     const { self } = this.#host;
-    if (spec.type === 'stop') return !this.#isEnded(spec, self) && !this.stopFor(self, spec.resource);
+    if (spec.type === 'stop')
+      return !this.#isEnded(spec, self) && !this.stopFor(self, spec.resource);
     const known = assignsVersions(spec)
       ? (this.desiredFor(self, spec.resource) ?? this.lastForget(spec.resource))
       : this.latestFor(self, spec.resource);

@@ -93,7 +93,7 @@ export class Previews {
       changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());
     return {
       version: executor?.actual?.version,
-      impact: await executor?.impactOf(spec, { waiting: step }),
+      impact: await executor?.steps.impactOf(spec, { waiting: step }),
       counts: countChanges(changes),
       changes: clipChanges(changes),
       result: isUnchanged ? 'unchanged' : isValidated ? 'validated' : 'accepted',

@@ -383,12 +383,8 @@ export class Executors {
     if (resource === undefined) return this.#host.whyMissing(name);
     const unknownAction = this.#unknownAction(executor);
     if (unknownAction !== undefined || desired === undefined) return unknownAction;
-    const { verifier } = this.#parts;
-    const verdict = await verifier.rejection(desired);
-    // The date was plausible when this node stored the spec.
-    const rejection = verdict?.code === 'unauthorized' ? verdict : verifier.unsupported(desired);
     return (
-      rejection?.message ??
+      (await executor.rejection(desired))?.message ??
       (await resource.unsupported?.(desired, this.#host.self.name).catch(reasonOf)) ??
       resource.refuses(desired).catch(reasonOf)
     );

@@ -9,7 +9,8 @@ import type { ChangeContext } from '../switching/change-driver.js';
 import { DeclinedError, RestoredError } from '../switching/change-errors.js';
 import type { ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
-import { lateFailure, throwIfRefused } from './step-errors.js';
+import type { Executor } from './executor.js';
+import { lateFailure } from './step-errors.js';
 import type { TaskRunner } from './task-runner.js';
 
 interface OwnerParts {
@@ -17,11 +18,7 @@ interface OwnerParts {
   readonly journal: ChangeJournal;
   readonly changer: ResourceChanger;
   readonly tasks: TaskRunner;
-  readonly executor: {
-    readonly name: string;
-    readonly installed: VersionSpec | undefined;
-    has(spec: VersionSpec): boolean;
-  };
+  readonly executor: Executor;
 }
 
 /** Lets one step of an auxiliary resource restart its owner's installed version, if there is one. */
@@ -70,7 +67,8 @@ export class Owner {
     while (tasks.current !== undefined && !host.signal.aborted) await tasks.last;
     if (journal.problem !== undefined) throw new StepError(journal.problem);
     const { installed } = executor;
-    if (installed === undefined) return;
+    // An owner that is about to be stopped gets the change with its next start.
+    if (installed === undefined || executor.stop !== undefined) return;
     const { enter, signal, mustOverlap, rollout } = this.#step;
     const attempt =
       this.#step.attempt?.step === 'apply'
@@ -85,7 +83,7 @@ export class Owner {
   }
 
   async #apply(installed: VersionSpec, change: ChangeContext): Promise<void> {
-    await throwIfRefused(change.resource, installed);
+    await this.#parts.executor.throwIfRefused(installed, change.resource);
     await this.#parts.changer.apply(installed, change);
   }
 }

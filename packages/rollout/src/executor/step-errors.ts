@@ -1,14 +1,22 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import type { RolloutHost } from '../host/host.js';
-import type { ManagedResource } from '../host/managed-resource.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason } from '../protocol/limits.js';
-import type { VersionSpec } from '../protocol/spec.js';
-import { StepError } from '../resource/resource.js';
+import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { failingCompanion } from '../switching/companions.js';
 
-export async function throwIfRefused(resource: ManagedResource, spec: VersionSpec): Promise<void> {
-  const refusal = await resource.refuses(spec);
-  if (refusal !== undefined) throw new StepError(refusal);
+/** Adds the remedy to an error that retrying may never cure. */
+export function withRemedy<Failure>(
+  kind: RolloutHost['kind'],
+  resource: string,
+  error: Failure,
+): Failure | ContentUnavailableError {
+  // Auxiliary resources have their own commands.
+  const isAuxiliary = ownerOf(kind, resource) !== undefined;
+  if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error;
+  return new ContentUnavailableError(
+    `${error.message}; unless a member that has it comes back, send it again with "tserf ${kind.command}"`,
+  );
 }
 
 /** Adds the service's last output to a failure that the coordinator has observed. */

@@ -54,8 +54,9 @@ export class Target {
     if (resource === undefined)
       return { status: 'not-a-target', reason: clipReason(host.whyMissing(name)) };
     const service = this.#interruptedService(message);
-    const isExpected = store.desiredFor(host.self, name) !== undefined;
-    const isInstalled = executors.find(name)?.installed !== undefined;
+    const executor = executors.find(name);
+    const isExpected = store.desiredFor(host.self, name) !== undefined || executor?.wasStopped;
+    const isInstalled = executor?.installed !== undefined;
     return {
       status: 'target',
       service,
@@ -81,11 +82,15 @@ export class Target {
     const executor = this.#parts.executors.open(spec.resource);
     if (executor.stateProblem !== undefined) return rejected('refused', executor.stateProblem);
     const version = executor.versionFor(spec);
+    if (version === undefined && spec.type === 'start' && executor.wasStopped)
+      return rejected('not-a-target', forgottenText(this.#parts.host.kind.command));
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
-    const refusal = await this.#parts.executors.rejection(resource, version);
+    const refusal =
+      (await executor.rejection(version, spec)) ??
+      (await this.#parts.executors.rejection(resource, version));
     if (refusal !== undefined) return refusal;
     if (spec.type === 'restart')
-      return { status: 'admitted', holds: 'other', impact: await executor.impactOf(spec) };
+      return { status: 'admitted', holds: 'other', impact: await executor.steps.impactOf(spec) };
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
     // this rollout holds its lease, so it sits out the rollout and reconciles afterward.
@@ -101,7 +106,7 @@ export class Target {
     }
     const [damage, impact] = await Promise.all([
       executor.has(version) ? executor.condition.damage() : undefined,
-      executor.impactOf(spec),
+      executor.steps.impactOf(spec),
     ]);
     // Don't report the version as installed while a change is running, since that change may be
     // switching to another version.
@@ -121,7 +126,7 @@ export class Target {
     if (executor === undefined) return unknownRollout;
     const rejection =
       this.#authorize(message.step, spec, message, verdict) ?? this.#unleasedService(spec, message);
-    return rejection ?? { status: executor.startStep(spec, message) };
+    return rejection ?? { status: executor.steps.start(spec, message) };
   }
 
   async halt(message: MessageInput<'halt'>): Promise<Acknowledgment> {
@@ -131,13 +136,13 @@ export class Target {
     // Like an undo, this is allowed even if the operator's key has since been revoked.
     const rejection = this.#authorize(message.type, spec, message, undefined);
     if (rejection !== undefined) return rejection;
-    await executor.halt(message.type);
+    await executor.steps.halt(message.type);
     return { status: 'ok' };
   }
 
   async poll(message: MessageInput<'poll'>): Promise<MessageReply<'poll'>> {
     const executor = this.#parts.executors.find(message.resource);
-    return executor?.poll(message.rollout, message.step) ?? { status: 'not-started' };
+    return executor?.steps.poll(message.rollout, message.step) ?? { status: 'not-started' };
   }
 
   async check(message: MessageInput<'check'>): Promise<MessageReply<'check'>> {
@@ -175,7 +180,7 @@ export class Target {
     if (executor === undefined || spec === undefined) return unknownRollout;
     const rejection = authorize({ type: 'abort', proof: message.proof }, { spec });
     if (rejection !== undefined) return rejection;
-    await executor.finishRollout();
+    await executor.steps.finish();
     this.#parts.executors.tidyUp();
     if (message.entry.id === spec.id) await this.#parts.history.add(message.entry);
     return { status: 'ok' };
@@ -192,8 +197,8 @@ export class Target {
     // Without leases, there is no telling whether the service can spare this node.
     await Promise.all([
       executor && recordIfAbandoned(this.#parts, executor),
-      executor?.halt('halt-unless-serving'),
-      executor?.finishRollout(),
+      executor?.steps.halt('halt-unless-serving'),
+      executor?.steps.finish(),
     ]);
     return wasLeased;
   }
@@ -253,7 +258,7 @@ export class Target {
     const executor = executors.open(spec.resource);
     await Promise.all([
       recordIfAbandoned(this.#parts, executor),
-      executor.admit(spec),
+      executor.steps.admit(spec),
       executor.condition.update(),
       hasVersion(spec) && store.originals.add(spec),
     ]);
@@ -289,6 +294,10 @@ export class Target {
     const executor = this.#parts.executors.find(name.resource);
     return executor?.admission?.spec.id === name.rollout ? executor : undefined;
   }
+}
+
+function forgottenText(command: string): string {
+  return `it stays stopped, because its version was forgotten: roll one out with "tserf ${command}"`;
 }
 
 type Grant = Pick<MessageInput<'step'>, 'fencingToken' | 'proof' | 'mustOverlap'>;

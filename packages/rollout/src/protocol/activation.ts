@@ -7,12 +7,16 @@ import { isSame, type Version, type VersionSpec } from './spec.js';
 
 /** What a node knows when it is about to install or activate a version. */
 export interface ActivationFacts {
-  /** Set if the node doesn't trust the signer of the version's spec now, or doesn't understand it. */
-  readonly verdict: Rejection | undefined;
+  /** Set if the signature of the version's spec doesn't pass now. */
+  readonly distrust: Rejection | undefined;
+  /** Set if that spec requires something that this version of tserf doesn't know. */
+  readonly unsupported: Rejection | undefined;
   /** The version that the node runs. A resource that is stopped runs none. */
   readonly running: Version | undefined;
-  /** The stop that is in force, unless the rollout that asks ends it. */
+  /** The stop that is in force, if any. */
   readonly stop: ServiceStop | undefined;
+  /** Whether it is a rollout that asks, and its spec ends that stop. */
+  readonly endsStop: boolean;
   /** The command that rolls the resource out, as in `tserf COMMAND`. */
   readonly command: string;
 }
@@ -25,16 +29,16 @@ export interface ActivationFacts {
  */
 export function activationRejection(
   spec: VersionSpec,
-  { verdict, running, stop, command }: ActivationFacts,
+  { distrust, unsupported, running, stop, endsStop, command }: ActivationFacts,
 ): Rejection | undefined {
-  if (stop !== undefined) return rejected('stopped', stoppedText(spec.resource, stop));
-  // A rollout's date is checked with each of its steps, and a stored spec's was when it arrived.
-  if (verdict === undefined || verdict.code === 'clock-skew') return undefined;
+  if (stop !== undefined && !endsStop) return rejected('stopped', stoppedText(spec.resource, stop));
   // Refusing to restart or repair what runs anyway would protect nobody, and end in an outage.
   if (isSame(spec, running)) return undefined;
-  if (verdict.code !== 'unauthorized') return verdict;
-  const remedy = `"tserf ${command}" must roll out ${spec.version} again, with a trusted key`;
-  return rejected('unauthorized', `${remedy}: ${verdict.message}`);
+  // A rollout's date is checked with each of its steps, and a stored spec's was when it arrived.
+  if (distrust === undefined || distrust.code === 'clock-skew') return unsupported;
+  const remedy = `repeat "tserf ${command}${stop === undefined ? '' : ' -start'}" with a trusted key`;
+  const text = `${spec.version} must be rolled out again (${remedy}): ${distrust.message}`;
+  return rejected('unauthorized', text);
 }
 
 function stoppedText(resource: string, { by, atMs }: ServiceStop): string {

@@ -12,8 +12,8 @@ import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { type VersionSpec, isSame } from '../protocol/spec.js';
 import { compare, endsStop } from '../protocol/precedence.js';
+import { isSame, type VersionSpec } from '../protocol/spec.js';
 import { DeclinedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 
@@ -143,9 +143,9 @@ export class Reconciler {
       const isStopped = stop !== undefined && !endsStop(admission.spec, stop);
       if (!isDecided && !isStopped && !admission.isAbandoned()) return;
       inBackground(this.#host, recordIfAbandoned(this.#parts, executor));
-      inBackground(this.#host, executor.finishRollout());
+      inBackground(this.#host, executor.steps.finish());
     }
-    if (stop !== undefined) executor.abortPreparation();
+    if (stop !== undefined) executor.steps.abortPreparation();
     if (executor.isRunning || this.#active.has(executor)) return;
     if (executor.stateProblem !== undefined) return;
     if (stop !== undefined) {
@@ -160,11 +160,12 @@ export class Reconciler {
     }
     // The journal remembers the commit, so that losing the specs never discards a committed version.
     if (uncommitted !== undefined && desired !== undefined && executor.has(desired))
-      inBackground(this.#host, executor.markCommitted(desired));
+      inBackground(this.#host, executor.own.markCommitted(desired));
     if (forgetting !== undefined) {
       const isConfigured = this.#host.resource(executor.name) !== undefined;
       const isUnderstood = this.#parts.verifier.unsupported(forgetting) === undefined;
-      if (actual !== undefined && isConfigured && isUnderstood) void executor.forget(forgetting);
+      if (actual !== undefined && isConfigured && isUnderstood)
+        void executor.own.forget(forgetting);
       return;
     }
     const spec = desired ?? actual;
@@ -204,7 +205,7 @@ export class Reconciler {
     progress.notBeforeMs = this.#host.nowMs() + waitMs.longest;
     if (!(await this.#parts.antiEntropy.catchUp())) return;
     if (executor.actual === spec && isOrphaned(spec, executor) && isFree(executor))
-      await executor.discard();
+      await executor.own.discard();
   }
 
   #start(executor: Executor, work: Promise<void>): void {
@@ -221,7 +222,7 @@ export class Reconciler {
     if (!executor.condition.isEmpty) await this.#parts.antiEntropy.sync();
     await executor.condition.update();
     const { stop } = executor;
-    if (stop !== undefined && isIdle(executor)) await executor.carryOutStop(stop);
+    if (stop !== undefined && isIdle(executor)) await executor.own.stop(stop);
   }
 
   async #converge(executor: Executor, spec: VersionSpec, progress: SpecProgress): Promise<void> {
@@ -240,7 +241,7 @@ export class Reconciler {
         await verifier.recordReconciliation(spec);
       }
       if (!isStillDue()) return;
-      progress.isPrepared = await executor.reconcile(spec, 'prepare');
+      progress.isPrepared = await executor.own.reconcile(spec, 'prepare');
       if (!progress.isPrepared) return;
       this.#prefetchPrevious(spec, progress);
     }
@@ -251,7 +252,7 @@ export class Reconciler {
     const change = async () => {
       if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
       progress.isPrepared = false;
-      if (!(await executor.reconcile(spec, 'apply', leases))) return;
+      if (!(await executor.own.reconcile(spec, 'apply', leases))) return;
       await this.#record(spec, 'succeeded', beganMs);
     };
     await this.#whenCleared(executor, leases, progress, change, () => antiEntropy.sync());
@@ -277,14 +278,16 @@ export class Reconciler {
     const resource = this.#host.resource(executor.name);
     if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
-    if ((await this.#parts.executors.rejection(executor, actual)) !== undefined) return;
+    const refusal =
+      (await executor.rejection(actual)) ?? (await resource.refuses(actual).catch(reasonOf));
+    if (refusal !== undefined) return;
     const isLocal = onlyReloads(resource);
     const leases = new ReconciliationLeases(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, leases, progress, async () => {
       if (executor.actual !== actual || !isFree(executor) || !leases.isValid) return;
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
-      const error = await executor.refresh(actual, leases);
+      const error = await executor.own.refresh(actual, leases);
       if (error instanceof DeclinedError) {
         this.#maybeStale.add(executor);
         return;

@@ -59,7 +59,7 @@ async function uninstallWhenIdle(
         `${name} ${desired.version} is still the desired state on this node`,
       );
     const obstacle = host.leases.holderOf(keys)?.description ?? ownObstacle(executor);
-    if (obstacle === undefined) return executor.uninstall(work);
+    if (obstacle === undefined) return executor.own.uninstall(work);
     if (host.nowMs() > untilMs) throw new TserfError('BUSY', `${obstacle} is still in progress`);
   }
 }

@@ -239,7 +239,10 @@ export interface Facts {
   readonly installed: VersionSpec | undefined;
   /** Whether the resource restarts its workers in a phase of their own. */
   readonly hasCompanions: boolean;
-  /** Whether a stop is the node's desired state. A rollout ends it only with its commit. */
+  /**
+   * Whether a stop is in force, which a rollout ends only with its commit, or the resource was still
+   * stopped when the change began.
+   */
   readonly shouldBeStopped: boolean;
 }
 

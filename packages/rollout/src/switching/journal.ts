@@ -79,6 +79,7 @@ const journalSchema = z.object({
   actual: storedVersionSchema.optional(),
   before: storedVersionSchema.optional(),
   startFailure: z.string().optional(),
+  wasStopped: z.boolean().optional(),
   confirmation: confirmationSchema.optional(),
   pending: changeSchema.optional(),
   attempt: attemptSchema.optional(),
@@ -114,6 +115,8 @@ export class ChangeJournal {
   before: VersionSpec | undefined;
   /** Why a rollback could not activate or start `actual`. Something else may still be running. */
   startFailure: string | undefined;
+  /** Whether a stop has ended what ran here, and no running version has been confirmed since. */
+  wasStopped: boolean;
   /** Undefined once `actual` has been confirmed. */
   confirmation: Confirmation | undefined;
   pending: Change | undefined;
@@ -130,6 +133,7 @@ export class ChangeJournal {
     this.actual = readVersionSpec(saved?.actual);
     this.before = readVersionSpec(saved?.before);
     this.startFailure = saved?.startFailure;
+    this.wasStopped = saved?.wasStopped ?? false;
     // A missed rollback may have undone the change.
     this.confirmation = marker.value && saved?.confirmation;
     this.attempt = saved?.attempt;
@@ -213,6 +217,12 @@ export class ChangeJournal {
     await this.#save();
   }
 
+  async markStopped(wasStopped: boolean): Promise<void> {
+    if (wasStopped === this.wasStopped || this.problem !== undefined) return;
+    this.wasStopped = wasStopped;
+    await (this.isOutdated ? this.#file.save(this.#saved) : this.#save());
+  }
+
   async markConfirmed(): Promise<void> {
     if (this.confirmation === undefined) return;
     this.confirmation = undefined;
@@ -271,6 +281,7 @@ export class ChangeJournal {
       actual: this.actual?.envelope,
       before: this.before?.envelope,
       startFailure: this.startFailure,
+      wasStopped: this.wasStopped || undefined,
       confirmation: this.confirmation,
       attempt: this.pending && this.attempt,
       pending: this.pending && { ...this.pending, spec: this.pending.spec?.envelope },

@@ -79,6 +79,7 @@ export class ResourceChanger {
   async uninstall(context: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
     await this.#drainForGood(context);
     context.enter('removing');
+    await this.#journal.markStopped(false);
     await this.#journal.forget();
     this.isUnhealthy = false;
     await work(context.signal);
@@ -86,8 +87,10 @@ export class ResourceChanger {
 
   async stop(context: ChangeContext): Promise<void> {
     context.enter('stopping');
+    const hasRelease = this.#journal.actual !== undefined || !(await context.resource.isEmpty?.());
     await this.#drainForGood(context);
     await stopResource(context);
+    if (hasRelease) await this.#journal.markStopped(true);
     this.isUnhealthy = false;
   }
 
@@ -136,10 +139,11 @@ export class ResourceChanger {
 
   /** Makes what runs now the state that later changes go back to. Resolves to whether it has. */
   async confirm(resource: ManagedResource): Promise<boolean> {
-    const { actual, startFailure } = this.#journal;
+    const { actual, startFailure, wasStopped } = this.#journal;
     try {
       // After a rollback that has not finished, the failed change may still be in effect.
       if (actual !== undefined && startFailure === undefined) await resource.confirm?.(actual);
+      if (wasStopped && !(await resource.isEmpty?.())) await this.#journal.markStopped(false);
     } catch (error) {
       const problem = `${this.#parts.name}: cannot confirm ${actual?.version}: ${reasonOf(error)}`;
       if (problem !== this.#confirmProblem) this.#host.log.warn(problem);
@@ -238,6 +242,7 @@ export class ResourceChanger {
       }
       case 'stopped':
         this.isUnhealthy = false;
+        if (spec !== undefined) await journal.markStopped(true);
         if (end.recovery === undefined) return journal.end(spec, { confirmation: now });
         await journal.end(spec, { startFailure, confirmation: now });
         throw returnError(spec, end.recovery, 'it is stopped again');

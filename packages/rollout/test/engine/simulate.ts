@@ -139,7 +139,7 @@ class Simulation {
       const { end } = await world.finish(client.follow(client.start(service)));
       // A machine that is new since the stop has no copy of the release.
       if (end?.reason?.includes('send it again with "tserf deploy"'))
-        await this.#deployWithoutFaults([service]);
+        await this.#deployWithoutFaults([service], { starts: true });
       else if (end?.result !== 'succeeded')
         world.violate('a start without faults fails', `${end?.reason}`);
     }
@@ -270,7 +270,11 @@ class Simulation {
   async #mustDeploy(resource: string, options: UpdateOptions): Promise<void> {
     const client = new Client(this.#world.machine('ops'), pluginOf(resource));
     const version = this.#newVersion();
-    this.#updates.push({ resource, version, to: options.to ?? { role: 'web' } });
+    this.#updates.push({
+      resource,
+      version,
+      to: options.to ?? (options.starts ? {} : { role: 'web' }),
+    });
     const started = client.update(resource, version, {
       ...options,
       plan: { batch: '50%' },
@@ -372,20 +376,26 @@ class Simulation {
       allowDowntime: clock.chance(0.05),
       pauseMs: clock.chance(0.15) ? 30 * second : undefined,
     };
-    const to = this.#someSelector();
+    const starts = !isRestart && this.#mayStart(service, resource);
+    const to = starts ? {} : this.#someSelector();
     this.#updates.push({ resource, version, to });
-    world.tell(`command: ${resource} ${version} ${JSON.stringify({ to, ...plan })}`);
+    world.tell(`command: ${resource} ${version} ${JSON.stringify({ to, starts, ...plan })}`);
     let hasWaited = false;
     const onWait = () => {
       if (!hasWaited) world.count('command queued', `${resource} ${version}`);
       hasWaited = true;
       if (!this.#isTroubled) throw new Error('the operator has given up');
     };
-    const options = { to, plan, waits: clock.chance(0.85), onWait };
+    const options = { to, starts, plan, waits: clock.chance(0.85), onWait };
     if (isSecrets) return client.setSecrets(service, version, options);
     return isRestart
       ? client.restart(resource, options)
       : client.update(resource, version, options);
+  }
+
+  /** Decides whether to add `-start` to a deploy or a rollback. */
+  #mayStart(service: string, resource: string): boolean {
+    return this.#features.stops && resource === service && this.#world.clock.chance(0.4);
   }
 
   #someSelector(): Started['to'] {
@@ -400,8 +410,9 @@ class Simulation {
     const { clock } = world;
     const earlier = this.#updates.filter((update) => update.resource === resource);
     const version = clock.chance(0.5) ? clock.pick(earlier.map((each) => each.version)) : undefined;
-    const to = clock.chance(0.3) ? this.#someSelector() : {};
-    const started = await client.rollback(resource, version, to).catch((error) => {
+    const starts = this.#mayStart(service, resource);
+    const to = !starts && clock.chance(0.3) ? this.#someSelector() : {};
+    const started = await client.rollback(resource, version, to, starts).catch((error) => {
       const choices = error instanceof RollbackRefusedError ? error.refusal.choices : [];
       // Loading the library for regular expressions takes real time.
       const choice = choices.find((each) => !each.to['name']?.includes('|'));

@@ -1,5 +1,4 @@
 // @module-tag ci
-import { endsStop } from '../../src/protocol/precedence.js';
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { describe, expect, test, vi } from 'vitest';
@@ -62,7 +61,7 @@ describe('a stop', () => {
       result: 'failed',
       reason: expect.stringMatching(/has the content; .* send it again with "tserf deploy"$/),
     });
-    await world.finish(begin('shop', '1'));
+    await world.finish(begin('shop', '1', { starts: true }));
 
     expect(versions()).toEqual(['1', '1']);
   });
@@ -181,6 +180,101 @@ describe('a stop', () => {
   });
 });
 
+describe('while an app is stopped', () => {
+  const stoppedByAda = { name: 'StoppedError', stop: { by: 'ada' } };
+
+  test('a deploy or a rollback is refused before anything changes or migrates', async () => {
+    const { world, deploy, rollback, stop, starts } = await cluster(2, { migrateMs: second });
+    await deploy('2');
+    await stop();
+    const migrations = world.database.runs.length;
+
+    await expect(deploy('3')).rejects.toMatchObject(stoppedByAda);
+    await expect(deploy('3', { to: { zone: 'a' } })).rejects.toMatchObject(stoppedByAda);
+    await expect(rollback('1')).rejects.toMatchObject(stoppedByAda);
+    await expect(deploy('3', { starts: true, to: { zone: 'a' } })).rejects.toThrow('all nodes');
+
+    expect(world.database.runs).toHaveLength(migrations);
+    expect(starts()).toEqual(['1,2', '1,2']);
+  });
+
+  test('each node refuses, even if the coordinator does not know of the stop', async () => {
+    const { world, ops, deploy, stop, starts } = await cluster(2, { migrateMs: second });
+    await stop();
+    const migrations = world.database.runs.length;
+    vi.spyOn(ops.engine().parts.store, 'stopFor').mockReturnValue(undefined);
+
+    const { end } = await deploy('2');
+
+    expect(end?.reason).toMatch(/^web-1 says: shop was stopped by ada at 2/);
+    expect(world.database.runs).toHaveLength(migrations);
+    expect(starts()).toEqual(['1', '1']);
+  });
+
+  test('a later deploy on the other side of a partition does not end the stop', async () => {
+    const { world, clock, web, ops, deploy, stop, start, stopped, versions } = await cluster(3);
+    world.partition([web[2]]);
+    await clock.run(minute);
+    await stop(new Client(web[2]));
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+
+    world.partition([]);
+    await clock.run(2 * minute);
+
+    expect(stopped()).toEqual([true, true, true]);
+    expect(
+      ops
+        .engine()
+        .parts.store.allOf('shop')
+        .map(({ type }) => type),
+    ).toEqual(['stop', 'update']);
+    await start();
+    expect(versions()).toEqual(['2', '2', '2']);
+  });
+
+  test('a dry run reports the stop', async () => {
+    const { world, client, stop } = await cluster(2);
+    await stop();
+
+    expect(await world.finish(client.dryRun('shop', '2'))).toMatchObject({
+      stop: { by: 'ada' },
+      groups: [{ nodes: { count: 2 }, changes: [{ diff: '-1' }] }],
+    });
+  });
+
+  test('forgetting it starts nothing, and the next deploy needs no flag', async () => {
+    const { world, clock, client, deploy, stop, stopped } = await cluster(2);
+    await stop();
+
+    await world.finish(client.operator.forget('shop'));
+    await clock.run(minute);
+
+    expect(stopped()).toEqual([true, true]);
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+    expect(stopped()).toEqual([false, false]);
+  });
+});
+
+describe('a stop that has ended', () => {
+  test.for(['start', 'deploy with -start', 'forget'])(
+    'with a %s does not come back with a node that has missed that and a later deploy',
+    async (command) => {
+      const { world, clock, web, client, deploy, stop, start } = await cluster(3);
+      await stop();
+      web[2].crash(5 * minute);
+      await clock.run(30 * second);
+      if (command === 'forget') await world.finish(client.operator.forget('shop'));
+      else await (command === 'start' ? start() : deploy('2', { starts: true }));
+      await deploy('3', { to: {} });
+
+      await clock.run(6 * minute);
+
+      expect(web.map((each) => each.service().isServing)).toEqual([true, true, true]);
+      expect(web[2].engine().parts.store.allOf('shop')).toMatchObject([{ version: '3' }]);
+    },
+  );
+});
+
 describe('a start', () => {
   test('gives each node its desired version, and leaves the way back as it was', async () => {
     const { web, deploy, rollback, stop, start, starts, versions, status } = await cluster(3);
@@ -202,13 +296,19 @@ describe('a start', () => {
     expect(versions()).toEqual(['1', '1', '1']);
   });
 
-  test('leaves the nodes alone that a deploy has started', async () => {
-    const { deploy, stop, start, stopped } = await cluster(2);
-    await stop();
+  test('names a node whose version was forgotten, and is incomplete', async () => {
+    const { world, client, deploy, stop, start, stopped } = await cluster(2);
+    await world.finish(client.operator.forget('shop'));
     await deploy('2', { to: { zone: 'a' } });
-    expect(stopped()).toEqual([false, true]);
+    await stop();
 
-    expect(statesOf(await start())).toEqual({ 'web-1': 'unchanged', 'web-2': 'done' });
+    const { end } = await start();
+
+    expect(end).toMatchObject({
+      result: 'incomplete',
+      reason: expect.stringMatching(/^web-2: it stays stopped, because its version was forgotten/),
+    });
+    expect(stopped()).toEqual([false, true]);
   });
 
   test('reaches a node that was offline, and installs the app on a new one', async () => {
@@ -234,7 +334,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
       web[1].service().settings = 'bad';
       const version = command === 'deploy' ? '2' : '1';
 
-      const progress = await (command === 'start' ? start() : deploy(version));
+      const progress = await (command === 'start' ? start() : deploy(version, { starts: true }));
 
       expect(statesOf(progress)).toEqual({ 'web-1': 'undone', 'web-2': 'failed' });
       expect(progress.end?.reason).toMatch(/\(it is stopped again\)$/);
@@ -251,7 +351,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
     await stop();
     web[0].service().hasBrokenStop = true;
 
-    const { end } = await deploy('bad');
+    const { end } = await deploy('bad', { starts: true });
 
     expect(end?.reason).toMatch(/\(stopping it also failed: the unit is stuck\)$/);
     web[0].service().hasBrokenStop = false;
@@ -262,7 +362,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
   test('is stopped again although the agent crashes on the way back', async () => {
     const { world, web, begin, stop, stopped, starts } = await cluster(1, options);
     await stop();
-    const rollout = begin('shop', 'bad');
+    const rollout = begin('shop', 'bad', { starts: true });
     const phase = () => web[0].engine().parts.executors.find('shop')?.phase;
     await world.until(() => phase() === 'rolling back: stopping');
 
@@ -272,30 +372,37 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
     expect([stopped(), starts()]).toEqual([[true], ['1,bad']]);
   });
 
-  test('runs if its stop ends while the way back is stopping it', async () => {
+  test('is started by reconciliation if its stop ends while the way back is stopping it', async () => {
     const { world, web, begin, stop, starts } = await cluster(1, options);
     await stop();
-    const rollout = begin('shop', 'bad');
+    const rollout = begin('shop', 'bad', { starts: true });
     const { executors, store } = web[0].engine().parts;
     await world.until(() => executors.find('shop')?.phase === 'rolling back: stopping');
 
     vi.spyOn(store, 'stopFor').mockReturnValue(undefined);
 
-    expect((await world.finish(rollout)).end?.reason).toMatch(/\(rolled back to 1\)$/);
-    expect([web[0].service().isServing, starts()]).toEqual([true, ['1,bad,1']]);
+    expect((await world.finish(rollout)).end?.reason).toMatch(/\(it is stopped again\)$/);
+    await world.until(() => web[0].service().isServing);
+    expect(starts()).toEqual(['1,bad,1']);
   });
 
-  test('is started by a rollback, whose draft says so', async () => {
-    const { world, client, deploy, rollback, stop, stopped, versions } = await cluster(2, options);
+  test('is started by a rollback with -start, whose draft says so', async () => {
+    const { world, client, deploy, stop, stopped, versions } = await cluster(2, options);
     await deploy('2');
     await stop();
-    const change = { type: 'rollback', resource: 'shop', version: '1', to: {} } as const;
+    const change = {
+      type: 'rollback',
+      resource: 'shop',
+      version: '1',
+      to: {},
+      starts: true,
+    } as const;
 
     const turn = await world.finish(client.requests.turn({ change, by: 'ada' }));
-    await rollback('1');
+    await world.finish(client.follow(client.rollback('shop', '1', {}, true)));
     await world.clock.run(minute);
 
-    expect(turn).toMatchObject({ draft: { subject: { endsStop: { by: 'ada' } } } });
+    expect(turn).toMatchObject({ draft: { subject: { stop: { by: 'ada' } } } });
     expect(stopped()).toEqual([false, false]);
     expect(versions()).toEqual(['1', '1']);
   });
@@ -311,7 +418,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
       ['1', '2'],
       [true, true],
     ]);
-    void begin('shop', '2', { to: { name: 'web-1' } }).catch(() => undefined);
+    void begin('shop', '2', { starts: true }).catch(() => undefined);
     await world.until(() => !web[0].service().isStopped);
 
     ops.crash();

@@ -128,6 +128,53 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect(web[0].service().started).toEqual(['1']);
   });
 
+  test('a start refuses its version, also on a new node, and says how to deploy it again', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, client, bobs, versions } = cluster;
+    await world.finish(bobs.follow(bobs.update('shop', '2')));
+    await world.finish(client.operator.stop('shop'));
+    web[1].recreate(second);
+    await clock.run(minute);
+    distrust(cluster, bob);
+
+    const { end } = await world.finish(client.follow(client.start('shop')));
+
+    expect(end?.reason).toMatch(`says: 2 must be rolled out again (repeat "tserf deploy -start"`);
+    expect(web.map((each) => each.service().started)).toEqual([['1', '2'], []]);
+    await cluster.deploy('2', { starts: true });
+    expect(versions()).toEqual(['2', '2']);
+  });
+
+  test('the version that a node runs is still restarted, and restored after a failure', async () => {
+    const cluster = await startCluster();
+    const { world, web, bobs } = cluster;
+    distrust(cluster, ada);
+
+    const restart = await world.finish(bobs.follow(bobs.restart('shop')));
+    const secrets = await world.finish(bobs.follow(bobs.setSecrets('shop', 'new')));
+    await world.finish(bobs.follow(bobs.update('shop', 'bad')));
+
+    expect([restart.end?.result, secrets.end?.result]).toEqual(['succeeded', 'succeeded']);
+    expect(web[0].service().started).toEqual(['1', '1', '1', 'bad', '1']);
+  });
+
+  test('a stopped node whose catch-up fails does not go back to its version', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, bobs } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    await clock.run(30 * second);
+    web[1].crash(3 * minute);
+    await clock.run(30 * second);
+    distrust(cluster, ada);
+    await world.finish(bobs.follow(bobs.update('shop', '2', { starts: true })));
+    web[1].service().settings = 'bad';
+
+    await world.until(() => web[1].service().started.includes('2'));
+    await clock.run(50 * second);
+
+    expect(web[1].service()).toMatchObject({ started: ['1', '2'], isStopped: true });
+  });
+
   test('its signature no longer backs a rollback', async () => {
     const cluster = await startCluster();
     const { world, bobs } = cluster;

@@ -178,7 +178,7 @@ class Node {
     return { app: createApp(context, shop, files), settings };
   }
 
-  async apply(spec: isReconciling = false): Promise<void> {
+  async apply(spec: Update, isReconciling = false): Promise<void> {
     const step = { isReconciling, signal: new AbortController().signal } as StepContext;
     await this.resource.prepare(spec, step);
     await this.resource.activate(spec, step);

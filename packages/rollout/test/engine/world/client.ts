@@ -19,6 +19,8 @@ export interface UpdateOptions extends Partial<SubmitOptions> {
   readonly to?: Spec['to'];
   readonly plan?: Partial<Plan>;
   readonly migrateOn?: string;
+  /** Like `-start`, which selects all nodes. */
+  readonly starts?: boolean;
 }
 
 const defaultPlan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
@@ -56,10 +58,17 @@ export class Client {
 
   /** Uploads a version and starts rolling it out to all web servers, one node at a time. */
   update(resource: string, version: string, options: UpdateOptions = {}) {
-    const { to = { role: 'web' }, plan, migrateOn, waits = true, onWait } = options;
+    const {
+      starts,
+      to = starts ? {} : { role: 'web' },
+      plan,
+      migrateOn,
+      waits = true,
+      onWait,
+    } = options;
     const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version, content: {} });
     return this.operator.submit(
-      { type: 'update', resource, version, content: {}, to, migrateOn },
+      { type: 'update', resource, version, content: {}, to, migrateOn, starts },
       { ...defaultPlan, ...plan },
       { waits, onDraft: upload, ...(onWait && { onWait }) },
     );
@@ -90,9 +99,9 @@ export class Client {
   }
 
   /** Without a version, the operator confirms the one that the agent proposes. */
-  async rollback(resource: string, named?: string, to: Spec['to'] = {}) {
+  async rollback(resource: string, named?: string, to: Spec['to'] = {}, starts = false) {
     const version = named ?? (await this.operator.proposeRollback(resource, to)).version;
-    const change = { type: 'rollback', resource, version, to } as const;
+    const change = { type: 'rollback', resource, version, to, starts } as const;
     return this.operator.submit(change, rollbackPlan(), { waits: true });
   }
 

@@ -1,6 +1,6 @@
-import { versionOf } from '../../../src/protocol/spec.js';
 import { type Envelope, specIdOf } from '../../../src/protocol/envelope.js';
 import type { MessageReply } from '../../../src/protocol/messages.js';
+import { versionOf } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
 import type { PluginName } from './machine.js';
 import type { Query } from './network.js';
@@ -49,6 +49,10 @@ function checkCompletion(query: Query): void {
   const order = world.wiretap.lastOrder(service, plugin);
   if (order?.step !== 'apply' || resource !== resourceOf(plugin, service.name)) return;
   const { spec } = order.rollout;
-  if (spec.id === rollout && versionOf(spec) === service.installed[plugin] && service.unstarted.has(plugin))
+  if (
+    spec.id === rollout &&
+    versionOf(spec) === service.installed[plugin] &&
+    service.unstarted.has(plugin)
+  )
     world.violate('an interrupted command counts as done', `${service}`);
 }

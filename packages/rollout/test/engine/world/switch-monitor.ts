@@ -1,5 +1,5 @@
-import { hasVersion } from '../../../src/protocol/spec.js';
 import { isDeepStrictEqual } from 'node:util';
+import { hasVersion } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
 import type { Activation } from './monitor.js';
 import type { Instance, Program, Service } from './service.js';
