@@ -75,7 +75,7 @@ export const migrateFlag = {
 /** The flag of the kinds whose resources can be stopped. */
 export const startFlag = {
   start: bool(
-    'If it is stopped, start it on all nodes. Otherwise, the command is refused then.',
+    'If it is stopped, start it on all nodes. Without this flag, a stop makes the command fail.',
     false,
   ),
 } satisfies FlagTable;

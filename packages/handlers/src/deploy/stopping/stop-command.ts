@@ -32,7 +32,7 @@ const patienceMs = { withProblem: 3_000, otherwise: 30_000 };
 export const stopCommand = defineAgentCommand({
   usage: 'deploy stop [options] app',
   description: [
-    'Drains an app, and stops its processes and jobs on all nodes. Its releases, data and secrets are kept, "tserf run" still works, and no alert is raised. The app stays stopped, also after a reboot, until you run "tserf deploy start", deploy it or roll it back.',
+    'Drains an app, and stops its processes and jobs on all nodes. Its releases, data and secrets are kept, "tserf run" still works, and no alert is raised. The app stays stopped, also after a reboot, until you run "tserf deploy start", or deploy it or roll it back with -start. Without that flag, those commands are refused.',
     "Exits with 0 once everything has ended on all of the app's nodes. A node that cannot be reached may run the app until it hears of the stop, and makes the exit code 1. The command is safe to rerun. It doesn't work for an app with 'dir'.",
   ],
   flags: signerFlags,
