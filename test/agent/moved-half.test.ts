@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
+import { inEveryThread } from '../harness/preloads.ts';
 import { killAll } from '../harness/processes.ts';
 
 // Agents reap members every 15 s and look for lost ones every 30 s. These intervals are not
@@ -60,7 +61,7 @@ async function start(node: string, host: string, port: number, seeds: readonly s
     host,
     gossipPort: port,
     flags: [`-config-file=${config}`],
-    environment: { NODE_OPTIONS: `--require=${preload}`, STUB_NETWORK: pathOf(half) },
+    environment: { NODE_OPTIONS: inEveryThread(preload), STUB_NETWORK: pathOf(half) },
   });
 }
 

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
+import { inEveryThread } from '../harness/preloads.ts';
 import { killAll } from '../harness/processes.ts';
 
 const patiently = { withinMs: 90_000 };
@@ -256,7 +257,7 @@ test('only the node with the wrong clock is blamed', async () => {
   writeFileSync(preload, 'const { now } = Date; Date.now = () => now() + 40 * 86_400_000;');
   const web = await start('web-1', checking('notes'));
   await start('web-2');
-  await start('web-3', {}, { NODE_OPTIONS: `--require ${preload}` });
+  await start('web-3', {}, { NODE_OPTIONS: inEveryThread(preload) });
 
   await shows(web, /^web-3 has a warning.*its clock is 40 days ahead of web-1, web-2/s, 1);
 });

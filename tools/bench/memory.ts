@@ -2,12 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type Agent, call } from '../../test/harness/agents.ts';
 import { DeploySite } from '../../test/harness/deploy-site.ts';
+import { inEveryThread } from '../../test/harness/preloads.ts';
 import type { Benchmark, Figure } from './figures.ts';
 
 const points = 5;
 
 const probe = fileURLToPath(new URL('heap-probe.cjs', import.meta.url));
-const environment = { NODE_OPTIONS: `--expose-gc --require="${probe}"` };
+const environment = { NODE_OPTIONS: `--expose-gc ${inEveryThread(probe)}` };
 
 interface Usage {
   /** Heap and buffers of the main thread and the gossip engine, after a garbage collection. */
