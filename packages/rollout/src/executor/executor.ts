@@ -284,12 +284,10 @@ export class Executor {
     });
   }
 
-  /** Every way to install or activate a version leads through here. */
+  /** Every preparation, migration and change to a version begins with this. */
   async throwIfRefused(version: VersionSpec, resource: ManagedResource, rollout?: RolloutSpec) {
     const refusal =
-      this.stateProblem ??
-      (await this.rejection(version, rollout))?.message ??
-      (await resource.refuses(version));
+      (await this.rejection(version, rollout))?.message ?? (await resource.refuses(version));
     if (refusal !== undefined) throw new StepError(refusal);
   }
 

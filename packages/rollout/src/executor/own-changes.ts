@@ -22,7 +22,8 @@ export class OwnChanges {
     const { executor, changer, tasks, verifier } = this.#workings;
     const options = { spec, attempt: executor.attempt(spec), isPreparing: step === 'prepare' };
     return tasks.run({ ...options, mustOverlap }, async (change) => {
-      const { actual, condition, integrity } = executor;
+      const { actual, condition, integrity, stateProblem } = executor;
+      if (stateProblem !== undefined) throw new StepError(stateProblem);
       // Otherwise, a version that is installed again but doesn't start would count as in place.
       if (condition.isEmpty && actual !== undefined) await integrity.markEmpty(actual);
       await executor.throwIfRefused(spec, change.resource);

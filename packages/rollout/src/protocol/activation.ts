@@ -33,7 +33,7 @@ export function activationRejection(
 ): Rejection | undefined {
   if (stop !== undefined && !endsStop) return rejected('stopped', stoppedText(spec.resource, stop));
   // Refusing to restart or repair what runs anyway would protect nobody, and end in an outage.
-  if (isSame(spec, running)) return undefined;
+  if (isSame(spec, running)) return unsupported;
   // A rollout's date is checked with each of its steps, and a stored spec's was when it arrived.
   if (distrust === undefined || distrust.code === 'clock-skew') return unsupported;
   const remedy = `repeat "tserf ${command}${stop === undefined ? '' : ' -start'}" with a trusted key`;

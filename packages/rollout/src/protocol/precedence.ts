@@ -38,8 +38,9 @@ export function remember(specs: readonly Spec[], spec: Spec): readonly Spec[] {
   if (specs.some((known) => known.id === spec.id || supersedes(known, spec))) return specs;
   const others = specs.filter((known) => !supersedes(spec, known));
   const all = oldestFirst([...others, spec]);
-  // A spec for all nodes is never evicted, or those that it has superseded could come back.
-  const evicted = all.length > specsLimit ? all.find((each) => !isForAll(each)) : undefined;
+  // A known action for all nodes is never evicted, or those that it has superseded could come back.
+  const isEvictable = (each: Spec) => !isForAll(each) || each.type === 'unknown';
+  const evicted = all.length > specsLimit ? all.find(isEvictable) : undefined;
   return evicted === spec ? specs : all.filter((each) => each !== evicted);
 }
 

@@ -335,6 +335,16 @@ test('keeps only the newest spec for the same targets', () => {
   expect(remember(specs, old)).toBe(specs);
 });
 
+test('specs with unknown actions are bounded too', () => {
+  const all = Array.from({ length: specsLimit + 5 }, (_, index) => ({
+    ...specOf(index + 1, {}),
+    type: 'unknown' as const,
+    signedType: `action-${index}`,
+  }));
+
+  expect(all.reduce<readonly Spec[]>(remember, [])).toHaveLength(specsLimit);
+});
+
 test('members that receive the same specs keep the same ones, no matter how many there are', () => {
   const all = Array.from({ length: specsLimit + 5 }, (_, index) =>
     specOf(index + 1, { role: `${index}` }),
