@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { StateFiles, syncTree } from '@tserf/agent/experimental';
 import type { z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
@@ -188,14 +189,11 @@ describe('without a spec, the app returns to its original state', () => {
 });
 
 test('the engine rolls back to the previous release when a new one is unhealthy', async () => {
-  const health = { health: 'grep -q good version', health_timeout: '1s', healthy_for: '1s' };
+  const health = { health: 'grep -q good version', health_timeout: '1s', healthy_for: '1ms' };
   const resource = open({ after: 'echo "$DEPLOY_VERSION" | tee -a ../../log', ...health });
-  let nowMs = 0;
   const host = {
-    nowMs: () => nowMs,
-    pause: async (ms: number) => {
-      nowMs += ms;
-    },
+    nowMs: () => performance.now(),
+    pause: (ms: number) => setTimeout(ms),
     signal: context.signal,
     reserveSpace: async () => undefined,
     withReservedSpace: (work: () => Promise<void>) => work(),

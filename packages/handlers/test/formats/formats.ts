@@ -39,7 +39,7 @@ export const storeLimits = { maxEntries: 100, maxBytes: 10_000_000 };
 /** The fields of each kind of signed command, except for those that have no schema. */
 export const commandSchemas: Readonly<Record<string, z.ZodType<object>>> = {
   spec: specSchema,
-  dryRun: dryRunSpecSchema,
+  preview: dryRunSpecSchema,
   control: controlSchema,
   exec: execTerms,
   run: runTerms,
