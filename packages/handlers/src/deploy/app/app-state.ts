@@ -120,6 +120,13 @@ export class AppState {
     return current && this.settingsOf(current);
   }
 
+  /** For an app that is empty, returns what it ran before a stop, unless that release is gone. */
+  async stoppedSettings(): Promise<Settings | undefined> {
+    const { active } = this.#settings;
+    if (active === undefined || this.runtime.stop === undefined) return undefined;
+    return (await this.runtime.has(active)) ? active : undefined;
+  }
+
   /** What another tool has installed may have no version, but its check still needs `env`. */
   async checkedSettings(): Promise<Settings | undefined> {
     const running = await this.runningSettings();

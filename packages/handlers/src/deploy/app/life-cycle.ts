@@ -348,7 +348,10 @@ export class App implements Resource {
     await this.#state.runtime.runJob(run, job, active);
   }
 
-  /** Runs a command with the settings that the app was started with. Resolves to its exit status. */
+  /**
+   * Runs a command with the settings that the app was started with, and resolves to its exit status.
+   * New secrets don't restart a stopped app, so its commands get them directly.
+   */
   async runConsole(io: AppConsole): Promise<number> {
     const { name } = this.#context;
     this.#settings.assertReadable();
@@ -362,7 +365,11 @@ export class App implements Resource {
       throw new StepError(
         `${name} has no release on this node (see "tserf deploy status ${name}")`,
       );
-    return runtime.runConsole(io, active);
+    const isStopped = await this.isEmpty();
+    return runtime.runConsole(
+      io,
+      isStopped ? await this.#settings.withCommittedSecrets(active) : active,
+    );
   }
 
   get drainMs(): number | undefined {
@@ -418,7 +425,9 @@ export class App implements Resource {
   async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
     const settings = await this.#state.desired(spec, step);
     await assertPortIsFree(this.#context, settings, this.#runtimeAt(settings.location));
-    const running = (await this.isEmpty()) ? undefined : await this.#state.runningSettings();
+    const running = await ((await this.isEmpty())
+      ? this.#state.stoppedSettings()
+      : this.#state.runningSettings());
     const preview = await this.#runtimeAt(settings.location).preview?.(settings, running, step);
     const secretNames = Object.keys(settings.secrets);
     const diff = definitionDiff(running?.definition, settings.definition, this.#entry, secretNames);
