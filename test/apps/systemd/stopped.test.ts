@@ -45,6 +45,7 @@ test('commands still run, but neither a secret, a restart nor a reboot starts th
   await sh('tserf run shop touch data/quick; tserf run shop -job=report');
   const set = 'echo swordfish | tserf secret set -new-recipients=accept shop TOKEN';
   expect(await output(set)).toContain('shop is stopped, so the change applies when it starts');
+  expect(await sh('tserf run shop printenv TOKEN')).toContain('swordfish');
   await expect(output('tserf deploy restart shop')).rejects.toThrow('tserf deploy start shop');
 
   docker('exec', '--detach', container(), 'systemctl', 'reboot');
@@ -82,11 +83,21 @@ test('a stop ends a job and disables a dead process, although the cache director
   expect(await sh('ls /etc/systemd/system/multi-user.target.wants')).not.toContain('shop');
 });
 
-test('a deploy starts a stopped app, and says so', async () => {
+test('a deploy is refused and migrates nothing, unless it has -start', async () => {
   await sh('tserf deploy stop shop');
+  const migrating = { ...definition, migrate: 'touch data/migrated' };
 
-  expect(await output('tserf deploy shop 1')).toMatch(/shop was stopped by .* This starts it/);
+  await expect(deploy(migrating)).rejects.toThrow(/shop was stopped by .* nothing was changed/);
 
+  expect(await sh(`ls ${data}`)).not.toContain('migrated');
+  expect(await processes()).toBe('');
+  const dryRun = await output('! tserf deploy shop 2 ./release -dry-run');
+  expect(dryRun).toMatch(/would change\n +~ tserf.yaml\n.*would be refused/s);
+
+  const started = await output('tserf deploy shop 2 ./release -start');
+
+  expect(started).toMatch(/shop was stopped by .* This starts it/);
+  expect(await sh(`ls ${data}`)).toContain('migrated');
   expect(await processes()).not.toBe('');
 });
 
@@ -96,4 +107,13 @@ test('a stop ends processes and a job whose scripts were deleted', async () => {
   await sh(`rm ${shop}/control/run.* ${shop}/control/job.*; tserf deploy stop shop`);
 
   expect(await processes()).toBe('');
+});
+
+test('after a stopped app was removed, its first deploy needs no flag', async () => {
+  await sh('tserf deploy remove shop -yes');
+  expect(await processes()).toBe('');
+
+  await deploy(definition);
+
+  expect(await processes()).not.toBe('');
 });
