@@ -54,6 +54,7 @@ export type { Change, EngineRequests } from './protocol/requests.js';
 export type { RollbackProposal } from './protocol/rollback.js';
 export { commonSpecSchema, type Spec, type Version, type VersionSpec } from './protocol/spec.js';
 export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
+export type { ExpectedStops, StopOutcome } from './protocol/stop.js';
 export {
   kindNamesSchema,
   localViewSchema,

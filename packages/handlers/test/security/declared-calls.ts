@@ -31,7 +31,7 @@ const rolloutGuards = {
   ...all('rollout', 'query.step query.halt query.migrated query.abort'),
   ...all(
     'read-only',
-    `request.signing request.proposeRollback request.progress request.managed
+    `request.signing request.proposeRollback request.progress request.managed request.stopOutcome
      request.status request.statusWithOutput request.limits request.missing request.history
      request.key request.keys query.inspect query.poll query.progress query.specIds query.specs
      query.find query.status query.historyDigests query.historyIds query.historyEntries

@@ -20,6 +20,7 @@ import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollbac
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { type DryRunFields, isForAll, type SpecFields } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
+import type { ExpectedStops } from '../protocol/stop.js';
 
 /**
  * How often a queued command polls for its turn. Its queue entry expires if it doesn't poll for 15
@@ -81,6 +82,8 @@ export interface SubmitOptions {
    */
   onClockSkew?(explanation: string): void;
 }
+
+type DeclareOptions = Pick<SubmitOptions, 'onClockSkew'> & { readonly expected?: ExpectedStops };
 
 /** Thrown before signing a restart if no live target runs a version. */
 export class NoReleaseError extends TserfError {
@@ -222,10 +225,10 @@ export class Operator {
   }
 
   /**
-   * Makes it the desired state that a resource is stopped on all nodes. Their status says when it
-   * is. Rejects if the resource is not managed.
+   * Makes it the desired state that a resource is stopped on all nodes. The request `stopOutcome`
+   * waits until it is. Rejects if the resource is not managed.
    */
-  async stop(resource: string, options: Pick<SubmitOptions, 'onClockSkew'> = {}): Promise<void> {
+  async stop(resource: string, options: DeclareOptions = {}): Promise<void> {
     const draft = await this.#options.requests.managed({ resource });
     if (draft === null)
       throw new TserfError('NOT_FOUND', `${resource} was removed or forgotten: roll it out first`);
@@ -237,7 +240,7 @@ export class Operator {
     type: 'stop' | 'forget',
     resource: string,
     order: Draft,
-    options: Pick<SubmitOptions, 'onClockSkew'>,
+    options: DeclareOptions,
   ): Promise<void> {
     const key = this.#newKey();
     const spec = await this.#sign({
@@ -250,7 +253,10 @@ export class Operator {
       rolloutKey: key.publicKey,
     } satisfies SpecFields);
     const commit = key.prove(specIdOf(spec), { type: 'commit' });
-    await this.#options.requests.declare({ envelope: { spec, commit } });
+    await this.#options.requests.declare({
+      envelope: { spec, commit },
+      expected: options.expected,
+    });
   }
 
   async #seal(queued: Change, draft: Draft, plan: Plan, options: SubmitOptions) {

@@ -27,6 +27,7 @@ import type { Plan } from '../protocol/plan.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Assignment } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
+import type { ExpectedStops } from '../protocol/stop.js';
 import type { Update } from './definition.js';
 import { stopText } from './progress-text.js';
 import { upload, uploadSummary } from './upload.js';
@@ -141,8 +142,8 @@ export class Submitter {
   }
 
   /** See {@link Operator.stop}. */
-  stop(): Promise<void> {
-    return this.operator.stop(this.options.resource, { onClockSkew: this.#onClockSkew });
+  stop(expected: ExpectedStops): Promise<void> {
+    return this.operator.stop(this.options.resource, { onClockSkew: this.#onClockSkew, expected });
   }
 
   /**

@@ -1,20 +1,29 @@
 import { readJson } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { signingOrder } from '../desired-state/signing-order.js';
-import { askAll, type NoReply } from '../host/host.js';
+import { askAll, inBackground, type NoReply } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { controlSchema } from '../protocol/control.js';
 import { type Envelope, readSpec, type Signed } from '../protocol/envelope.js';
-import { type HistoryEntry, isInEffect } from '../protocol/history.js';
+import { type HistoryEntry, isInEffect, provisionalId } from '../protocol/history.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { type RollbackRefusal, RollbackRefusedError } from '../protocol/rollback.js';
 import { isProven } from '../protocol/rollout-key.js';
+import type { SpecOf } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
+import type { ExpectedStops, StopOutcome } from '../protocol/stop.js';
 import type { EngineParts } from './parts.js';
 import { clusterStatus } from './status.js';
+import { awaitStop, stopSummary } from './stop-outcome.js';
 import { verifyEverywhere } from './verify.js';
+
+/** A committed spec that needs no rollout, and its entry in the history. */
+interface Declared {
+  readonly spec: SpecOf<'stop' | 'forget'>;
+  readonly entry: HistoryEntry;
+}
 
 /**
  * Creates the handlers for requests from this agent's clients. Error messages are shown to the
@@ -22,6 +31,8 @@ import { verifyEverywhere } from './verify.js';
  */
 export function requestHandlers(parts: EngineParts): EngineRequests {
   const { host, store, coordinator } = parts;
+  /** By resource, the outcome of the last stop that this agent has declared. */
+  const stops = new Map<string, Promise<StopOutcome>>();
   return {
     async signing({ resource }) {
       const signatures = host.operators?.policy.signatures;
@@ -55,7 +66,22 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       );
       return signingOrder(host, store, resource, reported);
     },
-    declare: ({ envelope }) => declare(parts, envelope),
+    async declare({ envelope, expected = [] }) {
+      const declared = await declare(parts, envelope);
+      if (declared.spec.type === 'forget') return null;
+      const outcome = concludeStop(parts, declared, expected);
+      stops.set(declared.spec.resource, outcome);
+      inBackground(host, outcome);
+      return null;
+    },
+    async stopOutcome({ resource }) {
+      const outcome = stops.get(resource);
+      if (outcome !== undefined) return outcome;
+      throw new TserfError(
+        'NOT_FOUND',
+        `this agent is no longer waiting for the stop of ${resource}: repeat the command`,
+      );
+    },
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
     statusWithOutput: (input) => clusterStatus(parts, input, { withOutput: true }),
   };
@@ -103,8 +129,8 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
 }
 
 /** Makes a stop or a `forget` the desired state. Each node then acts on it by itself. */
-async function declare(parts: EngineParts, envelope: Envelope): Promise<null> {
-  const { host, store, verifier, coordinator, history } = parts;
+async function declare(parts: EngineParts, envelope: Envelope): Promise<Declared> {
+  const { host, store, verifier, coordinator } = parts;
   const beganMs = host.clockMs();
   const spec = await coordinator.verified(envelope);
   if (spec.type !== 'stop' && spec.type !== 'forget')
@@ -117,21 +143,42 @@ async function declare(parts: EngineParts, envelope: Envelope): Promise<null> {
       `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
     );
   await verifier.record(spec, 'succeeded', spec.type);
-  const entry: HistoryEntry = {
-    id: spec.id,
+  const common = {
     resource: spec.resource,
     action: spec.type,
     by: await verifier.signerOf(spec),
     coordinator: host.self.name,
     beganMs,
     endedMs: host.clockMs(),
-    result: 'succeeded',
     nodes: sampleOf([]),
   };
+  // A provisional entry remains only if this agent doesn't live to see the outcome.
+  const reason = 'the nodes have not confirmed it';
+  const entry: HistoryEntry =
+    spec.type === 'stop'
+      ? { ...common, id: provisionalId(spec.id), result: 'incomplete', reason }
+      : { ...common, id: spec.id, result: 'succeeded' };
+  await distribute(parts, { spec, entry });
+  return { spec, entry };
+}
+
+/** Waits for the nodes and records the outcome, whether or not the client is still connected. */
+async function concludeStop(
+  parts: EngineParts,
+  { spec, entry: { reason: _, ...provisional } }: Declared,
+  expected: ExpectedStops,
+): Promise<StopOutcome> {
+  const outcome = await awaitStop(parts, spec.resource, expected);
+  const endedMs = parts.host.clockMs();
+  const entry = { ...provisional, id: spec.id, endedMs, ...stopSummary(outcome) };
+  await distribute(parts, { spec, entry });
+  return outcome;
+}
+
+async function distribute({ host, history }: EngineParts, { spec, entry }: Declared) {
   await history.add(entry);
   // Silent members get the spec through anti-entropy, like those that are down.
-  await askAll(host, 'commit', { envelope, entry }, { tries: 2 });
-  return null;
+  await askAll(host, 'commit', { envelope: spec.envelope, entry }, { tries: 2 });
 }
 
 /** A refusal is sent as a reply, because an error would reach the client only as text. */

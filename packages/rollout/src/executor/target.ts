@@ -8,7 +8,7 @@ import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
 import { readSpec, readVersionSpec, specIdOf } from '../protocol/envelope.js';
-import { isInEffect } from '../protocol/history.js';
+import { isInEffect, provisionalId } from '../protocol/history.js';
 import { clipReason } from '../protocol/limits.js';
 import type {
   Acknowledgment,
@@ -157,9 +157,11 @@ export class Target {
     const { store, history } = this.#parts;
     const [reply = unknownRollout] = await store.learn([envelope]);
     this.#parts.executors.tidyUp();
-    const isStored = store.all.some(({ id }) => id === entry?.id && id === specIdOf(envelope.spec));
+    const id = specIdOf(envelope.spec);
+    const isStored = store.all.some((spec) => spec.id === id);
+    const isAboutSpec = entry?.id === id || entry?.id === provisionalId(id);
     const isPlausible = isInEffect(entry?.result) || entry?.result === 'unknown';
-    if (isStored && entry !== undefined && isPlausible) await history.add(entry);
+    if (isStored && isAboutSpec && isPlausible) await history.add(entry);
     return reply;
   }
 

@@ -72,7 +72,10 @@ export function isInEffect(result: HistoryEntry['result'] | undefined): boolean 
   return result === 'succeeded' || result === 'incomplete';
 }
 
-/** Returns the ID of the entry that targets write for a rollout whose coordinator they have lost. */
+/**
+ * Returns the ID of an entry that stands in for a result: that of a rollout whose targets have lost
+ * their coordinator, or that of a stop which is under way.
+ */
 export function provisionalId(rollout: string): string {
   return `${rollout}-provisional`;
 }

@@ -16,6 +16,7 @@ import { progressSchema } from './progress.js';
 import { rollbackProposalSchema, rollbackRefusalSchema } from './rollback.js';
 import { updateSchema } from './spec.js';
 import { rolloutRefSchema, statusSchema } from './status.js';
+import { expectedStopsSchema, stopOutcomeSchema } from './stop.js';
 import { kindNamesSchema } from './view.js';
 
 const { resource, to, by, version, content, before, migrated, overrides } = updateSchema.shape;
@@ -239,9 +240,14 @@ export const engineRequests = {
   /** Stores a committed spec that needs no rollout, because it stops or forgets a resource. */
   declare: {
     permission: 'plugin',
-    input: z.object({ envelope: envelopeSchema }),
+    input: z.object({
+      envelope: envelopeSchema,
+      expected: expectedStopsSchema.readonly().optional(),
+    }),
     output: z.null(),
   },
+  /** Waits for the outcome of the last stop of a resource that this agent has declared. */
+  stopOutcome: { permission: 'plugin', input: z.object({ resource }), output: stopOutcomeSchema },
   /**
    * Returns a page of resources, without the output of failed steps. To get the next page, pass
    * `next` as `after`.

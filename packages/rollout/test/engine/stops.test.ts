@@ -3,9 +3,11 @@ import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { describe, expect, test, vi } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
+import { collectHistory } from '../../src/history/collect-history.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
+import type { Machine } from './world/machine.js';
 import { ada } from './world/trust.js';
 
 async function cluster(...options: Parameters<typeof runningCluster>) {
@@ -177,6 +179,76 @@ describe('a stop', () => {
     expect((await status()).text).toContain('it must be stopped or started again');
     await start();
     await world.until(() => web.every((each) => each.service().isServing));
+  });
+});
+
+describe('the history of a stop', () => {
+  async function stopsIn(machine: Machine) {
+    const { entries } = await machine.world.finish(collectHistory(machine.engine().parts.host, 0));
+    return entries.filter(({ action }) => action === 'stop');
+  }
+
+  test('says that it has succeeded only once all nodes have stopped', async () => {
+    const { world, clock, web, client } = await cluster(2);
+
+    await world.finish(client.operator.stop('shop'));
+
+    expect(await stopsIn(web[0])).toMatchObject([{ result: 'incomplete' }]);
+    await clock.run(15 * second);
+    expect(await stopsIn(web[0])).toMatchObject([{ result: 'succeeded', nodes: { count: 2 } }]);
+  });
+
+  test.for<[string, (machine: Machine) => unknown]>([
+    ['it has not stopped: the unit is stuck', (each) => (each.service().hasBrokenStop = true)],
+    ['this member has failed (it stops shop when it is back)', (each) => each.crash()],
+  ])('names the node that the command names: %s', async ([reason, disturb]) => {
+    const { world, clock, web, ops, client, stop } = await cluster(2);
+    disturb(web[1]);
+    await clock.run(30 * second);
+
+    await stop();
+
+    expect(await stopsIn(ops)).toMatchObject([
+      { result: 'incomplete', reason: `web-2: ${reason}`, nodes: { names: ['web-2'] } },
+    ]);
+    expect(web[0].history().at(-1)).toEqual((await stopsIn(ops))[0]);
+    expect(await world.finish(client.requests.stopOutcome({ resource: 'shop' }))).toEqual([
+      { name: 'web-1' },
+      { name: 'web-2', reason },
+    ]);
+  });
+
+  test('counts the nodes that only the command knows of', async () => {
+    const { world, clock, ops, client } = await cluster(1);
+    const expected = [{ name: 'db', obstacle: 'its entry is gone' }, { name: 'ops' }];
+
+    await world.finish(client.operator.stop('shop', { expected }));
+    await clock.run(minute);
+
+    expect(await stopsIn(ops)).toMatchObject([
+      { result: 'incomplete', reason: 'db: its entry is gone; ops: it is not responding' },
+    ]);
+  });
+
+  test('names the nodes that a newer spec has overtaken', async () => {
+    const { world, client } = await cluster(1);
+    await world.finish(client.operator.stop('shop'));
+
+    await world.finish(client.operator.forget('shop'));
+
+    expect(await world.finish(client.requests.stopOutcome({ resource: 'shop' }))).toEqual([
+      { name: 'web-1', reason: 'the stop has ended in the meantime' },
+    ]);
+  });
+
+  test('claims no success if the agent that was waiting for it dies', async () => {
+    const { world, clock, web, ops, client } = await cluster(2);
+    await world.finish(client.operator.stop('shop'));
+
+    ops.crash();
+    await clock.run(minute);
+
+    expect(await stopsIn(web[0])).toMatchObject([{ result: 'incomplete' }]);
   });
 });
 

@@ -1,16 +1,7 @@
-import { pause } from '@tserf/agent/experimental';
-import {
-  defineAgentCommand,
-  printLine,
-  type Result,
-  type RpcClient,
-  showValue,
-  signerFlags,
-} from '@tserf/command';
+import { defineAgentCommand, printLine, type Result, showValue, signerFlags } from '@tserf/command';
 import { countNodes, groupNodes } from '@tserf/command/experimental';
-import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
-import type { Status } from '@tserf/rollout/protocol';
-import type { AppNodes } from '../app/find-nodes.js';
+import { Submitter } from '@tserf/rollout/commands';
+import type { StopOutcome } from '@tserf/rollout/protocol';
 import { kind } from '../protocol.js';
 import {
   orphanText,
@@ -18,16 +9,6 @@ import {
   refuseUnlessStoppable,
   requireAppNodes,
 } from './checks.js';
-
-type NodeStatus = Status[number]['nodes'][number];
-
-const pollMs = 500;
-
-/**
- * How long to wait for a node that isn't working on the stop. A single reply may get lost, and a node
- * that has missed the stop gets it from a peer within about ten seconds.
- */
-const patienceMs = { withProblem: 3_000, otherwise: 30_000 };
 
 export const stopCommand = defineAgentCommand({
   usage: 'deploy stop [options] app',
@@ -45,45 +26,21 @@ export const stopCommand = defineAgentCommand({
     await refuseUnlessStoppable(client, app, nodes);
     const submitter = await Submitter.open({ context, client, kind, resource: app });
     await refuseDuringRollout(client, app);
-    await submitter.stop();
+    await submitter.stop([
+      ...nodes.configured.map((name) => ({ name })),
+      ...nodes.unreachable.map(({ name }) => ({ name })),
+      ...nodes.orphaned.map((name) => ({ name, obstacle: orphanText(app) })),
+    ]);
     const where = countNodes(nodes.configured.length);
     printLine(context.io.stderr, `Stopping ${app} on ${where}: waiting for it to drain and exit`);
-    return stopResult(app, nodes, await awaitStop(client, app, nodes.configured));
+    const { stopOutcome } = kind.protocol.requests;
+    return stopResult(app, await client.call(stopOutcome, { resource: app }));
   },
 });
 
-/** Resolves to the state of the nodes once each has stopped, or has made no progress for too long. */
-async function awaitStop(client: RpcClient, app: string, names: readonly string[]) {
-  const beganMs = performance.now();
-  const progressMs = new Map<string, number>();
-  for (; ; await pause(pollMs)) {
-    const statuses = await askNodeStatuses(client, kind, app);
-    const nowMs = performance.now();
-    for (const { name, phase } of statuses) if (phase !== undefined) progressMs.set(name, nowMs);
-    const isAwaited = (name: string) => {
-      const status = statuses.find((each) => each.name === name);
-      if (status !== undefined && hasStopped(status)) return false;
-      const limitMs = status?.problem ? patienceMs.withProblem : patienceMs.otherwise;
-      return nowMs - (progressMs.get(name) ?? beganMs) < limitMs;
-    };
-    if (!names.some(isAwaited)) return statuses;
-  }
-}
-
-function hasStopped({ stop, isCurrent, phase }: NodeStatus): boolean {
-  return stop !== undefined && isCurrent && phase === undefined;
-}
-
 /** @public Exported for its test. */
-export function stopResult(app: string, nodes: AppNodes, statuses: readonly NodeStatus[]): Result {
-  const reasons = new Map<string, string | null>([
-    ...nodes.configured.map((name) => [name, 'it is not responding'] as const),
-    ...statuses.map((status) => [status.name, reasonIn(status)] as const),
-    ...nodes.orphaned.map((name) => [name, orphanText(app)] as const),
-  ]);
-  for (const { name, reason } of nodes.unreachable)
-    if (reasons.get(name) !== null)
-      reasons.set(name, `${reason} (it stops ${app} when it is back)`);
+export function stopResult(app: string, outcome: StopOutcome): Result {
+  const reasons = new Map(outcome.map(({ name, reason = null }) => [name, reason]));
   const groups = groupNodes(reasons);
   const stopped = [...reasons.values()].filter((reason) => reason === null).length;
   const ok = stopped === reasons.size;
@@ -102,11 +59,4 @@ export function stopResult(app: string, nodes: AppNodes, statuses: readonly Node
     json: { ok, resource: app, nodes: outcomes },
     exitCode: ok ? 0 : 1,
   };
-}
-
-/** Says why a node may still run the app. Null if it has stopped. */
-function reasonIn(status: NodeStatus): string | null {
-  if (hasStopped(status)) return null;
-  if (status.stop === undefined) return 'it has been started again in the meantime';
-  return status.problem ?? 'it has not accepted the stop (see its log)';
 }
