@@ -57,6 +57,7 @@ export {
   statusProtocol,
 } from './status/protocol.js';
 export { readInventory, readStatus } from './status/read-status.js';
+export { isUnderStop, newestStop } from './status/stops.js';
 
 // Leases on services.
 

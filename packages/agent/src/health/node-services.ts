@@ -114,7 +114,8 @@ export class NodeServices {
       const isBuilding = declarations.some((each) => each.isBuilding);
       const owner = declarations.findLast((each) => each.owner)?.owner;
       const version = declarations.findLast((each) => each.version)?.version;
-      const stop = declarations.findLast((each) => each.stop)?.stop;
+      const { stop, isStopping } = declarations.findLast((each) => each.stop) ?? {};
+      const startedMs = declarations.findLast((each) => each.startedMs)?.startedMs;
       const healthPath = declarations.findLast((each) => each.healthPath)?.healthPath;
       return {
         name,
@@ -123,6 +124,8 @@ export class NodeServices {
         ...(isBuilding && { isBuilding }),
         ...(version && { version }),
         ...(stop && { stop }),
+        ...(isStopping && { isStopping }),
+        ...(startedMs && { startedMs }),
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
         ...(healthPath && { healthPath }),

@@ -73,6 +73,19 @@ export interface ServiceDeclaration {
    */
   readonly stop?: ServiceStop | undefined;
   /**
+   * Set with `stop` until the service's processes have ended.
+   *
+   * @experimental
+   */
+  readonly isStopping?: boolean | undefined;
+  /**
+   * The time up to which starts have ended all stops for this node, in milliseconds since the epoch.
+   * While another node declares a later `stop`, this one counts as having missed it.
+   *
+   * @experimental
+   */
+  readonly startedMs?: number | undefined;
+  /**
    * The version that this node runs, shown by `tserf status` and the dashboard. Truncated to 100
    * characters.
    */
@@ -87,6 +100,8 @@ export interface LocalService {
   readonly isBuilding?: boolean | undefined;
   readonly isBehind?: boolean | undefined;
   readonly stop?: ServiceStop | undefined;
+  readonly isStopping?: boolean | undefined;
+  readonly startedMs?: number | undefined;
   /** Why the node can't tell whether the service works, if it can't. */
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */

@@ -373,11 +373,13 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       );
     if (port !== undefined && !isPort(port))
       throw new TypeError(`the port of the service "${name}" must be from 1 to 65535, got ${port}`);
-    const { downtime, stop, healthPath = '' } = service;
+    const { downtime, stop, startedMs, healthPath = '' } = service;
     if (downtime !== undefined && !(downtime.forMs >= 0))
       throw new TypeError(`the downtime of the service "${name}" must be 0 ms or more`);
     if (stop !== undefined && !Number.isSafeInteger(stop.atMs))
       throw new TypeError(`the stop of the service "${name}" needs a time in milliseconds`);
+    if (startedMs !== undefined && !Number.isSafeInteger(startedMs))
+      throw new TypeError(`the start of the service "${name}" must be a time in milliseconds`);
     return {
       name,
       ...(owner && { owner }),
@@ -391,7 +393,9 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       ...(stop &&
         condition === 'empty' && {
           stop: { by: printable(String(stop.by)).slice(0, stopperLimit), atMs: stop.atMs },
+          ...(service.isStopping && { isStopping: true }),
         }),
+      ...(startedMs !== undefined && { startedMs }),
       ...(isExpected && { isExpected: true }),
       ...(service.isBuilding && { isBuilding: true }),
       ...(standing && {

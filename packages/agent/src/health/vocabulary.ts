@@ -71,6 +71,7 @@ export const instanceStates = [
   'offline',
   'unknown',
   'starting',
+  'stopping',
   'drained',
   'maintenance',
   'stopped',

@@ -21,6 +21,7 @@ import type {
 } from './protocol.js';
 import { serviceWarnings } from './service-warnings.js';
 import { inventorySites, sitesOf } from './site-verdicts.js';
+import { isUnderStop, newestStop } from './stops.js';
 
 /**
  * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all
@@ -249,15 +250,22 @@ function hasRelease({ service }: Placement): boolean {
 }
 
 /**
- * Returns the stop of a service that no live node runs. Absent nodes may have missed the stop or the
- * start, so they count only if there is no other.
+ * Returns the last stop that the nodes know of. Absent nodes may have missed the stop or the start, so
+ * they count only if there is no other.
  */
-function stopOf(placements: readonly Placement[]): ServiceStop | undefined {
+function stopOf(placements: readonly Placement[]) {
   const live = placements.filter(({ node }) => node.absence === undefined);
   const witnesses = live.length > 0 ? live : placements;
-  if (witnesses.some(hasRelease)) return undefined;
-  const stops = witnesses.flatMap(({ service }) => service.stop ?? []);
-  return stops.sort((one, other) => other.atMs - one.atMs)[0];
+  const lastStop = newestStop(witnesses.map(({ service }) => service));
+  const isStarted = witnesses.some((each) => hasRelease(each) && !isStopping(each, lastStop));
+  return { lastStop, stop: isStarted ? undefined : lastStop };
+}
+
+/** Whether a live node still runs a service, because it is stopping it or has missed the stop. */
+function isStopping(placement: Placement, stop: ServiceStop | undefined): boolean {
+  const { node, service } = placement;
+  if (node.absence) return false;
+  return service.isStopping || (hasRelease(placement) && isUnderStop(service, stop));
 }
 
 function summarizeService(
@@ -267,11 +275,11 @@ function summarizeService(
   facts: StatusFacts,
 ): ServiceSummary {
   const before = new Map(previous?.nodes.map((instance) => [instance.node, instance]));
+  const { lastStop, stop } = stopOf(placements);
   const nodes = placements
-    .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
+    .map((placement) => instanceOf(placement, lastStop, before.get(placement.node.name), facts))
     .sort(worstFirst(instanceStates, ({ node }) => node));
   const pools = placements[0]?.pools ?? [];
-  const stop = stopOf(placements);
   const state = stop === undefined ? serviceState(nodes, pools) : 'stopped';
   const sites = sitesOf(pools);
   return {
@@ -291,6 +299,7 @@ function summarizeService(
 
 function instanceOf(
   placement: Placement,
+  lastStop: ServiceStop | undefined,
   previous: ServiceInstance | undefined,
   facts: StatusFacts,
 ): ServiceInstance {
@@ -300,7 +309,8 @@ function instanceOf(
   const isRestarting =
     isKeptThroughRestart(placement) &&
     !isOverdue({ sinceMs: instanceSinceMs('starting', previous, facts) }, facts);
-  const verdict = isRestarting ? restartingVerdict : instanceState(placement);
+  const usual = isRestarting ? restartingVerdict : instanceState(placement);
+  const verdict: Verdict = isStopping(placement, lastStop) ? { state: 'stopping' } : usual;
   const { state } = verdict;
   const offline = state === 'offline' ? absence : undefined;
   const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);

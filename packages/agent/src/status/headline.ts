@@ -39,6 +39,13 @@ export function headlineOf(
     ],
     [
       'notice',
+      servicesThatAre('stopped').filter(isStillRunning),
+      'services',
+      'was stopped, but still runs',
+      'were stopped, but still run',
+    ],
+    [
+      'notice',
       // Maintenance stops nothing, so a service without visitors, such as a worker, may well be running.
       servicesThatAre('maintenance').filter(({ sites }) => sites !== undefined),
       'services',
@@ -60,6 +67,10 @@ export function headlineOf(
       return { level, text: `${namesOf(subjects, kind)} ${predicate}.` };
     }
   return { level: 'ok', text: okText(services, nodes) };
+}
+
+function isStillRunning({ nodes }: ServiceSummary): boolean {
+  return nodes.some(({ state }) => state === 'stopping');
 }
 
 function hasWarnings({ warnings }: ServiceSummary | NodeSummary): boolean {

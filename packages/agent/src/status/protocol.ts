@@ -36,6 +36,7 @@ const serviceInstanceSchema = z.object({
    *   restart, but a pool keeps it as its last server.
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
+   * - `stopping`: an operator has stopped it, but it still runs on this node.
    * - `stopped`: an operator has stopped it.
    * - `down`: its check is failing.
    * - `rejected`: its load balancer finds fault with it, or is not running.
@@ -185,6 +186,10 @@ const inventoryNodeSchema = z.object({
         condition: openEnum(publishedConditions, 'starting'),
         /** Whether the node lacks part of the service's desired state. */
         isBehind: z.boolean().optional(),
+        /** Set if the service is `empty` because an operator has stopped it. */
+        stop: serviceStopSchema.optional(),
+        /** The time up to which starts have ended all stops for the node. */
+        startedMs: z.number().optional(),
         /** Why the node cannot tell the service's health, if it can't. */
         doubt: openEnum(doubts, 'inconclusive').optional(),
         /** The HTTP path that load balancers should probe. */

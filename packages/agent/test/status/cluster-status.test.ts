@@ -52,6 +52,9 @@ const stopped: TestNode = {
   tags: { drain: 'notes' },
   services: [{ name: 'notes', condition: 'empty', stop }],
 };
+const started: TestNode = {
+  services: [{ name: 'notes', condition: 'ready', startedMs: stop.atMs + 1 }],
+};
 const failed: TestNode = { status: 'failed' };
 const rebooting: TestNode = { status: 'left', awayMinutes: 1 };
 const poweredOff: TestNode = { status: 'left', awayMinutes: 5 };
@@ -89,8 +92,14 @@ test.each([
   ['it is stopped', [stopped, empty], 'stopped', false],
   ['an offline node has missed its stop', [stopped, failed], 'stopped', false],
   ['it is stopped, and its only node is off', [{ ...stopped, ...poweredOff }], 'stopped', false],
-  ['one node has yet to stop it', [stopped, serving], 'ok', false],
-  ['it is down on the node that has started it', [stopped, down], 'outage', false],
+  ['one node has yet to stop it', [stopped, serving], 'stopped', false],
+  ['a start has reached one node', [stopped, started], 'ok', false],
+  [
+    'it is down on the node that has started it',
+    [stopped, { ...started, ...down }],
+    'outage',
+    false,
+  ],
   ['only an offline node has it stopped', [{ ...stopped, ...failed }, failed], 'outage', false],
   ['no node has a release', [empty, { ...empty, status: 'failed' }], 'undeployed', false],
 ] as const)('the state of a service when %s', (_, nodes, state, isInGrace) => {
@@ -105,6 +114,23 @@ test('a stopped service is no problem, and says who has stopped it', () => {
 
   expect(headline).toEqual({ level: 'ok', text: 'db is up; notes is stopped.' });
   expect(services[0]).toMatchObject({ stop, nodes: [{ state: 'stopped' }] });
+});
+
+test.for<[string, TestNode]>([
+  ['has not heard of the stop', serving],
+  [
+    'has only heard of an earlier start',
+    { services: [{ name: 'notes', condition: 'ready', startedMs: 1 }] },
+  ],
+  ['is stopping it', { services: [{ name: 'notes', condition: 'empty', stop, isStopping: true }] }],
+])('a stopped service still runs on a node that %s', ([, node]) => {
+  const { headline, services } = statusOf([stopped, node]);
+
+  expect(headline).toEqual({ level: 'notice', text: 'notes was stopped, but still runs.' });
+  expect(services[0]).toMatchObject({
+    stop,
+    nodes: [{ node: 'web-2', state: 'stopping' }, { state: 'stopped' }],
+  });
 });
 
 test('an outage is the headline and comes first, and one dead machine is less severe', () => {

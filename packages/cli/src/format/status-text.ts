@@ -72,6 +72,7 @@ const siteColors = { up: undefined, down: 'red', unknown: 'dim' } as const;
 
 const instanceWords: Partial<Record<ServiceInstance['state'], string>> = {
   empty: 'no release',
+  stopping: 'still running',
   unchecked: 'no health check',
 };
 

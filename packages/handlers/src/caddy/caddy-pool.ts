@@ -18,6 +18,7 @@ import { Reachability } from './reachability.js';
 export class CaddyPool implements PoolTarget {
   readonly name: string;
   readonly intervalMs = 1_000;
+  readonly canBeEmpty = true;
   readonly service: string;
   readonly markers: Markers;
   sites: () => readonly PoolSite[] = () => [];

@@ -89,6 +89,22 @@ test("a site's last server is dropped when its port goes to another app", async 
   await untilPorts();
 });
 
+test('a node that has missed a stop gets no visitors, until a start reaches it', async () => {
+  const inventory: TestInventoryNode[] = [];
+  const { handler, untilPorts } = await start({ inventory });
+  const port = await listen();
+  await handler.join(web('web-1', port));
+  await untilPorts(port);
+
+  const stop = { by: 'ada', atMs: 1 };
+  inventory.push({ name: 'web-2', services: [{ name: 'shop', condition: 'empty', stop }] });
+  await handler.join(testMember({ name: 'web-2', tags: { drain: 'shop' } }));
+  await untilPorts();
+
+  inventory.push({ name: 'web-1', services: [{ name: 'shop', condition: 'ready', startedMs: 2 }] });
+  await untilPorts(port);
+});
+
 test('the ninth server gets a slot', async () => {
   const { handler, read } = await start();
 

@@ -210,3 +210,12 @@ test.each([false, true])("an operator's state moves with the port (reload: %s)",
   haproxy.syncTo(['10.0.0.1', 1]);
   expect(haproxy.serving).toEqual(['web/s2 80']);
 });
+
+test('without back ends, the last server is removed too', () => {
+  const haproxy = new HaproxyModel(2);
+  haproxy.syncTo(['10.0.0.1', 1]);
+
+  haproxy.syncTo();
+
+  expect(haproxy.servers.filter(({ isDisabled }) => !isDisabled)).toEqual([]);
+});

@@ -135,6 +135,7 @@ async function declare(parts: EngineParts, envelope: Envelope): Promise<Declared
   const spec = await coordinator.verified(envelope);
   if (spec.type !== 'stop' && spec.type !== 'forget')
     throw new TserfError('INVALID', 'the spec requires a rollout');
+  parts.executors.noteAnnounced(spec);
   const [reply] = await store.learn([spec.envelope]);
   if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
   if (!store.allOf(spec.resource).some(({ id }) => id === spec.id))

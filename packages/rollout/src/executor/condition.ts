@@ -119,6 +119,7 @@ export class Condition {
       isDrained: this.isEmpty || isSwitching || isBroken,
       isExpected: (this.isEmpty || stop !== undefined) && isManaged,
       stop,
+      isStopping: stop !== undefined && !this.isEmpty,
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: hasVersion ? this.#journal.actual?.version : undefined,
@@ -140,7 +141,7 @@ export class Condition {
       version: this.#journal.actual?.version,
       ...(stop === undefined
         ? { condition, checks: [health] }
-        : { condition: 'empty', isExpected: true, stop, checks: [] }),
+        : { condition: 'empty', isExpected: true, stop, isStopping: !this.isEmpty, checks: [] }),
     }));
   }
 
@@ -312,6 +313,8 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isDrained: known.isDrained || part.isDrained,
       isExpected: known.isExpected || part.isExpected,
       stop: known.stop ?? part.stop,
+      isStopping: known.isStopping || part.isStopping,
+      startedMs: known.startedMs ?? part.startedMs,
       isBuilding: known.isBuilding || part.isBuilding,
       version: known.version ?? part.version,
       downtime: known.downtime ?? part.downtime,

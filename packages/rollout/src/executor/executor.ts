@@ -4,7 +4,7 @@ import type { ManagedResource } from '../host/managed-resource.js';
 import { activationRejection } from '../protocol/activation.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { Rejection } from '../protocol/messages.js';
-import { endsStop } from '../protocol/precedence.js';
+import { endsStop, stopsEndedMs } from '../protocol/precedence.js';
 import {
   hasVersion,
   isSame,
@@ -171,6 +171,13 @@ export class Executor {
   /** Whether the resource should be stopped, and is. */
   get hasStopped(): boolean {
     return this.own.hasCarriedOut(this.stop) && this.condition.isEmpty;
+  }
+
+  /** See `ServiceDeclaration.startedMs`. A start counts from its admission, unless it fails. */
+  get startedMs(): number | undefined {
+    const { admission } = this;
+    const admitted = admission?.isFinished === false ? [admission.spec] : [];
+    return stopsEndedMs([...this.#parts.store.allOf(this.name), ...admitted]);
   }
 
   /** Whether a stop has ended what ran here, and no version has proven itself since. */

@@ -100,6 +100,13 @@ export class Executors {
     return lags;
   }
 
+  /** Call this before a spec from its coordinator is stored. See `OwnChanges.stop`. */
+  noteAnnounced(spec: Spec | undefined): void {
+    if (spec?.type !== 'stop') return;
+    const executor = this.find(spec.resource);
+    if (executor !== undefined) executor.own.announcedId = spec.id;
+  }
+
   /** See `TaskRunner.tidyUp`. */
   tidyUp(): void {
     for (const executor of this.all) executor.tidyUp();
@@ -154,15 +161,15 @@ export class Executors {
   async publish(): Promise<ReadonlyMap<string, unknown>> {
     const errors = new Map<string, unknown>();
     const companions: ManagedService[] = [];
-    for (const { name, condition, isBuilding } of this.all) {
+    for (const { name, condition, isBuilding, startedMs } of this.all) {
       try {
         const { service, activity, startProblem } = condition;
         // What passes the check may be the failed version, so `Standby` decides when the drain ends.
         const isEnding = this.isDrained(name) && service?.isDrained === false;
         if (isEnding && activity === 'idle' && startProblem !== undefined)
           this.onStandby.add(service.name);
-        this.#services.set(name, service && { ...service, isBuilding });
-        companions.push(...condition.companions);
+        this.#services.set(name, service && { ...service, isBuilding, startedMs });
+        companions.push(...condition.companions.map((each) => ({ ...each, startedMs })));
       } catch (error) {
         errors.set(name, error);
         if (this.#errors.has(name)) continue;

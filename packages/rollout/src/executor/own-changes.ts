@@ -5,6 +5,8 @@ import type { Workings } from './executor.js';
 
 /** The changes that a node makes to one resource without a rollout. The executor must be idle. */
 export class OwnChanges {
+  /** The ID of the last stop that its coordinator has sent to this node. */
+  announcedId: string | undefined;
   readonly #workings: Workings;
   /** The ID of the last stop that this agent has carried out. */
   #stopId: string | undefined;
@@ -74,12 +76,16 @@ export class OwnChanges {
     });
   }
 
-  /** Drains the service, and ends all that the resource runs. */
+  /**
+   * Ends all that the resource runs. A node that has missed the announcement doesn't drain first,
+   * because the operator may already be relying on the stop.
+   */
   async stop(stop: SpecOf<'stop'>): Promise<void> {
     const { executor, host, changer, tasks, verifier } = this.#workings;
     const wasRunning = !executor.condition.isEmpty;
+    const drains = stop.id === this.announcedId || this.hasCarriedOut(stop);
     const stopping = tasks.run({ attempt: executor.attempt(stop) }, async (change) => {
-      await changer.stop(change);
+      await changer.stop(change, { drains });
       this.#stopId = stop.id;
       if (!wasRunning) return;
       host.log.info(`${executor.name}: stopped`);

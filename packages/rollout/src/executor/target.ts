@@ -155,6 +155,7 @@ export class Target {
 
   async commit({ envelope, entry }: MessageInput<'commit'>): Promise<Acknowledgment> {
     const { store, history } = this.#parts;
+    this.#parts.executors.noteAnnounced(readSpec(envelope));
     const [reply = unknownRollout] = await store.learn([envelope]);
     this.#parts.executors.tidyUp();
     const id = specIdOf(envelope.spec);

@@ -30,6 +30,16 @@ export function startedMsOf(spec: Spec): number | undefined {
   return hasVersion(spec) ? spec.startedMs : undefined;
 }
 
+/** Like `startedMsOf`, but also covers the postdated stops that these specs override. */
+export function stopsEndedMs(specs: readonly Spec[]): number | undefined {
+  const timesMs = specs.flatMap((spec) => {
+    const startedMs = startedMsOf(spec);
+    if (startedMs === undefined) return [];
+    return [startedMs, ...(spec.overrides ?? []).map(({ atMs }) => atMs)];
+  });
+  return timesMs.length > 0 ? Math.max(...timesMs) : undefined;
+}
+
 /**
  * Adds a committed spec, and drops those that it supersedes. Returns `specs` itself if nothing
  * changes.

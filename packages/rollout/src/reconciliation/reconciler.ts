@@ -83,9 +83,19 @@ export class Reconciler {
     const host = this.#host;
     const wait = () =>
       this.#inspectedMs === undefined
-        ? host.pause(startMs)
+        ? this.#awaitFirstRound()
         : this.#wakeup.sleep(compareMs * (0.5 + host.random()));
     void host.supervise('reconciliation', () => this.#round(), { wait, waitsFirst: true });
+  }
+
+  /** A stop that arrives in the meantime doesn't wait, since it comes from a peer that is in contact. */
+  async #awaitFirstRound(): Promise<void> {
+    const host = this.#host;
+    for (const untilMs = host.nowMs() + startMs; host.nowMs() < untilMs; ) {
+      await this.#wakeup.sleep(Math.ceil(untilMs - host.nowMs()));
+      for (const executor of this.#parts.executors.all)
+        if (executor.stop !== undefined && !executor.condition.isEmpty) this.#compare(executor);
+    }
   }
 
   async #round(): Promise<void> {

@@ -85,10 +85,10 @@ export class ResourceChanger {
     await work(context.signal);
   }
 
-  async stop(context: ChangeContext): Promise<void> {
+  async stop(context: ChangeContext, { drains }: { readonly drains: boolean }): Promise<void> {
     context.enter('stopping');
     const hasRelease = this.#journal.actual !== undefined || !(await context.resource.isEmpty?.());
-    await this.#drainForGood(context);
+    await (drains ? this.#drainForGood(context) : context.setSwitching(true));
     await stopResource(context);
     if (hasRelease) await this.#journal.markStopped(true);
     this.isUnhealthy = false;

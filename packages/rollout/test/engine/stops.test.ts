@@ -6,7 +6,7 @@ import { statusResult } from '../../src/commands/status.js';
 import { collectHistory } from '../../src/history/collect-history.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster, statesOf } from './world/cluster.js';
+import { runningCluster, setWaits, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 import { ada } from './world/trust.js';
 
@@ -179,6 +179,59 @@ describe('a stop', () => {
     expect((await status()).text).toContain('it must be stopped or started again');
     await start();
     await world.until(() => web.every((each) => each.service().isServing));
+  });
+});
+
+describe('a node that runs a stopped app', () => {
+  const declaredOn = (machine: Machine) => machine.agent?.services.list()[0];
+
+  test('drains first if it has heard of the stop in time, and says that it still runs', async () => {
+    const { world, clock, web, client, stopped } = await cluster(2);
+    setWaits(web, { drainMs: 20 * second });
+
+    await world.finish(client.operator.stop('shop'));
+    await clock.run(15 * second);
+
+    expect(stopped()).toEqual([false, false]);
+    expect(declaredOn(web[0])).toMatchObject({ stop: { by: 'ada' }, isStopping: true });
+    await clock.run(15 * second);
+    expect(stopped()).toEqual([true, true]);
+    expect(declaredOn(web[0])?.isStopping).toBeFalsy();
+  });
+
+  test.for(['boot', 'partition'])('stops it as soon as it hears, after a %s', async (cause) => {
+    const { world, clock, web, stop } = await cluster(3);
+    if (cause === 'boot') web[2].cutPower(2 * minute);
+    else world.partition([web[2]]);
+    await clock.run(30 * second);
+    await stop();
+    world.partition([]);
+    const store = () => web[2].agent?.engines.get('deploy')?.parts.store;
+
+    await world.until(() => store()?.allOf('shop').at(-1)?.type === 'stop');
+    const heardMs = clock.nowMs;
+    await world.until(() => web[2].service().isStopped);
+
+    expect(clock.nowMs - heardMs).toBeLessThan(2 * second);
+  });
+
+  test('tells the balancers that a start has reached it, until that has failed', async () => {
+    const { world, clock, web, client, stop, start } = await cluster(2);
+    await stop();
+    const stoppedMs = declaredOn(web[0])?.stop?.atMs ?? Number.NaN;
+    web[1].service().settings = 'bad';
+
+    const failing = client.follow(client.start('shop'));
+    await world.until(() => !web[0].service().isStopped);
+    expect(declaredOn(web[0])?.startedMs).toBeGreaterThan(stoppedMs);
+    await world.finish(failing);
+    await clock.run(5 * second);
+    expect(declaredOn(web[0])?.startedMs).toBeUndefined();
+
+    web[1].service().settings = 'good';
+    await start();
+    await clock.run(minute);
+    expect(declaredOn(web[0])?.startedMs).toBeGreaterThan(stoppedMs);
   });
 });
 

@@ -63,6 +63,8 @@ const entrySchema = z.object({
         isBuilding: z.boolean().optional(),
         isBehind: z.boolean().optional(),
         stop: stopSchema.optional(),
+        isStopping: z.boolean().optional(),
+        startedMs: z.int().optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
         healthPath: z.string().regex(healthPathPattern).optional(),

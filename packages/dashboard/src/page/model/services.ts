@@ -39,6 +39,7 @@ export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
   offline: { mark: 'failed', word: 'offline', color: 'problem' },
   unknown: { mark: 'problem', word: 'unknown', color: 'problem' },
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
+  stopping: { mark: 'updating', word: 'still running', color: 'updating' },
   drained: { mark: 'paused', word: 'drained', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
   stopped: { mark: 'paused', word: 'stopped', color: 'quiet' },

@@ -64,6 +64,9 @@ export function OtherCauses({ service }: { service: Service }) {
       <Cause names={nodesInState('starting', service)} hasCopula>
         starting
       </Cause>
+      <Cause names={nodesInState('stopping', service)} hasCopula>
+        still running it
+      </Cause>
       <Cause names={unexplained('drained', service)} hasCopula>
         drained
       </Cause>

@@ -41,7 +41,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   let pids: readonly number[] = [];
   let refusal: TserfError | undefined;
   // Poll often, because HAProxy forgets its servers when it restarts without a state file.
-  return { name: 'haproxy', intervalMs: 1_000, apply, read, restore };
+  return { name: 'haproxy', intervalMs: 1_000, canBeEmpty: true, apply, read, restore };
 
   async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     let responses = '';

@@ -72,7 +72,7 @@ export function nextCommands(
   if (additions.length > 0) return additions;
 
   // Keep the old servers until a new one is ready.
-  if (!isUsable && without.length === 0) return [];
+  if (backEnds.length > 0 && !isUsable && without.length === 0) return [];
   return unused.filter((server) => !isFree(server) && !isHeld(server)).map(remove);
 }
 

@@ -191,6 +191,7 @@ const instanceOutcomes: Record<ServiceSummary['nodes'][number]['state'], Outcome
   serving: 'recovered',
   drained: 'recovered',
   maintenance: 'maintenance',
+  stopping: undefined,
   stopped: 'stopped',
   empty: 'removed',
 };

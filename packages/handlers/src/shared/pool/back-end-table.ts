@@ -16,24 +16,41 @@ import { Losses } from './losses.js';
  * inputs.
  *
  * Members that leave or are drained are removed. So are members that fail, unless too many fail at
- * once, and those whose service is down, unless no other can serve. The pool is never emptied.
+ * once, and those whose service is down, unless no other can serve. Only a stop empties the pool.
  */
 export class BackEndTable {
   readonly #options: BackEndOptions;
+  readonly #canBeEmpty: boolean;
   readonly #losses: Losses<BackEnd>;
-  /** Sorted by name, with unique addresses. Empty only if there has never been a server. */
+  /** Sorted by name, with unique addresses. */
   #backEnds: readonly BackEnd[] = [];
+  #isEmptied = false;
 
-  constructor(options: BackEndOptions) {
+  /** @param canBeEmpty Whether a stop also removes the last servers. */
+  constructor(options: BackEndOptions, { canBeEmpty = false } = {}) {
     this.#options = options;
+    this.#canBeEmpty = canBeEmpty;
     this.#losses = new Losses(options.max_loss);
+  }
+
+  /** Whether the table is empty because of a stop, rather than because it has never had a server. */
+  get isEmptied(): boolean {
+    return this.#isEmptied;
   }
 
   /**
    * Updates the table from the result of `poolMembers`. Returns the servers, plus any problems
    * to report, such as invalid tags or failed servers that are being kept.
+   *
+   * @param stopped See `stoppedMembers`.
    */
-  update(selected: readonly SerfMember[], nowMs: number) {
+  update(selected: readonly SerfMember[], nowMs: number, stopped: ReadonlySet<string> = new Set()) {
+    if (this.#canBeEmpty && stopped.size > 0) {
+      this.#isEmptied ||= this.#backEnds.length > 0 || stopped.size === selected.length;
+      const isStarted = (name: string) =>
+        !stopped.has(name) && selected.some((member) => member.name === name);
+      this.#backEnds = this.#backEnds.filter(({ name }) => isStarted(name));
+    }
     const problems: string[] = [];
     const { service, select = {} } = this.#options;
     const isDrained = drainFilter(
@@ -42,7 +59,7 @@ export class BackEndTable {
     );
     // Drained members don't count as lost, so `max_loss` never keeps them in the pool, even if they
     // are also down or have failed.
-    const undrained = selected.filter((member) => !isDrained(member));
+    const undrained = selected.filter((member) => !isDrained(member) && !stopped.has(member.name));
     const failed = undrained.filter(({ status }) => status === 'failed').map(({ name }) => name);
     const live = undrained.filter(({ status }) => status === 'alive');
     const down = live.filter(({ tags }) =>
@@ -67,6 +84,7 @@ export class BackEndTable {
     const isEmpty = alive.length + lost.length === 0;
     const kept = onPublishedPorts(isEmpty ? this.#backEnds : lost, selected, this.#options);
     this.#backEnds = dedupeByAddress(alive, kept, problems);
+    this.#isEmptied &&= this.#backEnds.length === 0;
     // A pool also runs empty in a deploy or a reboot, and the status reports it if that lasts.
     const isPlanned = selected.length > 0 && live.length + failed.length === 0;
     if (isEmpty && !isPlanned) problems.push(this.#emptyProblem());

@@ -17,7 +17,7 @@ import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { RoutingWatch } from './drain.js';
-import { needsInventory, poolMembers } from './pool-members.js';
+import { needsInventory, poolMembers, stoppedMembers } from './pool-members.js';
 import {
   enabledAddresses,
   ownersOf,
@@ -37,10 +37,12 @@ export interface PoolTarget {
    * failures. A whole number of seconds.
    */
   readonly intervalMs: number;
+  /** Whether a stop of the service also removes the last servers. */
+  readonly canBeEmpty?: boolean;
   /**
-   * Updates the target to use these servers. The list is never empty. Resolves to true if anything
-   * changed. On failure, rejects with a message for the operator, and must not leave the target in
-   * a worse state than before.
+   * Updates the target to use these servers. Without `canBeEmpty`, the list is never empty. Resolves
+   * to true if anything changed. On failure, rejects with a message for the operator, and must not
+   * leave the target in a worse state than before.
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
   /**
@@ -54,6 +56,12 @@ export interface PoolTarget {
   sites?(): readonly PoolSite[];
   /** Puts removed servers back, provided that the balancer checks them before it uses them. */
   restore?(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void>;
+}
+
+/** See `poolMembers` and `stoppedMembers`. */
+interface Membership {
+  readonly members: readonly SerfMember[];
+  readonly stopped: ReadonlySet<string>;
 }
 
 const settledMs = 10_000;
@@ -110,7 +118,7 @@ function keepTarget(
   report: (problems: readonly string[]) => void,
 ) {
   const { options, signal, log } = context;
-  const table = new BackEndTable(options);
+  const table = new BackEndTable(options, target);
   const temporary = new TemporaryDrains(context);
   /** Undefined until the first update has finished. */
   let lastUpdate: { readonly backEnds: readonly BackEnd[]; readonly failure?: string } | undefined;
@@ -130,32 +138,35 @@ function keepTarget(
     return isDeepStrictEqual(selected(), settled.selected);
   }
 
-  async function currentMembers(): Promise<readonly SerfMember[]> {
+  async function currentMembers(): Promise<Membership> {
     const inventory = needsInventory(selected(), options) ? await context.inventory() : [];
-    return poolMembers(selected(), options, inventory);
+    const members = poolMembers(selected(), options, inventory);
+    return { members, stopped: stoppedMembers(members, options, inventory) };
   }
 
-  async function nextPool(members: readonly SerfMember[]) {
-    const pool = table.update(members, performance.now());
-    if (pool.backEnds.length > 0 || members.length === 0 || options.port !== undefined) return pool;
+  async function nextPool({ members, stopped }: Membership) {
+    const pool = table.update(members, performance.now(), stopped);
+    if (pool.backEnds.length > 0 || table.isEmptied) return pool;
+    if (members.length === 0 || options.port !== undefined) return pool;
     // A failure to read the balancer shows in the pool's own report.
     const contents = await target.read?.(signal, 'requested').catch(() => undefined);
     if (contents?.state !== 'up') return pool;
     table.inherit(enabledAddresses(contents), members);
-    return table.update(members, performance.now());
+    return table.update(members, performance.now(), stopped);
   }
 
   async function update(isPeriodic: boolean): Promise<void> {
     if (isPeriodic && (await isSettled())) return;
     settled = undefined;
     const start = { selected: selected(), atMs: performance.now() };
-    const members = await currentMembers();
-    lastNames = namesOf(members);
-    const { backEnds, problems } = await nextPool(members);
+    const membership = await currentMembers();
+    const { members } = membership;
+    lastNames = namesOf(membership);
+    const { backEnds, problems } = await nextPool(membership);
     lastGiven = backEnds;
     try {
       if (target.restore !== undefined) await temporary.update(members, backEnds);
-      if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
+      if ((backEnds.length > 0 || table.isEmptied) && (await target.apply(backEnds, signal)))
         log.info(`${target.name}: ${describeServers(backEnds)}`);
       lastUpdate = { backEnds };
     } catch (error) {
@@ -170,9 +181,10 @@ function keepTarget(
   }
 
   async function read(limit: AbortSignal, occasion: ReadOccasion): Promise<PoolReading> {
-    const members = await currentMembers();
+    const membership = await currentMembers();
+    const { members } = membership;
     // No event announces a change of the inventory.
-    if (options.service && lastUpdate && namesOf(members) !== lastNames) updates.changed(false);
+    if (options.service && lastUpdate && namesOf(membership) !== lastNames) updates.changed(false);
     if (target.read === undefined) return { state: 'up', servers: fileServers(members, lastGiven) };
     const service = options.service ?? serviceBehind(options, members, await context.inventory());
     // The first reading must not wait for the balancer. After a timeout, it would name no service.
@@ -285,12 +297,13 @@ function withoutTimestamps(text: string): string {
   return text.replace(/\d{4}[/-]\d\d[/-]\d\d[ T]\d\d:\d\d:\d\d(\.\d+)? ?|\d+#\d+: /g, '');
 }
 
-function namesOf(members: readonly SerfMember[]): string {
-  return members.map(({ name }) => name).join();
+function namesOf({ members, stopped }: Membership): string {
+  return JSON.stringify([members.map(({ name }) => name), [...stopped]]);
 }
 
 /** Formats a list of servers as `2 servers (web-1, web-2)`. */
 function describeServers(backEnds: readonly BackEnd[]): string {
+  if (backEnds.length === 0) return 'no servers, because the service is stopped';
   const names = backEnds.slice(0, namesLimit).map(({ name }) => name);
   if (backEnds.length > namesLimit) names.push('…');
   return `${plural(backEnds.length, 'server')} (${names.join(', ')})`;

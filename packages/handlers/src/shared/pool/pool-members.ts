@@ -1,4 +1,4 @@
-import { drainedServices } from '@tserf/agent/experimental';
+import { drainedServices, isUnderStop, newestStop } from '@tserf/agent/experimental';
 import { type InventoryNode, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { BackEndOptions } from './back-ends.js';
@@ -27,7 +27,28 @@ export function poolMembers(
   });
 }
 
-/** Whether the result of `poolMembers` depends on the inventory. */
+/**
+ * Returns the names of the members that a stop applies to, whether or not they have heard of it. Only
+ * a live member's stop counts, because an absent one can't learn of the start.
+ */
+export function stoppedMembers(
+  members: readonly SerfMember[],
+  { service }: Pick<BackEndOptions, 'service'>,
+  inventory: readonly InventoryNode[],
+): ReadonlySet<string> {
+  const names = new Set(members.map(({ name }) => name));
+  const instanceOn = ({ services }: InventoryNode) => services.find(({ name }) => name === service);
+  const live = inventory.filter(({ name, isAlive }) => isAlive && names.has(name));
+  const stop = newestStop(live.flatMap((node) => instanceOn(node) ?? []));
+  if (stop === undefined) return new Set();
+  for (const node of inventory) if (!isUnderStop(instanceOn(node), stop)) names.delete(node.name);
+  return names;
+}
+
+/**
+ * Whether the results of `poolMembers` and `stoppedMembers` depend on the inventory. A member that has
+ * stopped the service publishes no port for it.
+ */
 export function needsInventory(
   selected: readonly SerfMember[],
   { service }: Pick<BackEndOptions, 'service'>,

@@ -18,6 +18,7 @@ export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
     | 'rejected'
     | 'drained'
     | 'empty'
+    | 'stopping'
     | 'stopped'
     | 'maintenance'
     | 'warning';
@@ -113,7 +114,11 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
       if (state === 'rejected' || state === 'unknown')
         return { ...row, state, reason, forMs: undefined };
       const isUnavailable =
-        state === 'drained' || state === 'empty' || state === 'stopped' || state === 'starting';
+        state === 'drained' ||
+        state === 'empty' ||
+        state === 'stopping' ||
+        state === 'stopped' ||
+        state === 'starting';
       return isUnavailable ? { ...row, state, forMs: undefined } : row;
     },
   );

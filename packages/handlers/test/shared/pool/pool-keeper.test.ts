@@ -1,6 +1,6 @@
 import { defineHandler, z } from '@tserf/agent/plugin';
-import { TestHandler, testMember } from '@tserf/agent/testing';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { TestHandler, type TestInventoryNode, testMember } from '@tserf/agent/testing';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { backEndOptions } from '../../../src/shared/pool/back-ends.js';
 import { keepPool, type PoolTarget } from '../../../src/shared/pool/pool-keeper.js';
 import { serviceBehind, serviceProblem } from '../../../src/shared/pool/pool-report.js';
@@ -219,3 +219,51 @@ test.for([
     await handler.stop();
   },
 );
+
+describe('with a stopped service', () => {
+  const stopped = { name: 'shop', condition: 'empty', stop: { by: 'ada', atMs: 5 } } as const;
+  const running = (startedMs?: number) =>
+    ({ name: 'shop', condition: 'ready', startedMs }) as const;
+
+  /** `web-1` serves alone. Then `web-2` stops, and `web-3` joins with the service running. */
+  async function serversAfter(canBeEmpty: boolean, later: readonly TestInventoryNode[]) {
+    let names: string[] = [];
+    const apply: PoolTarget['apply'] = async (backEnds) => {
+      names = backEnds.map(({ name }) => name);
+      return true;
+    };
+    const pool = defineHandler({
+      ...plugin,
+      setup: (context) => keepPool(context, [{ ...target, canBeEmpty, apply }]),
+    });
+    const inventory: TestInventoryNode[] = [];
+    const options = { service: 'shop' };
+    const handler = await TestHandler.start(pool, { options, inventory: () => inventory });
+    onTestFinished(() => handler.stop());
+    const serving = (number: number) => ({ ...member(number), tags: { ports: 'shop:80' } });
+    await handler.join(serving(1));
+    await vi.advanceTimersByTimeAsync(300);
+    inventory.push({ name: 'web-2', services: [stopped] }, ...later);
+    await handler.join({ ...member(2), tags: { drain: 'shop' } }, serving(3));
+    await vi.advanceTimersByTimeAsync(300);
+    return names;
+  }
+
+  test('a pool leaves out the nodes that have not heard of the stop', async () => {
+    expect(await serversAfter(true, [{ name: 'web-3', services: [running(4)] }])).toEqual([]);
+  });
+
+  test('a pool that cannot be empty keeps its last server, but adds none', async () => {
+    expect(await serversAfter(false, [])).toEqual(['web-1']);
+  });
+
+  test.for([true, false])('a node that a start has reached gets visitors (%s)', async (can) => {
+    expect(await serversAfter(can, [{ name: 'web-3', services: [running(6)] }])).toEqual(['web-3']);
+  });
+
+  test('the word of an absent node, which may have missed a start, removes nobody', async () => {
+    const later = [{ name: 'web-2', isAlive: false }];
+
+    expect(await serversAfter(true, later)).toEqual(['web-1', 'web-3']);
+  });
+});

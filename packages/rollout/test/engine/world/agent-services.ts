@@ -65,8 +65,13 @@ export class AgentServices {
   list(): LocalService[] {
     return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
       const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
-      const stop = declared.get('deploy')?.stop;
-      const facts = { isBehind: isBehind([...declared.values()]), ...(stop && { stop }) };
+      const { stop, isStopping, startedMs } = declared.get('deploy') ?? {};
+      const facts = {
+        isBehind: isBehind([...declared.values()]),
+        ...(stop && { stop }),
+        ...(isStopping && { isStopping }),
+        ...(startedMs !== undefined && { startedMs }),
+      };
       return declared.size === 0
         ? []
         : [{ name, condition: isEmpty ? 'empty' : 'ready', ...facts }];
