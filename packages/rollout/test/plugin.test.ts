@@ -12,7 +12,7 @@ import { command as history } from '../src/commands/history.js';
 import { defineRolloutCommand, FileSet } from '../src/commands.js';
 import { defineRolloutKind, defineRolloutPlugin, sha256Schema } from '../src/index.js';
 import { RolloutKey } from '../src/protocol/rollout-key.js';
-import { readProgress, readStatus, requestsOf } from '../src/protocol.js';
+import { Operator, readProgress, readStatus, requestsOf } from '../src/protocol.js';
 
 const kind = defineRolloutKind({
   plugin: 'banners',
@@ -342,6 +342,39 @@ test('the other members learn which service a background service belongs to', as
     ['shop.example.com', undefined],
     ['shop.worker', 'shop'],
   ]);
+});
+
+test('a member without the plugin learns of a stop, and of the start that ends it', async () => {
+  const running = new Set<string>();
+  const stoppable = defineRolloutPlugin({
+    kind: plainKind,
+    resource: (service) => ({
+      service,
+      activate: () => void running.add(service),
+      restore() {},
+      stop: async () => running.clear(),
+      isEmpty: () => !running.has(service),
+    }),
+  });
+  const nodes = ['a', { name: 'other', hasPlugin: false }];
+  await using cluster = await TestCluster.start(stoppable, { nodes, options: { unsigned: true } });
+  const { client } = cluster.node('a');
+  const requests = requestsOf(plainKind.protocol, (request, input) => client.call(request, input));
+  const operator = new Operator({ requests, by: 'ada' });
+  const pace = [{ canary: 0, batch: '1', maxFailures: 0 }, { waits: true }] as const;
+  const seen = async () => (await readInventory(cluster.node('other').client))[0]?.services[0];
+  const soon = { timeout: 30_000 };
+  const update = { type: 'update', resource: 'shop', version: '1', content: {}, to: {} } as const;
+  const rollout = await operator.submit(update, ...pace);
+  await expect.poll(() => readProgress(requests, rollout), soon).toHaveProperty('end.result');
+
+  await operator.stop('shop');
+
+  expect(await requests.stopOutcome({ resource: 'shop' })).toEqual([{ name: 'a' }]);
+  await expect.poll(seen, soon).toMatchObject({ condition: 'empty', stop: { by: 'ada' } });
+  const stoppedMs = (await seen())?.stop?.atMs ?? Number.NaN;
+  await operator.submit({ type: 'start', resource: 'shop' }, ...pace);
+  await expect.poll(async () => (await seen())?.startedMs ?? 0, soon).toBeGreaterThan(stoppedMs);
 });
 
 test.for(['a', 'c'])('no node changes if %s does not know a part of the content', async (old) => {
