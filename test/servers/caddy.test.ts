@@ -94,6 +94,7 @@ test('the site of a stopped app shows a page, and is no problem', async () => {
   await sh('tserf deploy stop shop');
 
   expect(await sh(`${visit} 2>&1 || true`)).toContain('503');
+  await until('find /var/lib/tserf-caddy/pool-shop -type f | wc -l', /^0$/);
   await until('tserf status', new RegExp(`^https://${domain} +shop +stopped`, 'm'));
 
   await sh('tserf deploy start shop');
