@@ -24,13 +24,7 @@ export type { Auxiliaries } from './protocol/auxiliary.js';
 export { sha256Schema } from './protocol/content.js';
 export type { ControlVerb } from './protocol/control.js';
 export type { DryRun } from './protocol/dry-run.js';
-export {
-  readSpec,
-  readVersionSpec,
-  type Signed,
-  signedSchema,
-  signedText,
-} from './protocol/envelope.js';
+export { type Signed, signedSchema, signedText } from './protocol/envelope.js';
 export {
   type HistoryEntry,
   historyEntrySchema,
@@ -50,6 +44,7 @@ export {
 export type { Plan } from './protocol/plan.js';
 export { compare as compareSpecs } from './protocol/precedence.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
+export { readSpec, readVersionSpec } from './protocol/read-spec.js';
 export type { Change, EngineRequests } from './protocol/requests.js';
 export type { RollbackProposal } from './protocol/rollback.js';
 export { commonSpecSchema, type Spec, type Version, type VersionSpec } from './protocol/spec.js';

@@ -11,7 +11,7 @@ import { scopeOf } from '../leases/keys.js';
 import type { MigratorState } from '../protocol/migration.js';
 import { hasVersion, type Spec, type SpecOf } from '../protocol/spec.js';
 import { type Classification, classify } from './classify.js';
-import type { Intent } from './descriptions.js';
+import type { Intent } from './intent.js';
 
 /** A lease covers at most this many services. */
 const servicesLimit = 16;

@@ -5,10 +5,11 @@ import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/host.js';
-import { type Envelope, readRolloutSpec, readSpec } from '../protocol/envelope.js';
+import type { Envelope } from '../protocol/envelope.js';
 import { envelopeLimitBytes, jsonBytes, sampleOf } from '../protocol/limits.js';
 import { compare } from '../protocol/precedence.js';
 import type { Progress } from '../protocol/progress.js';
+import { readRolloutSpec, readSpec } from '../protocol/read-spec.js';
 import type { Change, StartReply, Turn } from '../protocol/requests.js';
 import type { RollbackProposal } from '../protocol/rollback.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
@@ -21,8 +22,9 @@ import {
   type VersionSpec,
 } from '../protocol/spec.js';
 import { type Census, CensusTaker } from './census.js';
-import { fingerprintOf, holderOf, type Intent, intentOf } from './descriptions.js';
+import { holderOf } from './descriptions.js';
 import { Drafts } from './drafts.js';
+import { fingerprintOf, type Intent, intentOf } from './intent.js';
 import { planMigration } from './migration.js';
 import { Queue } from './queue.js';
 import { Rollout, type RolloutParts } from './rollout.js';

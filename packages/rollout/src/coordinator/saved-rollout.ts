@@ -1,8 +1,8 @@
 import { type StateDirectory, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { storedEnvelopeSchema } from '../protocol/envelope.js';
 import { nodeSampleSchema } from '../protocol/limits.js';
 import { outcomeSchema } from '../protocol/progress.js';
+import { storedEnvelopeSchema } from '../protocol/read-spec.js';
 import { migrationRecordSchema } from './migration.js';
 import { participantSchema } from './participant.js';
 

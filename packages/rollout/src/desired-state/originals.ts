@@ -1,6 +1,7 @@
 import { listFormat, type StateDirectory } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { readVersionSpec, type Signed, signedSchema } from '../protocol/envelope.js';
+import { type Signed, signedSchema } from '../protocol/envelope.js';
+import { readVersionSpec } from '../protocol/read-spec.js';
 import { isKept, type VersionSpec } from '../protocol/spec.js';
 
 /** Number of originals retained per resource. */

@@ -10,8 +10,9 @@ import {
 import type { RolloutHost } from '../host/host.js';
 import { rejected } from '../protocol/authorize.js';
 import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
-import { readVersionSpec, type Signed, signedText } from '../protocol/envelope.js';
+import { type Signed, signedText } from '../protocol/envelope.js';
 import type { Rejection } from '../protocol/messages.js';
+import { readVersionSpec } from '../protocol/read-spec.js';
 import {
   type DryRunSpec,
   hasSameTargets,

@@ -2,7 +2,6 @@ import { leaseTtlMs, renewMs } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
-import { readRolloutSpec, storedEnvelopeSchema } from '../protocol/envelope.js';
 import type { Impact } from '../protocol/impact.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
@@ -11,6 +10,7 @@ import {
   stepNames,
   stepOutcomeSchema,
 } from '../protocol/messages.js';
+import { readRolloutSpec, storedEnvelopeSchema } from '../protocol/read-spec.js';
 import type { RolloutSpec } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { HaltedError, RestoredError } from '../switching/change-errors.js';

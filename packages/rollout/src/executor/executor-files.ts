@@ -1,6 +1,6 @@
 import type { StateDirectory } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
-import { readSpec } from '../protocol/envelope.js';
+import { readSpec } from '../protocol/read-spec.js';
 import {
   type JournalMarker,
   journalFormat,

@@ -30,20 +30,13 @@ import { Owner } from './owner-restart.js';
 import { RolloutSteps } from './rollout-steps.js';
 import { withRemedy } from './step-errors.js';
 import { type Task, TaskRunner } from './task-runner.js';
+import type { Workings } from './workings.js';
 
 export interface ExecutorParts extends ConditionParts {
   readonly files: ExecutorFiles;
   open(resource: string): Executor;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
   publish(): Promise<void>;
-}
-
-/** What an executor shares with the objects that change its resource. No other executor gets these. */
-export interface Workings extends ExecutorParts {
-  readonly executor: Executor;
-  readonly journal: ChangeJournal;
-  readonly changer: ResourceChanger;
-  readonly tasks: TaskRunner;
 }
 
 /**
@@ -96,7 +89,7 @@ export class Executor {
       hasEnded: (rollout) => hasEnded(rollout, parts.open(rollout.resource)),
       prune: () => this.#prune(),
     });
-    const workings = {
+    const workings: Workings = {
       ...parts,
       executor: this,
       journal: this.#journal,

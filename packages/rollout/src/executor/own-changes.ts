@@ -1,7 +1,7 @@
 import type { Spec, SpecOf, VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import type { Workings } from './executor.js';
+import type { Workings } from './workings.js';
 
 /** The changes that a node makes to one resource without a rollout. The executor must be idle. */
 export class OwnChanges {

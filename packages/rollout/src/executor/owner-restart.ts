@@ -1,15 +1,15 @@
 // See docs/internals/protocol/rollouts.md, "Restarting the owner".
 
 import type { RolloutHost } from '../host/host.js';
+import type { ManagedResource } from '../host/managed-resource.js';
 import type { StepName } from '../protocol/messages.js';
-import type { VersionSpec } from '../protocol/spec.js';
+import type { Spec, VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
 import { DeclinedError, RestoredError } from '../switching/change-errors.js';
 import type { ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
-import type { Executor } from './executor.js';
 import { lateFailure } from './step-errors.js';
 import type { TaskRunner } from './task-runner.js';
 
@@ -18,7 +18,13 @@ interface OwnerParts {
   readonly journal: ChangeJournal;
   readonly changer: ResourceChanger;
   readonly tasks: TaskRunner;
-  readonly executor: Executor;
+  readonly executor: {
+    readonly name: string;
+    readonly installed: VersionSpec | undefined;
+    readonly stop: Spec | undefined;
+    has(spec: VersionSpec): boolean;
+    throwIfRefused(version: VersionSpec, resource: ManagedResource): Promise<void>;
+  };
 }
 
 /** Lets one step of an auxiliary resource restart its owner's installed version, if there is one. */

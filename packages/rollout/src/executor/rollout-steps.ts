@@ -15,11 +15,11 @@ import { DeclinedError, HaltedError } from '../switching/change-errors.js';
 import type { Attempt } from '../switching/journal.js';
 import { foreseeImpact, type WaitingStep } from '../switching/overlap.js';
 import { Admission, type Aftermath, outcomeOf } from './admission.js';
-import type { Executor, Workings } from './executor.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { performWithOwner, undoIfFailed } from './owner-restart.js';
 import { lateFailure, withRemedy } from './step-errors.js';
 import { stepOf, type Task } from './task-runner.js';
+import type { AffectedExecutor, Workings } from './workings.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
 const pollWaitMs = 500;
@@ -256,13 +256,13 @@ export class RolloutSteps {
     return attempt?.specId === rollout && attempt.step === step ? current : undefined;
   }
 
-  #restartedOwner(spec: Spec | undefined): Executor | undefined {
+  #restartedOwner(spec: Spec | undefined): AffectedExecutor | undefined {
     const name = spec && restartedOwner(this.#workings.host.kind, spec);
     return name === undefined ? undefined : this.#workings.open(name);
   }
 
   /** The executor whose service a spec interrupts. */
-  #affectedBy(spec: Spec | undefined): Executor {
+  #affectedBy(spec: Spec | undefined): AffectedExecutor {
     return this.#restartedOwner(spec) ?? this.#workings.executor;
   }
 

@@ -7,7 +7,7 @@ import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
-import { readSpec, readVersionSpec, specIdOf } from '../protocol/envelope.js';
+import { specIdOf } from '../protocol/envelope.js';
 import { isInEffect, provisionalId } from '../protocol/history.js';
 import { clipReason } from '../protocol/limits.js';
 import type {
@@ -18,6 +18,7 @@ import type {
   Rejection,
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
+import { readSpec, readVersionSpec } from '../protocol/read-spec.js';
 import { hasVersion, isRolledOut, type RolloutSpec, type Spec } from '../protocol/spec.js';
 import { recordIfAbandoned } from './abandoned-rollout.js';
 import type { Executor } from './executor.js';

@@ -1,9 +1,9 @@
 import { openEnum, z } from '@tserf/agent/plugin';
-import { reportedSpecSchema } from './envelope.js';
 import { historyEntrySchema, rolloutActionSchema } from './history.js';
 import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limits.js';
 import { migrationSchema } from './migration.js';
 import { specsLimit } from './precedence.js';
+import { reportedSpecSchema } from './read-spec.js';
 import { versionSchema } from './spec.js';
 
 /**

@@ -1,8 +1,8 @@
 // See docs/internals/protocol/rollouts.md, "What is on disk".
 
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
-import { readVersionSpec, storedVersionSchema } from '../protocol/envelope.js';
 import { stepNames } from '../protocol/messages.js';
+import { readVersionSpec, storedVersionSchema } from '../protocol/read-spec.js';
 import { isSame, type VersionSpec } from '../protocol/spec.js';
 import {
   type Change,

@@ -7,10 +7,10 @@ import {
   type PlanNode,
 } from '../../src/coordinator/plan.js';
 import { authorize, type Facts, rejected } from '../../src/protocol/authorize.js';
-import { readSpec } from '../../src/protocol/envelope.js';
 import { failureLimit } from '../../src/protocol/plan.js';
 import { remember, specsLimit } from '../../src/protocol/precedence.js';
 import { type NodeState, nodeStates } from '../../src/protocol/progress.js';
+import { readSpec } from '../../src/protocol/read-spec.js';
 import { rollbackPlan } from '../../src/protocol/requests.js';
 import { RolloutKey, type Statement } from '../../src/protocol/rollout-key.js';
 import type { Spec } from '../../src/protocol/spec.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { readSpec } from '../../src/protocol/envelope.js';
 import { engineMessages, type MessageName } from '../../src/protocol/messages.js';
+import { readSpec } from '../../src/protocol/read-spec.js';
 import { isProven } from '../../src/protocol/rollout-key.js';
 import type { Spec } from '../../src/protocol/spec.js';
 

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { expect, test } from 'vitest';
-import { readSpec } from '../../src/protocol/envelope.js';
 import { remember } from '../../src/protocol/precedence.js';
+import { readSpec } from '../../src/protocol/read-spec.js';
 import type { Spec, SpecFields } from '../../src/protocol/spec.js';
 import { Client } from './world/client.js';
 import { minute } from './world/clock.js';

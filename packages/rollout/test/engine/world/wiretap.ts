@@ -1,6 +1,7 @@
 import { type LeaseHolder, leaseTtlMs } from '@tserf/agent/experimental';
-import { type Envelope, readRolloutSpec, specIdOf } from '../../../src/protocol/envelope.js';
+import { type Envelope, specIdOf } from '../../../src/protocol/envelope.js';
 import type { StepName } from '../../../src/protocol/messages.js';
+import { readRolloutSpec } from '../../../src/protocol/read-spec.js';
 import { type RolloutSpec, versionOf } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import type { Machine, PluginName } from './machine.js';
