@@ -7,6 +7,7 @@ import { type ResourceHealth, type Restoration, StepError } from '../resource/re
 import { stepError } from '../resource/service.js';
 import { awaitRouting, type Drain } from './balancer-waits.js';
 import {
+  awaitsPools,
   type Change,
   type ChangeEvent,
   type EndedChange,
@@ -102,7 +103,7 @@ export class ChangeDriver {
   }
 
   #after(event: ChangeEvent): Change | EndedChange {
-    const { journal, mandateFor, shouldBeStopped } = this.#parts;
+    const { journal, spare, mandateFor, shouldBeStopped } = this.#parts;
     // A stop of the plugin decides nothing. The next start resumes the change.
     this.#host.signal.throwIfAborted();
     const mandate = this.#context.signal.aborted ? 'halted' : mandateFor(this.change);
@@ -110,6 +111,7 @@ export class ChangeDriver {
       mandate,
       installed: journal.actual,
       hasCompanions: this.#hasCompanions,
+      hasMoved: spare.hasMoved,
       shouldBeStopped: shouldBeStopped(),
     });
   }
@@ -140,7 +142,12 @@ export class ChangeDriver {
           const result = await this.#perform(this.change, { ...context, signal });
           return this.#after({ type: result ?? 'done' });
         },
-        (signal) => this.#untilLeft(signal),
+        (signal) =>
+          alongside(
+            signal,
+            (signal) => this.#untilLeft(signal),
+            (signal) => this.#noteLateMove(signal),
+          ),
       );
     } catch (error) {
       if (signal.aborted) return this.#after({ type: 'tick' });
@@ -157,6 +164,14 @@ export class ChangeDriver {
       const next = this.#after({ type: 'tick' });
       if (next !== this.change) return next;
     }
+  }
+
+  /** A pool that was silent during `switch` may still follow. Its port then serves, and must stay. */
+  async #noteLateMove(signal: AbortSignal): Promise<never> {
+    const { spare } = this.#parts;
+    const step = { ...this.#context, signal, enter() {} };
+    while (awaitsPools(this.change, spare)) await spare.awaitMove(step.resource, step);
+    return forever(signal);
   }
 
   /** Records that the phase is about to run, and takes that back if the plugin stops meanwhile. */

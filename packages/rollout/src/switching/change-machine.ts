@@ -6,8 +6,8 @@
 //                         └─────► stop                      hold   recheck
 //
 //   overlap:   spare ─► verify ─► switch ─► companions ─► check ─► watch ─► linger
-//                        ▲ ▼        ▼
-//                        hold ◄─ withdraw
+//                        ▲ ▼        ▼           ╎           ╎        ╎         ╎
+//                        hold ◄─ withdraw ◄╌╌╌╌╌┴╌╌╌╌╌╌╌╌╌╌╌┴╌╌╌╌╌╌╌╌┴╌╌╌╌╌╌╌╌╌┘ if no pool has confirmed
 //
 // The way back takes the same phases toward the old version, or only `stay` if the traffic hasn't
 // moved. `undo` and `late-failure` begin like any change. A running change enters through `turnBack`.
@@ -34,6 +34,8 @@
 //     switch, withdraw                withdraw, hold             the old instance keeps serving
 //     companions, check, watch,       goes as far as linger      switches back
 //       linger
+//     the same, if no pool has        withdraw, hold             the old instance keeps serving
+//       confirmed the port
 //
 // The way back needs no lease either, and goes on at once:
 //
@@ -124,6 +126,8 @@ export type Position =
       readonly mode: 'overlap';
       readonly phase: (typeof overlapPhases)[number];
       readonly ports: Ports;
+      /** Set if `switch` has ended without a word from the pools, which may therefore still move. */
+      readonly isUnconfirmed?: boolean | undefined;
     };
 
 /** A rollout. Its resource may be an auxiliary of the one that changes. */
@@ -239,6 +243,8 @@ export interface Facts {
   readonly installed: VersionSpec | undefined;
   /** Whether the resource restarts its workers in a phase of their own. */
   readonly hasCompanions: boolean;
+  /** Whether the pools have told this agent that they use the port that it has last published. */
+  readonly hasMoved: boolean;
   /**
    * Whether a stop is in force, which a rollout ends only with its commit, or the resource was still
    * stopped when the change began.
@@ -273,7 +279,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
       if (hasCrashedTooOften(change)) return afterFailure(change, crashFailure(change), facts);
       return underMandate(change, mandate, facts);
     case 'done':
-      return afterPhase(change, mandate, facts);
+      return afterPhase(withConfirmation(change, facts), mandate, facts);
     case 'unchanged':
       return at(change, 'check');
     case 'failed':
@@ -295,6 +301,11 @@ export function hasTraffic({ mode, phase }: Position): boolean {
 export function isWatchedAlongside({ mode, phase, course }: Change): boolean {
   const phases = mode === 'overlap' ? ['switch', 'companions', 'linger'] : ['companions', 'hold'];
   return !isRecovery(course) && phases.includes(phase);
+}
+
+/** Whether a change has gone on past `switch`, although its traffic may be yet to move. */
+export function awaitsPools(change: Change, { hasMoved }: Pick<Facts, 'hasMoved'>): boolean {
+  return change.mode === 'overlap' && change.isUnconfirmed === true && !hasMoved;
 }
 
 /** Whether going back would take a serving node out of service, so that another must serve. */
@@ -347,7 +358,8 @@ function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | 
     case 'doubtful':
       return change;
     case 'suspended':
-      if (change.phase === 'switch') return at(change, 'withdraw');
+      if (change.mode === 'overlap' && (change.phase === 'switch' || awaitsPools(change, facts)))
+        return { ...at(change, 'withdraw'), isUnconfirmed: undefined };
       // By the time the lease is back, the service may no longer be able to spare this node.
       return change.mode === 'in-place' && isUntouched(change) ? { outcome: 'declined' } : change;
     case 'revoked':
@@ -358,6 +370,13 @@ function underMandate(change: Change, mandate: Mandate, facts: Facts): Change | 
       if (isUntouched(change)) return { outcome: 'halted' };
       return turnBack(change, 'halt', haltCause, facts);
   }
+}
+
+/** Records what the pools have said, because a crash would lose it. Only a rollout can be suspended. */
+function withConfirmation(change: Change, facts: Facts): Change {
+  if (change.mode === 'in-place' || change.course.reason !== 'rollout') return change;
+  const isUnconfirmed = change.phase === 'switch' ? !facts.hasMoved : awaitsPools(change, facts);
+  return { ...change, isUnconfirmed: isUnconfirmed || undefined };
 }
 
 function afterPhase(change: Change, mandate: Mandate, facts: Facts): Change | EndedChange {
@@ -449,6 +468,9 @@ function afterRestart(
 ): Change {
   if (isJournalOutdated) return afterLostRecord(change, facts);
   const interrupted = interrupt(change, plannedRestarts);
+  // Withdrawing the port would repeat the command that has restarted the agent, and so on forever.
+  if (interrupted.mode === 'overlap' && interrupted.usedMarkers > change.usedMarkers)
+    return { ...interrupted, isUnconfirmed: undefined };
   if (change.phase !== 'watch' && change.phase !== 'linger') return interrupted;
   // After a reboot the service is starting, and has to prove itself again.
   return interrupted.mode === 'overlap' ? at(interrupted, 'check') : at(interrupted, 'recheck');

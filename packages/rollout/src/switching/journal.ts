@@ -62,6 +62,7 @@ const changeSchema = z.discriminatedUnion('mode', [
     mode: z.literal('overlap'),
     phase: z.enum(overlapPhases),
     ports: portsSchema,
+    isUnconfirmed: z.boolean().optional(),
   }),
 ]);
 

@@ -36,6 +36,11 @@ export class Spare {
     this.#createdMs = host.nowMs();
   }
 
+  /** Whether the pools have confirmed the published port. */
+  get hasMoved(): boolean {
+    return typeof this.#lastUsedMs === 'number';
+  }
+
   /** Call this before a version starts as the spare. */
   markNew(): void {
     this.#lastUsedMs = 'never';

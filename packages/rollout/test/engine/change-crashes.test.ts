@@ -192,7 +192,8 @@ function* factsFor({ course }: Change, event: ChangeEvent): Generator<Facts> {
   for (const mandate of course.reason === 'rollout' ? mandates : (['granted'] as const))
     for (const hasCompanions of event.type === 'done' ? [true, false] : [true])
       for (const shouldBeStopped of [true, false])
-        yield { mandate, installed, hasCompanions, shouldBeStopped };
+        for (const hasMoved of course.reason === 'rollout' ? [true, false] : [true])
+          yield { mandate, installed, hasCompanions, hasMoved, shouldBeStopped };
 }
 
 /** An undo that starts over because its record is lost still leads to the same version. */
@@ -204,7 +205,8 @@ function hasTurned({ course }: Change, event: ChangeEvent, next: Change): boolea
 function nameOf(state: Change | EndedChange): string {
   if ('outcome' in state) return `${state.outcome} ${'failure' in state && state.failure.message}`;
   const { mode, phase, phaseState, course, spec } = state;
-  return `${mode} ${phase} ${phaseState} ${course.reason} ${spec?.version}`;
+  const isUnconfirmed = mode === 'overlap' && state.isUnconfirmed === true;
+  return `${mode} ${phase} ${phaseState} ${course.reason} ${spec?.version} ${isUnconfirmed}`;
 }
 
 function running(world: World): World {

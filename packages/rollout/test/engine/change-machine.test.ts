@@ -18,7 +18,7 @@ import {
 import { begin, uninterrupted } from '../../src/switching/interruptions.js';
 
 const installed = { version: '1', content: {} } as VersionSpec;
-const facts = { installed, hasCompanions: true, shouldBeStopped: false };
+const facts = { installed, hasCompanions: true, hasMoved: true, shouldBeStopped: false };
 const spec = { version: '2', content: {} } as VersionSpec;
 const rollout = { resource: 'shop', id: 'a' };
 const ports = { from: 1, to: 2 };
@@ -100,6 +100,44 @@ describe('the table of crashes on the way forward', () => {
     const last = states.findLast((state) => 'phase' in state) ?? change;
 
     expect([states, run(last, 'revoked')].map(namesOf)).toEqual([meanwhile, atLast]);
+  });
+});
+
+describe('if the pools are silent during the switch', () => {
+  const silent = { ...facts, hasMoved: false };
+  const next = (
+    state: Change | EndedChange,
+    event: ChangeEvent,
+    mandate: Mandate,
+    known = silent,
+  ) => ('outcome' in state ? state : nextChange(begin(state), event, { ...known, mandate }));
+  const after = (phases: number) => {
+    let state: Change | EndedChange = overlap('switch');
+    for (let count = 0; count < phases; count += 1) state = next(state, events.done, 'doubtful');
+    return state;
+  };
+
+  test.for([
+    ['companions', 1],
+    ['check', 2],
+    ['watch', 3],
+    ['linger', 4],
+  ] as const)('%s withdraws the port without the lease, also after a crash', ([phase, count]) => {
+    const states = [after(count), crash(after(count))];
+
+    expect(nameOf(after(count))).toBe(phase);
+    for (const state of states)
+      expect(nameOf(next(state, events.tick, 'suspended'))).toBe('withdraw');
+  });
+
+  test('a late confirmation is remembered across a crash', () => {
+    const confirmed = next(after(1), events.done, 'granted', facts);
+
+    expect(nameOf(next(crash(confirmed), events.tick, 'suspended'))).toBe('check');
+  });
+
+  test('a command that restarts the agent does not make the change start over', () => {
+    expect(nameOf(next(crash(after(1), 1), events.tick, 'suspended'))).toBe('companions');
   });
 });
 

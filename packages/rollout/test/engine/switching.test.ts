@@ -260,6 +260,49 @@ describe.for(ways)('a canary that is away while its new process starts ($way)', 
   });
 });
 
+describe('if the lease ends after the node has given up waiting for its pool', () => {
+  async function unconfirmed(state: 'stuck' | 'silent', forMs: number) {
+    const options = { overlapping: ['shop'], workerStopMs: 20 * second, balancer: 'ops' };
+    const cluster = await runningCluster(2, options);
+    const { pool = expect.unreachable() } = cluster.web[0].service();
+    pool.become('stuck');
+    const rollout = cluster.begin('shop', '2');
+    await cluster.world.until(() => pool.published !== pool.port);
+    pool.become(state);
+    await cluster.clock.run(forMs);
+    return { ...cluster, pool, rollout };
+  }
+
+  test.for([
+    ['stuck', 8 * second],
+    ['silent', 17 * second],
+  ] as const)('a %s pool never moves to the failed release', async ([state, forMs]) => {
+    const { world, clock, web, pool, rollout } = await unconfirmed(state, forMs);
+    world.partition([web[0]]);
+    expect((await world.finish(rollout)).end?.result).toBe('failed');
+
+    world.partition([]);
+    pool.become('following');
+    await clock.run(minute);
+
+    expect(pool.moves).toEqual([]);
+  });
+
+  test('a port that the pool has confirmed since stays published', async () => {
+    const { world, clock, web, pool, rollout } = await unconfirmed('silent', 17 * second);
+    pool.become('following');
+    await clock.run(2 * second);
+
+    world.partition([web[0]]);
+    await clock.run(13 * second);
+    expect(pool.published).toBe(pool.port);
+    world.partition([]);
+
+    expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+    expect(pool.moves).toEqual(['2']);
+  });
+});
+
 test('a worker that has booted with a withdrawn release returns to the old one', async () => {
   const { world, clock, web, begin } = await runningCluster(3, { overlapping: ['shop'] });
   const app = web[0].service();
