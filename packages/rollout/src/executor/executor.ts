@@ -375,8 +375,17 @@ export class Executor {
 
   #mandateFor(change: Change): Mandate {
     const { course } = change;
+    if (this.#isOverruled(change)) return 'halted';
     if (course.reason !== 'rollout' || !this.#hasRelease) return 'granted';
     return mandateOf(course.rollout, change, this.#parts.open(course.rollout.resource));
+  }
+
+  /** Whether a stop is in force, and the change doesn't belong to a rollout that ends it. */
+  #isOverruled({ course }: Change): boolean {
+    const { stop, admission } = this;
+    if (stop === undefined) return false;
+    const isOwnRollout = course.reason === 'rollout' && course.rollout.resource === this.name;
+    return !(isOwnRollout && admission !== undefined && endsStop(admission.spec, stop));
   }
 
   /** False for files, and before the first release. Such changes are completed without the lease. */

@@ -14,7 +14,7 @@ import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, endsStop } from '../protocol/precedence.js';
 import { isSame, type VersionSpec } from '../protocol/spec.js';
-import { DeclinedError } from '../switching/change-errors.js';
+import { DeclinedError, HaltedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 
 /**
@@ -298,7 +298,7 @@ export class Reconciler {
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
       const error = await executor.own.refresh(actual, leases);
-      if (error instanceof DeclinedError) {
+      if (error instanceof DeclinedError || error instanceof HaltedError) {
         this.#maybeStale.add(executor);
         return;
       }

@@ -14,6 +14,7 @@
 // The instance without visitors is stopped after the change, by `Spare`.
 //
 // While the resource should be stopped, the way back is in place, and ends with `stop`. See `underStop`.
+// A stop also halts the way forward in any phase, unless that belongs to a rollout that ends the stop.
 //
 // `ChangeDriver` writes the state to the journal before it performs a phase. After a crash of the agent
 // or the machine, the phase therefore runs again. The app's supervisor keeps both instances running, or
@@ -146,7 +147,7 @@ export const recoveryReasons = [
   'failure',
   /** The change was complete, and the coordinator has seen it fail since. */
   'late-failure',
-  /** The rollout has failed elsewhere, or was canceled. */
+  /** The rollout has failed elsewhere or was canceled, or a stop has arrived. */
   'halt',
   /** The rollout has ended without this node, or has been silent for too long. */
   'abandonment',
@@ -233,7 +234,8 @@ export type ChangeEvent =
  *   gives the version traffic.
  * - `suspended`: its lease or its coordinator is gone, but may come back.
  * - `revoked`: it has ended without a commit, or was suspended for a lease's time.
- * - `halted`: it has told this node to go back.
+ * - `halted`: it has told this node to go back, or a stop is in force that it doesn't end. Only this
+ *   one also applies to a catch-up.
  */
 export type Mandate = 'granted' | 'doubtful' | 'suspended' | 'revoked' | 'halted';
 
@@ -270,7 +272,7 @@ export function firstPosition(plan: {
 
 /** Returns the state after an event, which is `change` itself if its phase is to go on. */
 export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Change | EndedChange {
-  const mandate = change.course.reason === 'rollout' ? facts.mandate : 'granted';
+  const mandate = applicableMandate(change, facts);
   if (event.type === 'restarted') return afterRestart(change, event, facts);
   const diverted = underStop(change, event, facts);
   if (diverted !== undefined) return diverted;
@@ -326,6 +328,11 @@ export function isUntouched({ phase, phaseState, course }: Change): boolean {
 /** Whether a change must start nothing. Only the way forward may run a resource that should be stopped. */
 export function endsStopped({ direction }: Course, shouldBeStopped: boolean): boolean {
   return direction === 'back' && shouldBeStopped;
+}
+
+function applicableMandate({ course }: Change, { mandate }: Facts): Mandate {
+  if (course.reason === 'rollout') return mandate;
+  return course.reason === 'catch-up' && mandate === 'halted' ? 'halted' : 'granted';
 }
 
 /**

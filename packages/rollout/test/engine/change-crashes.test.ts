@@ -187,9 +187,9 @@ function explore(): Transition[] {
   return [...found.values()];
 }
 
-/** Only a rollout has a mandate, and the companions only decide what follows a finished phase. */
+/** The way back has no mandate, and the companions only decide what follows a finished phase. */
 function* factsFor({ course }: Change, event: ChangeEvent): Generator<Facts> {
-  for (const mandate of course.reason === 'rollout' ? mandates : (['granted'] as const))
+  for (const mandate of course.direction === 'forward' ? mandates : (['granted'] as const))
     for (const hasCompanions of event.type === 'done' ? [true, false] : [true])
       for (const shouldBeStopped of [true, false])
         for (const hasMoved of course.reason === 'rollout' ? [true, false] : [true])

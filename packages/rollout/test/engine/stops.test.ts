@@ -139,6 +139,39 @@ describe('a stop', () => {
     expect(restartWorker).not.toHaveBeenCalled();
   });
 
+  describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('halts (%o)', (options) => {
+    test('a restart for secrets that resumes after a crash', async () => {
+      const { world, clock, web, client, stopped, starts } = await cluster(2, options);
+      const app = web[0].service();
+      void client.setSecrets('shop', 's1');
+      await world.until(() => app.started.length === 2);
+      await world.finish(new Client(web[0]).operator.stop('shop'));
+      const before = starts();
+
+      web[0].crash(second);
+      await clock.run(minute);
+
+      expect(starts()).toEqual(before);
+      expect(stopped()).toEqual([true, true]);
+    });
+
+    test('a catch-up', async () => {
+      const { world, clock, web, deploy, stop, stopped } = await cluster(3, options);
+      web[2].crash();
+      await clock.run(minute);
+      await deploy('2');
+      web[2].start();
+      const app = web[2].service();
+      await world.until(() => world.monitor.isChanging(app, 'deploy'));
+
+      await stop(new Client(web[2]));
+
+      expect(app.worker).toBeUndefined();
+      expect(app.started).toEqual(['1']);
+      expect(stopped()).toEqual([true, true, true]);
+    });
+  });
+
   test('is confirmed by the nodes that have had no version since the app was forgotten', async () => {
     const { world, client, deploy, stop } = await cluster(2);
     await world.finish(client.operator.forget('shop'));
