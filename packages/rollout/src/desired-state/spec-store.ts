@@ -69,6 +69,8 @@ export class SpecStore {
    * such a spec. Not persisted, because anti-entropy delivers these specs again after a restart.
    */
   readonly #untrusted = new Map<string, RejectedSpec>();
+  /** Why it has rejected a version of each resource, whichever nodes that was for. */
+  readonly #rejectedVersions = new Map<string, string>();
   #digest: string | undefined;
   /** The digest of the specs that are on disk. */
   #savedDigest: string | undefined;
@@ -159,11 +161,19 @@ export class SpecStore {
         'NOT_FOUND',
         `${resource} was removed or forgotten, so it has no version: roll one out first`,
       );
+    const distrust = this.#rejectedVersions.get(resource);
+    if (distrust !== undefined)
+      return new TserfError('DENIED', `${resource} must be rolled out again: ${distrust}`);
     const known = this.resources.filter((name) => !this.isForgotten(name) && !ownerOf(kind, name));
     return new TserfError(
       'NOT_FOUND',
       `${resource} has no version yet${similarResourceHint(resource, known)}`,
     );
+  }
+
+  /** Whether other members may have a version that this node lacks because of its signer. */
+  hasRejectedVersion(resource: string): boolean {
+    return this.#rejectedVersions.has(resource);
   }
 
   newest(resource: string): VersionSpec | undefined {
@@ -290,6 +300,8 @@ export class SpecStore {
   async #noteRejected(spec: Spec, { code, message }: Rejection): Promise<void> {
     // An operator could not replace a forged spec that is dated in the future.
     if (code === 'clock-skew' || spec.atMs > this.#host.clockMs()) return;
+    if (hasVersion(spec) && this.#rejectedVersions.size < rejectedLimit)
+      this.#rejectedVersions.set(spec.resource, message);
     if (!(await this.#isTarget(spec))) return;
     const other = this.#untrusted.get(spec.resource)?.spec;
     if (other ? compare(spec, other) > 0 : this.#untrusted.size < rejectedLimit)

@@ -57,7 +57,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       const isKnown = store.newest(resource) !== undefined;
       if (!isKnown && mayBeUnknown) return null;
       // Forgetting an auxiliary resource whose specs were lost tells its owner to do without it.
-      if (!isKnown && ownerOf(host.kind, resource) === undefined)
+      const isAuxiliary = ownerOf(host.kind, resource) !== undefined;
+      if (!isKnown && !isAuxiliary && !store.hasRejectedVersion(resource))
         throw store.noVersionError(resource);
       const { replies } = await askAll(host, 'inspect', { resource }, { tries: 1 });
       if (!isKnown && ![...replies.values()].some(({ status }) => status === 'target'))

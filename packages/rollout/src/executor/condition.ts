@@ -3,7 +3,7 @@ import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import type { SpecOf } from '../protocol/spec.js';
+import type { Spec, SpecOf } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import { failingCompanion } from '../switching/companions.js';
 import type { ChangeJournal } from '../switching/journal.js';
@@ -28,7 +28,7 @@ export interface ConditionParts {
   readonly store: SpecStore;
   readonly verifier: Verifier;
   /** Describes an auxiliary resource or a stop that this node has rejected because of its signer. */
-  rejectedPrerequisite(owner: string): string | undefined;
+  rejectedPrerequisite(owner: string, rollout: Spec | undefined): string | undefined;
   /** Updates the condition of a resource's owner, if it is an auxiliary resource. */
   updateOwner(resource: string): Promise<void>;
 }
@@ -149,10 +149,10 @@ export class Condition {
    * Describes what this node still lacks before the first release can start. Undefined
    * once there is a release.
    */
-  async missingPrerequisite(): Promise<string | undefined> {
+  async missingPrerequisite(rollout?: Spec): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
-    const rejected = this.#parts.rejectedPrerequisite(this.#name);
+    const rejected = this.#parts.rejectedPrerequisite(this.#name, rollout);
     return rejected ?? this.#host.leases.prerequisites.missingFor(service);
   }
 

@@ -10,6 +10,7 @@ import { rejected } from '../protocol/authorize.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
+import { endsStop } from '../protocol/precedence.js';
 import { hasVersion, type Spec, type VersionSpec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
@@ -53,8 +54,8 @@ export class Executors {
       verifier,
       store,
       files,
-      rejectedPrerequisite: (owner) =>
-        this.#waitForRejectedStop(owner) ??
+      rejectedPrerequisite: (owner, rollout) =>
+        this.#waitForRejectedStop(owner, rollout) ??
         this.waitForRejected((name) => ownerOf(host.kind, name) === owner),
       updateOwner: async (resource) => {
         const owner = ownerOf(host.kind, resource);
@@ -261,6 +262,7 @@ export class Executors {
         ? 'no desired version is recorded, so new nodes will get nothing until the next rollout'
         : undefined,
       isCurrent ? this.#signatureWarning(desired) : undefined,
+      isCurrent ? this.#rejectedStopOrStart(executor) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,
       executor.condition.routingDoubt,
@@ -301,10 +303,26 @@ export class Executors {
     return clipReason(`waiting for ${spec.resource}: it must be rolled out again: ${message}`);
   }
 
-  /** A new node must not start what the others keep stopped, even if it can't accept the stop. */
-  #waitForRejectedStop(resource: string): string | undefined {
+  /**
+   * A new node must not start what the others keep stopped, even if it can't accept the stop.
+   *
+   * @param rollout The rollout that asks, which may end that stop.
+   */
+  #waitForRejectedStop(resource: string, rollout: Spec | undefined): string | undefined {
+    const isInForce = (spec: Spec) => spec.type === 'stop' && !(rollout && endsStop(rollout, spec));
+    return this.#stopOrStartAgain(resource, isInForce);
+  }
+
+  /** Warns that the other nodes may have been stopped or started by a spec that this one rejects. */
+  #rejectedStopOrStart({ name, stop }: Executor): string | undefined {
+    return this.#stopOrStartAgain(name, (spec) =>
+      stop === undefined ? spec.type === 'stop' : endsStop(spec, stop),
+    );
+  }
+
+  #stopOrStartAgain(resource: string, isRelevant: (spec: Spec) => boolean): string | undefined {
     const untrusted = this.#store.untrusted.find(
-      ({ spec }) => spec.resource === resource && spec.type === 'stop',
+      ({ spec }) => spec.resource === resource && isRelevant(spec),
     );
     return untrusted && clipReason(`it must be stopped or started again: ${untrusted.message}`);
   }

@@ -95,7 +95,7 @@ export class Target {
 
     // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
     // this rollout holds its lease, so it sits out the rollout and reconciles afterward.
-    const asked = executor.condition.missingPrerequisite().then((missing) => ({ missing }));
+    const asked = executor.condition.missingPrerequisite(spec).then((missing) => ({ missing }));
     const prerequisite = await orTimeout(this.#parts.host, verifyWaitMs, asked);
     if (prerequisite === undefined) return { status: 'verifying' };
     if (prerequisite.missing !== undefined) return rejected('not-ready', prerequisite.missing);

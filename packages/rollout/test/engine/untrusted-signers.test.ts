@@ -145,6 +145,57 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect(versions()).toEqual(['2', '2']);
   });
 
+  test.for(['stop', 'start'])('a node that has missed its %s asks for another', async (verb) => {
+    const cluster = await startCluster();
+    const { world, clock, web, client, bobs, nodes } = cluster;
+    const command = (via: Client) =>
+      world.finish<unknown>(
+        verb === 'stop' ? via.operator.stop('shop') : via.follow(via.start('shop')),
+      );
+    if (verb === 'start') await world.finish(client.operator.stop('shop'));
+    await clock.run(20 * second);
+    web[1].crash();
+    await clock.run(30 * second);
+    await command(bobs);
+    distrust(cluster, bob);
+
+    web[1].start();
+    await clock.run(minute);
+    expect((await nodes())[1]?.warning).toMatch(new RegExp(`stopped or started again.*${reason}`));
+
+    await command(client);
+    await clock.run(30 * second);
+    expect(web[1].service().isStopped).toBe(verb === 'stop');
+    expect((await nodes())[1]?.warning).toBeUndefined();
+  });
+
+  test('a deploy with -start includes a new node that has rejected its stop', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, bobs, deploy, versions } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    distrust(cluster, bob);
+    web[1].recreate(second);
+    await clock.run(minute);
+
+    expect((await deploy('2', { starts: true })).end?.result).toBe('succeeded');
+    expect(versions()).toEqual(['2', '2']);
+  });
+
+  test('a new coordinator, which has rejected its version, stops the app and says why it cannot start it', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, ops, bobs } = cluster;
+    distrust(cluster, ada);
+    ops.recreate(second);
+    await clock.run(minute);
+
+    await world.finish(bobs.operator.stop('shop'));
+
+    await world.until(() => web.every((each) => each.service().isStopped));
+    await expect(world.finish(bobs.start('shop'))).rejects.toThrow(
+      new RegExp(`^shop must be rolled out again: .*${reason}`),
+    );
+  });
+
   test('the version that a node runs is still restarted, and restored after a failure', async () => {
     const cluster = await startCluster();
     const { world, web, bobs } = cluster;
