@@ -1,5 +1,7 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import { controlVerbs } from '../../src/protocol/control.js';
+import { isInEffect } from '../../src/protocol/history.js';
+import type { Progress } from '../../src/protocol/progress.js';
 import { RollbackRefusedError } from '../../src/protocol/rollback.js';
 import type { RolloutRef } from '../../src/protocol/status.js';
 import { StepError } from '../../src/resource/resource.js';
@@ -9,8 +11,14 @@ import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
 import { Lagging } from './world/lagging.js';
-import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
+import {
+  type Machine,
+  type MachineOptions,
+  type PluginName,
+  pluginNames,
+} from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
+import { adviceOnKeys, type Remedy, Revocation } from './world/revocation.js';
 import { rollbackViolations, type Started } from './world/rollback-check.js';
 import { secretsOf } from './world/secrets.js';
 import { pluginOf, resourceOf } from './world/service.js';
@@ -48,6 +56,7 @@ class Simulation {
   readonly #services: readonly string[];
   /** These follow from the seed itself, so that any range of seeds has its share of each. */
   readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets' | 'stops', boolean>>;
+  readonly #revocation: Revocation | undefined;
   readonly #updates: Started[] = [];
   #versions = 0;
   #isTroubled = true;
@@ -89,6 +98,7 @@ class Simulation {
     this.#world.tell(JSON.stringify({ undrained, overlapping, workerStopMs, balancer }));
     this.#convergence = new Convergence(this.#world);
     this.#lagging = new Lagging(this.#world);
+    if (isSigned && seed % 19 > 12) this.#revocation = new Revocation(this.#world);
     // Signed commands need clocks that agree within five minutes.
     for (const machine of this.#world.machines)
       if (dice.chance(0.3))
@@ -107,7 +117,9 @@ class Simulation {
     const churn = new Churn(world, faults.onDataLoss);
     if (this.#features.autoscaling) churn.autoscale(this.#services);
     if (this.#features.moves) churn.moveApps(this.#otherServers());
+    this.#revocation?.schedule();
     this.#keepOperating();
+    if (this.#features.stops) this.#deployPastStop(faults);
     // Maintenance needs clocks that agree within five minutes, even without signatures.
     if (world.machines.every(({ clockErrorMs }) => Math.abs(clockErrorMs) <= 2 * minute))
       this.#keepMaintaining();
@@ -117,7 +129,9 @@ class Simulation {
     world.tell('all faults have ended');
 
     await this.#watch(30 * second);
+    await this.#followAdviceOnKeys();
     await this.#settle();
+    for (const service of this.#services) world.count(`app left ${world.stops.wanted(service)}`);
     world.network.loss = 0;
     if (this.#features.stops) await this.#startAll();
     await this.#replaceLostFile('shop');
@@ -134,16 +148,56 @@ class Simulation {
     const client = new Client(world.machine('ops'));
     for (const service of this.#services) {
       const { store } = world.machine('ops').engine().parts;
-      if (!store.allOf(service).some(({ type }) => type === 'stop')) continue;
+      const hasStop = store.allOf(service).some(({ type }) => type === 'stop');
+      if (!hasStop && world.stops.wanted(service) === 'running') continue;
       await this.#replaceLostFile(service);
-      const { end } = await world.finish(client.follow(client.start(service)));
-      // A machine that is new since the stop has no copy of the release.
-      if (end?.reason?.includes('send it again with "tserf deploy"'))
-        await this.#deployWithoutFaults([service], { starts: true });
+      const end = await world.finish(endOf(client.follow(client.start(service))));
+      if (asksForDeploy(end)) await this.#deployWithoutFaults([service], { starts: true });
       else if (end?.result !== 'succeeded')
         world.violate('a start without faults fails', `${end?.reason}`);
     }
     await this.#settle();
+  }
+
+  /**
+   * Repeats with a trusted key whatever a status asks for, until none does. A command may fail while
+   * the cluster is recovering.
+   */
+  async #followAdviceOnKeys(): Promise<void> {
+    if (this.#revocation === undefined) return;
+    const world = this.#world;
+    const endMs = world.clock.nowMs + settleLimitMs;
+    for (let quietRounds = 0; quietRounds < 2; quietRounds += 1) {
+      await this.#watch(30 * second);
+      for (const service of this.#services)
+        for (const resource of [resourceOf('files', service), secretsOf(service), service]) {
+          const advice = await adviceOnKeys(world, resource);
+          if (advice === undefined) continue;
+          if (world.clock.nowMs > endMs) return world.violate('advice does not help', advice.text);
+          world.count(`advised to ${advice.remedy}`, advice.text);
+          quietRounds = -1;
+          await world
+            .finish(this.#repeat(service, resource, advice.remedy))
+            .catch((error) => world.tell(`the remedy has failed: ${reasonOf(error)}`));
+        }
+    }
+  }
+
+  async #repeat(service: string, resource: string, remedy: Remedy): Promise<unknown> {
+    const world = this.#world;
+    const client = new Client(world.machine('ops'), pluginOf(resource));
+    const starts = resource === service && world.stops.wanted(service) === 'running';
+    if (remedy === 'stop or start') {
+      if (!starts) return client.operator.stop(service);
+      if (!asksForDeploy(await endOf(client.follow(client.start(service))))) return;
+    }
+    const version = this.#newVersion();
+    // Nodes that lack a release because of the key leave a single one serving.
+    const options = { to: {}, starts, plan: { allowDowntime: true } };
+    if (resource === secretsOf(service))
+      return client.follow(client.setSecrets(service, version, options));
+    this.#updates.push({ resource, version, to: {} });
+    return client.follow(client.update(resource, version, options));
   }
 
   /** The permanent servers except `web-1`, which always has all apps and plugins. */
@@ -269,6 +323,7 @@ class Simulation {
 
   async #mustDeploy(resource: string, options: UpdateOptions): Promise<void> {
     const client = new Client(this.#world.machine('ops'), pluginOf(resource));
+    if (this.#isTroubled) this.#pickSigner(client);
     const version = this.#newVersion();
     this.#updates.push({
       resource,
@@ -279,10 +334,7 @@ class Simulation {
       ...options,
       plan: { batch: '50%' },
     });
-    const end = await client.follow(started).then(
-      ({ end }) => end,
-      (error) => ({ result: 'error', reason: reasonOf(error) }),
-    );
+    const end = await endOf(client.follow(started));
     if (end?.result !== 'succeeded')
       this.#world.violate('a deploy without faults fails', `${end?.result}: ${end?.reason}`);
   }
@@ -295,6 +347,34 @@ class Simulation {
       do void this.#command();
       while (clock.chance(0.3));
       this.#keepOperating();
+    });
+  }
+
+  /** Stops an app on one side of a partition, and then deploys it on the other, which rarely happens by chance. */
+  #deployPastStop(faults: Faults): void {
+    const world = this.#world;
+    const { clock } = world;
+    const service = clock.pick(this.#services);
+    const pickOn = (isWanted: (machine: Machine) => boolean) =>
+      clock.pick(
+        world.remaining.filter((each) => each.plugins.includes('deploy') && isWanted(each)),
+      );
+    clock.after(clock.between(0, 5) * minute, () => {
+      const isolated = pickOn(() => true);
+      faults.cutOff(isolated);
+      void this.#issue(new Client(isolated), service, (client) => this.#stop(client, service));
+      clock.after(clock.between(10, 30) * second, () => {
+        const client = new Client(pickOn((each) => each !== isolated));
+        const version = this.#newVersion();
+        this.#updates.push({ resource: service, version, to: {} });
+        void this.#issue(client, service, async () => {
+          const plan = { batch: '100%', allowDowntime: true };
+          const progress = await client.follow(client.update(service, version, { to: {}, plan }));
+          this.#convergence.reported(progress);
+          if (isInEffect(progress.end?.result) && world.stops.wanted(service) === 'stopped')
+            world.count('deploy in ignorance of a stop');
+        });
+      });
     });
   }
 
@@ -343,22 +423,40 @@ class Simulation {
     const resource = isSecrets ? secretsOf(service) : resourceOf(plugin, service);
     const machine = clock.pick(world.remaining.filter(({ plugins }) => plugins.includes(plugin)));
     const client = new Client(machine, plugin);
-    if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
-    try {
-      if (this.#features.stops && resource === service && clock.chance(0.3)) {
-        await client.operator.stop(service);
-        return world.count('stop', service);
-      }
+    await this.#issue(client, resource, async () => {
+      if (this.#features.stops && resource === service && clock.chance(0.3))
+        return this.#stop(client, service);
       const rollout = await this.#submit(client, service, resource);
-      world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
+      const id = rollout.rollout.slice(0, 6);
+      world.tell(`${machine.name} has started ${id} for ${resource} (${client.signer.name})`);
       this.#intervene(client, resource, rollout);
       this.#convergence.reported(await client.follow(rollout));
+    });
+  }
+
+  /** Runs a command as one of the operators. It may be refused. */
+  async #issue(client: Client, resource: string, command: (client: Client) => Promise<void>) {
+    const world = this.#world;
+    const { clock } = world;
+    this.#pickSigner(client);
+    if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
+    try {
+      await command(client);
     } catch (error) {
       const isBug =
         error instanceof TypeError || error instanceof RangeError || Object(error).issues;
       if (isBug) world.violate('a command throws', reasonOf(error));
-      else world.count('command refused', `${resource} on ${machine.name}: ${reasonOf(error)}`);
+      else world.count('command refused', `${resource}: ${reasonOf(error)}`);
     }
+  }
+
+  async #stop(client: Client, service: string): Promise<void> {
+    await client.operator.stop(service);
+    this.#world.count('stop', `${service} (${client.signer.name})`);
+  }
+
+  #pickSigner(client: Client): void {
+    client.signer = this.#revocation?.pickSigner() ?? client.signer;
   }
 
   #submit(client: Client, service: string, resource: string): Promise<RolloutRef> {
@@ -483,6 +581,20 @@ class Simulation {
     this.#versions += 1;
     return `${prefix}${this.#versions}`;
   }
+}
+
+type End = { readonly result: string; readonly reason?: string | undefined } | undefined;
+
+function endOf(progress: Promise<Progress>): Promise<End> {
+  return progress.then(
+    ({ end }) => end,
+    (error) => ({ result: 'error', reason: reasonOf(error) }),
+  );
+}
+
+/** Whether a start has failed because the release is lost, or its signer is no longer trusted. */
+function asksForDeploy(end: End): boolean {
+  return /send it again with "tserf deploy"|must be rolled out again/.test(end?.reason ?? '');
 }
 
 /**

@@ -1,8 +1,10 @@
 import { type CommandFields, Operator, type SubmitOptions } from '../../../src/client/operator.js';
 import { readProgress } from '../../../src/client/requests.js';
+import type { Envelope } from '../../../src/protocol/envelope.js';
 import type { Plan } from '../../../src/protocol/plan.js';
 import type { Progress } from '../../../src/protocol/progress.js';
 import {
+  type Change,
   type EngineRequests,
   engineRequests,
   rollbackPlan,
@@ -33,6 +35,8 @@ export class Client {
   signer = ada;
   readonly #machine: Machine;
   readonly #plugin: PluginName;
+  /** Whether the command that has last asked for its turn has `-start`. */
+  #hasStartFlag = false;
 
   constructor(machine: Machine, plugin: PluginName = 'deploy') {
     const { clock, isSigned } = machine.world;
@@ -139,7 +143,17 @@ export class Client {
   async #call(name: keyof EngineRequests, input: object): Promise<unknown> {
     const schemas = engineRequests[name];
     const { requests } = this.#machine.engine(this.#plugin);
+    this.#noteCommand(name, input);
     const output = await requests[name](decode(schemas.input, JSON.stringify(input)) as never);
     return decode(schemas.output, JSON.stringify(output));
+  }
+
+  #noteCommand(name: keyof EngineRequests, input: object): void {
+    const { change, envelope } = input as { change: Change; envelope: Envelope };
+    const machine = this.#machine;
+    if (name === 'turn') this.#hasStartFlag = 'starts' in change && change.starts === true;
+    if (name !== 'start' && name !== 'declare') return;
+    const hasStartFlag = name === 'start' && this.#hasStartFlag;
+    machine.world.commands.issued(machine, envelope, this.signer.name, hasStartFlag);
   }
 }

@@ -1,12 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { SpecStore } from '../../../src/desired-state/spec-store.js';
 import { resourceKey } from '../../../src/leases/keys.js';
 import { isInEffect } from '../../../src/protocol/history.js';
 import { compare, remember } from '../../../src/protocol/precedence.js';
 import type { Progress } from '../../../src/protocol/progress.js';
-import type { RolloutSpec, VersionSpec } from '../../../src/protocol/spec.js';
+import type { RolloutSpec, Spec, VersionSpec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
 import { differs, shouldBeStopped } from './lagging.js';
-import type { Machine, PluginName } from './machine.js';
+import { type Machine, type PluginName, pluginNames } from './machine.js';
+import { secretsOf } from './secrets.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -80,6 +82,8 @@ export class Convergence {
       ...this.#unsettledSecrets(),
       ...this.#unsettledStatus(),
     ];
+    const { signers, stops } = this.#world;
+    const promised = this.#promised.filter(({ id }) => !signers.isRejected(id));
     for (const machine of this.#world.remaining) {
       for (const name of machine.agent?.services.drained ?? [])
         if (shouldServe(machine.service(name)))
@@ -95,9 +99,9 @@ export class Convergence {
           executors.all.some(({ isRunning }) => isRunning)
         )
           problems.push(['a rollout or a step never ends', where]);
-        if (this.#engines(plugin).some(({ parts }) => parts.store.digest !== store.digest))
+        if (this.#engines(plugin).some(({ parts }) => this.#disagree(parts.store, store)))
           problems.push(['members disagree', where]);
-        for (const spec of this.#promised.filter(({ resource }) => pluginOf(resource) === plugin))
+        for (const spec of promised.filter(({ resource }) => pluginOf(resource) === plugin))
           if (remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource))
             problems.push(['a reported success is forgotten', `${spec.id} in ${where}`]);
       }
@@ -109,7 +113,12 @@ export class Convergence {
       const { worker, selected, unstarted } = service;
       if (worker && unstarted.size === 0 && !isDeepStrictEqual(worker, selected))
         problems.push(['a worker runs another release', `${service}`]);
-      if (shouldBeStopped(service)) continue;
+      const wanted = stops.wanted(service.name);
+      const isManaged = machine.plugins.includes('deploy');
+      if (wanted === 'stopped' && plugin === 'deploy' && installed && !service.isStopped)
+        problems.push(['an app runs although its last command was a stop', `${service}`]);
+      if (wanted === undefined ? shouldBeStopped(service) : wanted === 'stopped' && isManaged)
+        continue;
       if (
         plugin === 'deploy' &&
         service.isStopped &&
@@ -125,6 +134,19 @@ export class Convergence {
         problems.push(['a version is never started', `${resource} on ${machine.name}`]);
     }
     return problems;
+  }
+
+  /** A spec whose signer is no longer trusted stays on the members that have it, and spreads no further. */
+  #disagree(one: SpecStore, other: SpecStore): boolean {
+    if (one.digest === other.digest) return false;
+    const specs = [...one.all, ...other.all];
+    const rejected = specs.filter(({ id }) => this.#world.signers.isRejected(id));
+    const accepts = (store: SpecStore, spec: Spec) =>
+      remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource);
+    return (
+      rejected.length === 0 ||
+      specs.some((spec) => !rejected.includes(spec) && (accepts(one, spec) || accepts(other, spec)))
+    );
   }
 
   #unsettledSecrets(): [string, string][] {
@@ -176,6 +198,7 @@ export class Convergence {
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
     if (plugin === 'deploy' && shouldBeStopped(service)) return false;
     if (this.#awaitsFile(place) || machine.refusal !== undefined) return false;
+    if (this.#world.signers.isRejected(desired.id) || this.#awaitsRejected(place)) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
     // The node is not expected to start fetching while a rollout holds the resource's lease, or
     // while it is backing off after a failure.
@@ -214,6 +237,18 @@ export class Convergence {
     const store = machine.agent?.engines.get('files')?.parts.store;
     const file = store?.desiredFor(machine.as('alive'), resourceOf('files', service.name));
     return file !== undefined && service.installed.files !== file.version;
+  }
+
+  /** Whether an app that doesn't run may be waiting for a stop, a file or secrets to be signed again. */
+  #awaitsRejected({ service, plugin, resource }: Place): boolean {
+    if (plugin !== 'deploy' || (service.installed.deploy && !service.isStopped)) return false;
+    const needed = [resourceOf('files', resource), secretsOf(resource)];
+    return pluginNames
+      .flatMap((each) => this.#engines(each).flatMap(({ parts }) => parts.store.all))
+      .filter(({ id }) => this.#world.signers.isRejected(id))
+      .some((spec) =>
+        spec.resource === resource ? spec.type === 'stop' : needed.includes(spec.resource),
+      );
   }
 
   #engines(plugin: PluginName) {

@@ -37,6 +37,9 @@ export class Database {
     const run: Run = { spec, agent };
     world.count('migration', `${spec.resource} ${spec.version} on ${agent.machine.name}`);
     this.#checkStart(run);
+    const service = agent.machine.service(spec.resource);
+    world.stops.check(service, 'migrates');
+    world.signers.check(service, 'deploy', 'migrates', spec.version);
     this.runs.push(run);
     await agent.pause(world.migrateMs ?? 0);
     const failure = this.failures.get(spec.version);

@@ -1,6 +1,11 @@
 import { type HistoryEntry, isInEffect } from '../../../src/protocol/history.js';
 import { batchSize } from '../../../src/protocol/plan.js';
-import { type RolloutSpec, type Spec, versionOf } from '../../../src/protocol/spec.js';
+import {
+  type RolloutSpec,
+  type Spec,
+  type VersionSpec,
+  versionOf,
+} from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import { shouldBeStopped } from './lagging.js';
@@ -134,6 +139,11 @@ export class Monitor {
     return this.#changeOf(service, plugin) !== undefined;
   }
 
+  /** When it declared that, if it has. */
+  changingSinceMs(service: Service, plugin: PluginName): number | undefined {
+    return this.#changeOf(service, plugin)?.beganMs;
+  }
+
   announced(machine: Machine, entry: HistoryEntry): void {
     const { id, action, result, resource, version, reason = '' } = entry;
     this.announcements.push(entry);
@@ -159,7 +169,8 @@ export class Monitor {
         this.#world.violate('a rollout succeeds over a failing node', `${service}`);
   }
 
-  fetching(service: Service, { id }: Spec): void {
+  fetching(service: Service, { id, resource, version }: VersionSpec): void {
+    this.#world.signers.check(service, pluginOf(resource), 'installs', version);
     this.#fetched.set(service, (this.#fetched.get(service) ?? new Set<string>()).add(id));
   }
 
@@ -250,6 +261,7 @@ export class Monitor {
     if (direction === 'back') this.#returns.set(service, spec?.version);
     else this.#returns.delete(service);
     world.switches.activating(service, activation);
+    world.signers.activating(service, activation);
   }
 
   #judge(change: Change, activation: Activation): void {

@@ -247,6 +247,7 @@ export class Service {
 
   stopAll(): void {
     this.isStopped = true;
+    this.machine.world.signers.stopped(this);
     this.unstarted.delete('deploy');
     this.worker = undefined;
     this.spare = undefined;
@@ -264,7 +265,7 @@ export class Service {
     if (this.hasBrokenStart) throw new StepError('the hook failed');
     const version = this.installed[plugin];
     const startMs = agent.clock.between(0.3, 3) * second;
-    if (plugin === 'deploy') machine.world.switches.starting(this, this.selected);
+    if (plugin === 'deploy') this.#reportStart(this.selected);
     this.started.push(version);
     this.#restart(startMs);
     if (this.restartsAgent) {
@@ -281,7 +282,9 @@ export class Service {
 
   /** Returns how long it takes. The restart goes on even if nobody waits for it. */
   restartWorker(): number {
-    const { clock, workerStopMs } = this.machine.world;
+    const { clock, workerStopMs, stops, signers } = this.machine.world;
+    stops.check(this, 'starts');
+    signers.starting(this, this.selected.version);
     if (!this.isWorkerStopping)
       this.#workerStartMs = clock.nowMs + (this.worker === undefined ? 0 : workerStopMs);
     this.worker = this.selected;
@@ -289,10 +292,10 @@ export class Service {
   }
 
   startSpare(program: Program, port: number): void {
-    const { clock, monitor, switches } = this.machine.world;
+    const { clock, monitor } = this.machine.world;
     const { version, settings, secrets } = program;
     this.stop(port);
-    switches.starting(this, program);
+    this.#reportStart(program);
     this.started.push(version);
     const isBroken = isBad(version) || isBad(settings) || monitor.isHarmful(secrets);
     const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
@@ -331,6 +334,13 @@ export class Service {
     const { monitor } = this.machine.world;
     this.#uncheckedFile = this.installed.files;
     if (monitor.isChanging(this, 'files')) monitor.leftUnchecked(this.installed.files);
+  }
+
+  #reportStart(program: Program): void {
+    const { switches, stops, signers } = this.machine.world;
+    switches.starting(this, program);
+    stops.check(this, 'starts');
+    signers.starting(this, program.version);
   }
 
   #restart(startMs: number): void {

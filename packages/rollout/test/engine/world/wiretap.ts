@@ -135,6 +135,8 @@ export class Wiretap {
     };
     this.#rollouts.set(id, rollout);
     rollout.targets.add(to);
+    const service = to.services.get(rollout.spec.resource);
+    if (service !== undefined) to.world.stops.admitted(service, id);
   }
 
   #noteStep(query: Query): void {

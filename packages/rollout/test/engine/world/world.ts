@@ -1,11 +1,14 @@
 import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
+import { Commands } from './commands.js';
 import { Database } from './database.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
 import { Network } from './network.js';
+import { StopMonitor } from './stop-monitor.js';
 import { SwitchMonitor } from './switch-monitor.js';
 import { trust } from './trust.js';
+import { TrustMonitor } from './trust-monitor.js';
 import { Wiretap } from './wiretap.js';
 
 export interface WorldOptions {
@@ -44,6 +47,9 @@ export class World {
   readonly monitor = new Monitor(this);
   readonly wiretap = new Wiretap();
   readonly switches = new SwitchMonitor(this);
+  readonly commands = new Commands(this);
+  readonly stops = new StopMonitor(this);
+  readonly signers = new TrustMonitor(this);
   readonly database = new Database(this);
   readonly machines: Machine[];
   readonly isSigned: boolean;
