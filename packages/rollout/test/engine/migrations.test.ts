@@ -96,6 +96,26 @@ describe('a migration', () => {
     expect(later()).toEqual(['bad on web-1']);
   });
 
+  test('runs again if the nodes that know of it are down until after the census', async () => {
+    const { world, clock, web, ops, client, deploy, later } = await migratingCluster(2);
+    await deploy('bad');
+    web[0].crash();
+    world.isContentEverywhere = true;
+    for (const machine of [web[1], ops]) {
+      machine.recreate(second);
+      await clock.run(2 * minute);
+    }
+    const plan = { allowDowntime: true };
+    const rollout = await world.finish(client.update('shop', 'bad', { plan }));
+
+    web[0].start();
+    web[0].missing.clear();
+    for (const machine of [web[1], ops]) machine.missing.delete(web[0]);
+
+    expect((await world.finish(client.follow(rollout))).migration).toMatchObject({ node: 'web-2' });
+    expect(later()).toEqual(['bad on web-1', 'bad on web-2']);
+  });
+
   test('runs again after the resource was forgotten', async () => {
     const { world, client, deploy } = await migratingCluster(2);
     await world.finish(client.operator.forget('shop'));

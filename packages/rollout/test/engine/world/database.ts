@@ -2,10 +2,13 @@ import { versionKey } from '../../../src/protocol/migration.js';
 import type { VersionSpec } from '../../../src/protocol/spec.js';
 import type { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
-import { minute } from './clock.js';
+import { minute, second } from './clock.js';
 import type { Machine } from './machine.js';
 import type { Service } from './service.js';
 import type { World } from './world.js';
+
+/** How long the members may take to hear that a node is back. */
+const gossipMs = 2 * second;
 
 interface Run {
   readonly spec: VersionSpec;
@@ -76,6 +79,8 @@ export class Database {
     // only what the reachable nodes have seen.
     world.monitor.noteNetwork();
     if (world.monitor.splitMs > world.clock.nowMs - 2 * minute) return;
+    // The coordinator takes its census when it gets the command, and cannot ask a node that is away then.
+    const censusMs = world.commands.find(spec.id)?.issuedMs ?? world.clock.nowMs;
     for (const run of this.runs.filter((each) => each.spec.resource === spec.resource)) {
       if (run.result === undefined && run.agent.machine.agent === run.agent)
         world.violate('two migrations overlap', detail);
@@ -83,7 +88,8 @@ export class Database {
         ({ machine, disk }) =>
           machine.disk === disk &&
           machine.services.has(spec.resource) &&
-          machine.agent !== undefined,
+          machine.agent !== undefined &&
+          machine.agent.startedMs < censusMs - gossipMs,
       );
       const isRequested = spec.type === 'update' && spec.migrateOn !== undefined;
       if (isRemembered && !isRequested && isSameVersion(run.spec, spec))
