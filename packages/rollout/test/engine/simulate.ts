@@ -11,12 +11,7 @@ import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
 import { Lagging } from './world/lagging.js';
-import {
-  type Machine,
-  type MachineOptions,
-  type PluginName,
-  pluginNames,
-} from './world/machine.js';
+import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
 import { adviceOnKeys, type Remedy, Revocation } from './world/revocation.js';
 import { rollbackViolations, type Started } from './world/rollback-check.js';
@@ -119,7 +114,7 @@ class Simulation {
     if (this.#features.moves) churn.moveApps(this.#otherServers());
     this.#revocation?.schedule();
     this.#keepOperating();
-    if (this.#features.stops) this.#deployPastStop(faults);
+    if (this.#features.stops) void this.#deployPastStop(faults);
     // Maintenance needs clocks that agree within five minutes, even without signatures.
     if (world.machines.every(({ clockErrorMs }) => Math.abs(clockErrorMs) <= 2 * minute))
       this.#keepMaintaining();
@@ -350,32 +345,35 @@ class Simulation {
     });
   }
 
-  /** Stops an app on one side of a partition, and then deploys it on the other, which rarely happens by chance. */
-  #deployPastStop(faults: Faults): void {
+  /**
+   * Stops an app on one side of a partition, and then deploys it on the other, which rarely happens
+   * by chance.
+   */
+  async #deployPastStop(faults: Faults): Promise<void> {
     const world = this.#world;
     const { clock } = world;
     const service = clock.pick(this.#services);
-    const pickOn = (isWanted: (machine: Machine) => boolean) =>
-      clock.pick(
-        world.remaining.filter((each) => each.plugins.includes('deploy') && isWanted(each)),
-      );
-    clock.after(clock.between(0, 5) * minute, () => {
-      const isolated = pickOn(() => true);
-      faults.cutOff(isolated);
-      void this.#issue(new Client(isolated), service, (client) => this.#stop(client, service));
-      clock.after(clock.between(10, 30) * second, () => {
-        const client = new Client(pickOn((each) => each !== isolated));
-        const version = this.#newVersion();
-        this.#updates.push({ resource: service, version, to: {} });
-        void this.#issue(client, service, async () => {
-          const plan = { batch: '100%', allowDowntime: true };
-          const progress = await client.follow(client.update(service, version, { to: {}, plan }));
-          this.#convergence.reported(progress);
-          if (isInEffect(progress.end?.result) && world.stops.wanted(service) === 'stopped')
-            world.count('deploy in ignorance of a stop');
-        });
-      });
+    await clock.pause(clock.between(0, 4) * minute);
+    const isolated = clock.pick(
+      world.remaining.filter(({ name, plugins }) => name !== 'web-1' && plugins.includes('deploy')),
+    );
+    faults.cutOff(isolated);
+    await this.#issue(new Client(isolated), service, (client) => this.#stop(client, service));
+    await clock.pause(clock.between(5, 25) * second);
+    const version = this.#newVersion();
+    this.#updates.push({ resource: service, version, to: {} });
+    await this.#issue(new Client(world.machine('web-1')), service, async (client) => {
+      const onWait = () => this.#giveUpIfHealed();
+      const options = { to: {}, plan: { batch: '100%', allowDowntime: true }, onWait };
+      const progress = await client.follow(client.update(service, version, options));
+      this.#convergence.reported(progress);
+      if (isInEffect(progress.end?.result) && world.stops.wanted(service) === 'stopped')
+        world.count('deploy in ignorance of a stop');
     });
+  }
+
+  #giveUpIfHealed(): void {
+    if (!this.#isTroubled) throw new Error('the operator has given up');
   }
 
   /** Keeps putting nodes into maintenance, often several at once. Some are brought back early. */
@@ -482,7 +480,7 @@ class Simulation {
     const onWait = () => {
       if (!hasWaited) world.count('command queued', `${resource} ${version}`);
       hasWaited = true;
-      if (!this.#isTroubled) throw new Error('the operator has given up');
+      this.#giveUpIfHealed();
     };
     const options = { to, starts, plan, waits: clock.chance(0.85), onWait };
     if (isSecrets) return client.setSecrets(service, version, options);

@@ -15,6 +15,8 @@
 // - Add all members in `expectedNodes`: "the status of a plugin is not in sync".
 // - Ignore `restartsOwner` in `Target`: "the last serving node is taken".
 // - Never blame a node in `decideUpdate`, nor wait for a `Round`: "a rollout succeeds over a failing node".
+// - Ignore `distrust` in `activationRejection`: "a node installs an untrusted version".
+// - Let any newer version end a stop in `endsStop`: "an app runs although its last command was a stop".
 
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
@@ -37,6 +39,14 @@ const minimums = {
   'restart succeeded': 2,
   stop: 3,
   'start succeeded': 2,
+  'deploy in ignorance of a stop': 1,
+  'a node starts after a stop has ended': 20,
+  'a node migrates after a stop has ended': 2,
+  'app left stopped': 2,
+  revocation: 3,
+  'untrusted version kept running': 2,
+  'untrusted version restarted': 2,
+  'advised to roll out again': 1,
   'secrets succeeded': 5,
   'secrets failed': 3,
   'restart for secrets': 20,

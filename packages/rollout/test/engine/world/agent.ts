@@ -280,13 +280,13 @@ export class Agent {
   ): Promise<void> {
     const { disk, world } = this.machine;
     const specs = files === disk.state.deploy && name === 'specs.json' ? text : undefined;
-    if (specs !== undefined) world.stops.storing(this, specs);
+    if (specs !== undefined) world.stops.storing(this.machine, this, specs);
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));
     if (text === undefined) files.delete(name);
     else if (disk.isFull && !(isRecord && disk.reservedWrites-- > 0))
       throw new Error('no space left');
     else files.set(name, text);
-    if (specs !== undefined) world.stops.storing(disk, specs);
+    if (specs !== undefined) world.stops.storing(this.machine, disk, specs);
   }
 
   #operators(): Operators | undefined {

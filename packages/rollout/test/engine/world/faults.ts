@@ -59,13 +59,13 @@ export class Faults {
     }
   }
 
-  /** Cuts a machine off, with some others, for long enough that the rest can roll out without them. */
+  /** Cuts a machine off, for long enough that the others can roll out without them. */
   cutOff(machine: Machine): void {
     const world = this.#world;
     const { clock } = world;
-    world.partition(world.machines.filter((each) => each === machine || clock.chance(0.2)));
-    world.tell(`cut off: ${world.machines.flatMap(({ name, side }) => (side ? name : []))}`);
-    const ms = clock.between(40, 150) * second;
+    world.partition([machine]);
+    world.tell(`cut off: ${machine.name}`);
+    const ms = clock.between(60, 180) * second;
     this.#endAfter(ms, `partition ${machine.name}`, () => world.partition([]));
   }
 

@@ -27,13 +27,17 @@ export class StopMonitor {
   }
 
   /** Called with a node's specs, when its agent begins to write them, and once its disk has them. */
-  storing(holder: object, text: string): void {
+  storing({ name, agent }: Machine, holder: object, text: string): void {
     const { commands, clock } = this.#world;
     const stored = this.#stored.get(holder) ?? new Map<Command, number>();
     this.#stored.set(holder, stored);
-    for (const command of commands.all)
-      if (!stored.has(command) && text.includes(command.rolloutKey))
-        stored.set(command, clock.nowMs);
+    for (const command of commands.all) {
+      if (stored.has(command) || !text.includes(command.rolloutKey)) continue;
+      stored.set(command, clock.nowMs);
+      const { type, resource, id } = command;
+      if (holder !== agent)
+        this.#world.tell(`${name} stores ${type} ${resource} (${id.slice(0, 6)})`);
+    }
   }
 
   admitted(service: Service, rollout: string): void {
