@@ -303,6 +303,26 @@ describe('if the lease ends after the node has given up waiting for its pool', (
   });
 });
 
+test('secrets whose commit arrives in the middle of the way back take another restart', async () => {
+  const { world, clock, web, client } = await runningCluster(2);
+  const app = web[1].service();
+  const rollout = client.follow(client.setSecrets('shop', 's1', { plan: { maxFailures: 1 } }));
+  await world.until(() => app.active.secrets === 's1');
+  web[1].crash();
+  expect((await world.finish(rollout)).end?.result).toBe('incomplete');
+  world.partition([web[1]]);
+  web[1].start();
+  await world.until(() => world.monitor.hasReturned(app));
+
+  const { store } = world.machine('ops').engine().parts;
+  await world.finish(web[1].engine().parts.store.learn(store.all.map(({ envelope }) => envelope)));
+  await world.until(() => app.active.secrets === undefined);
+  world.partition([]);
+  await clock.run(3 * minute);
+
+  expect(app.visited?.secrets).toBe('s1');
+});
+
 test('a worker that has booted with a withdrawn release returns to the old one', async () => {
   const { world, clock, web, begin } = await runningCluster(3, { overlapping: ['shop'] });
   const app = web[0].service();

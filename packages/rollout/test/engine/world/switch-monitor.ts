@@ -26,6 +26,8 @@ interface Switch {
   state: 'forward' | 'done' | 'returning' | 'returned';
   hasHadTraffic: boolean;
   hasRestored: boolean;
+  /** The secrets that the node knew to be committed when it chose what to go back to. */
+  committedSecrets?: string | undefined;
 }
 
 /** Checks how a node switches an app, by what its processes and its visitors see. */
@@ -51,6 +53,7 @@ export class SwitchMonitor {
   activating(service: Service, { direction }: Activation): void {
     const current = this.#switches.get(service);
     if (current === undefined) return;
+    current.committedSecrets = service.secrets.committed;
     if (direction === 'back') current.state = 'returning';
     // A node that has withdrawn its port goes on once it has the lease again.
     else if (current.order === this.#world.wiretap.lastOrder(service, 'deploy'))
@@ -80,7 +83,9 @@ export class SwitchMonitor {
     world.count(from.settings === service.settings ? 'release restored' : 'settings restored');
     if (program.settings !== from.settings)
       world.violate('going back does not restore the settings', detail);
-    if (service.secrets.isOutdated(program.secrets))
+    // A commit that has arrived since then takes another restart.
+    const wasKnown = current.committedSecrets === service.secrets.committed;
+    if (wasKnown && service.secrets.isOutdated(program.secrets))
       world.violate('going back restores outdated secrets', detail);
   }
 
