@@ -117,9 +117,7 @@ export class ChangeDriver {
   }
 
   get #hasCompanions(): boolean {
-    return (
-      this.#context.resource.startCompanions !== undefined && versionOf(this.change) !== undefined
-    );
+    return this.#context.resource.startCompanions !== undefined && this.change.spec !== undefined;
   }
 
   /** Runs the phase until it ends or the machine leaves it, and returns the next state. */
@@ -235,7 +233,7 @@ export class ChangeDriver {
     return this.#calls.write(change, step, () =>
       change.course.direction === 'forward'
         ? resource.activate(requiredVersionOf(change), step)
-        : resource.restore(versionOf(change), step),
+        : resource.restore(change.spec, step),
     );
   }
 
@@ -245,7 +243,7 @@ export class ChangeDriver {
     await this.#drain(step);
     const beganMs = host.nowMs();
     try {
-      await this.#calls.run(step, () => resource.start(versionOf(change), this.#withMarkers(step)));
+      await this.#calls.run(step, () => resource.start(change.spec, this.#withMarkers(step)));
     } catch (error) {
       // A service that needs no drain usually survives a failed reload, so only its check can tell.
       if (resource.drainMs !== undefined) downtime.observe(resource.service, beganMs);
@@ -391,7 +389,7 @@ export class ChangeDriver {
   /** Undoing the first version may leave nothing to check. */
   async #isCheckable({ resource, awaitsRelease }: ChangeContext): Promise<boolean> {
     if (awaitsRelease) return false;
-    return versionOf(this.change) !== undefined || !(await resource.isEmpty?.());
+    return this.change.spec !== undefined || !(await resource.isEmpty?.());
   }
 
   #overallWatch(step: ChangeContext): HealthWatch | undefined {
@@ -425,13 +423,7 @@ export async function stopResource({ resource, enter, signal }: ChangeContext): 
   if (!(await resource.isEmpty?.())) throw new StepError('something that it runs is still there');
 }
 
-/** A spec without content stands for no version. */
-function versionOf({ spec }: Change): VersionSpec | undefined {
+function requiredVersionOf({ spec }: Change): VersionSpec {
+  if (spec === undefined) throw new StepError('there is no version to start');
   return spec;
-}
-
-function requiredVersionOf(change: Change): VersionSpec {
-  const version = versionOf(change);
-  if (version === undefined) throw new StepError('there is no version to start');
-  return version;
 }

@@ -1,6 +1,6 @@
 // @module-tag ci
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { fingerprintOf } from '../../src/coordinator/descriptions.js';
+import { fingerprintOf } from '../../src/coordinator/intent.js';
 import { ChangeJournal } from '../../src/switching/journal.js';
 import type { AgentServices } from './world/agent-services.js';
 import { minute, second } from './world/clock.js';

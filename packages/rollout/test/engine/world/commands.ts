@@ -1,4 +1,5 @@
-import { type Envelope, readSpec, type Signed, specIdOf } from '../../../src/protocol/envelope.js';
+import { type Envelope, type Signed, specIdOf } from '../../../src/protocol/envelope.js';
+import { readSpec } from '../../../src/protocol/read-spec.js';
 import { versionOf } from '../../../src/protocol/spec.js';
 import type { Machine } from './machine.js';
 import type { World } from './world.js';
