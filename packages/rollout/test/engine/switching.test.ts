@@ -323,6 +323,26 @@ test('secrets whose commit arrives in the middle of the way back take another re
   expect(app.visited?.secrets).toBe('s1');
 });
 
+test('a node that ended its drain unheard by the balancer ends it again after a reboot', async () => {
+  const { world, clock, web, ops } = await runningCluster(3, { balancer: 'ops' });
+  const app = web[0].service();
+  const client = new Client(web[2]);
+  // Otherwise, another node would stand in for it.
+  await world.finish(client.operator.stop('shop'));
+  world.partition([ops]);
+  await clock.run(minute);
+  const rollout = client.follow(client.update('shop', '2', { starts: true }));
+  await world.until(() => app.offered?.version === '2');
+  web[0].cutPower();
+  expect((await world.finish(rollout)).end?.result).toBe('failed');
+
+  world.partition([]);
+  web[0].start();
+  await clock.run(2 * minute);
+
+  expect(web.map((each) => each.service().isStopped)).toEqual([true, true, true]);
+});
+
 test('a worker that has booted with a withdrawn release returns to the old one', async () => {
   const { world, clock, web, begin } = await runningCluster(3, { overlapping: ['shop'] });
   const app = web[0].service();

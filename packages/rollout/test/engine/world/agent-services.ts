@@ -123,8 +123,8 @@ export class AgentServices {
       entry.isOut = isOut;
       if (!isReturning) continue;
       entry.returnedMs = this.#agent.clock.nowMs;
-      const { visited, machine } = entry.service;
-      if (visited !== undefined) machine.world.switches.gotTraffic(entry.service, visited);
+      const { offered, machine } = entry.service;
+      if (offered !== undefined) machine.world.switches.gotTraffic(entry.service, offered);
     }
   }
 

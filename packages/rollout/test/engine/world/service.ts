@@ -118,9 +118,13 @@ export class Service {
 
   /** The instance that the load balancer sends visitors to, if any. */
   get visited(): Instance | undefined {
-    const { agent, isHeardByBalancer } = this.machine;
-    if (!agent?.isStarted || !isHeardByBalancer || agent.services.isOut(this.name))
-      return undefined;
+    return this.machine.isHeardByBalancer ? this.offered : undefined;
+  }
+
+  /** The instance that the load balancer would use if it could hear the node. */
+  get offered(): Instance | undefined {
+    const { agent } = this.machine;
+    if (!agent?.isStarted || agent.services.isOut(this.name)) return undefined;
     return this.pool === undefined ? this.active : this.instanceOn(this.pool.port);
   }
 
