@@ -164,8 +164,9 @@ export class Monitor {
       done.has(machine.name),
     );
     const lastMs = Math.max(...switched.map(([, atMs]) => atMs));
+    // An app that is being stopped has no checks.
     for (const [service] of switched)
-      if ((service.failingSinceMs ?? lastMs) < lastMs - cachedMs)
+      if ((service.failingSinceMs ?? lastMs) < lastMs - cachedMs && !shouldBeStopped(service))
         this.#world.violate('a rollout succeeds over a failing node', `${service}`);
   }
 
