@@ -146,11 +146,17 @@ class Simulation {
       const hasStop = store.allOf(service).some(({ type }) => type === 'stop');
       if (!hasStop && world.stops.wanted(service) === 'running') continue;
       await this.#replaceLostFile(service);
-      const end = await world.finish(endOf(client.follow(client.start(service))));
-      if (asksForDeploy(end)) await this.#deployWithoutFaults([service], { starts: true });
-      else if (end?.result !== 'succeeded')
+      let end = await world.finish(endOf(client.follow(client.start(service))));
+      if (asksForDeploy(end)) {
+        const version = this.#newVersion();
+        this.#updates.push({ resource: service, version, to: {} });
+        const started = client.update(service, version, { starts: true, plan: { batch: '50%' } });
+        end = await world.finish(endOf(client.follow(started)));
+      }
+      if (end?.result !== 'succeeded' && !awaitsSignature(end))
         world.violate('a start without faults fails', `${end?.reason}`);
     }
+    await this.#followAdviceOnKeys();
     await this.#settle();
   }
 
@@ -323,7 +329,7 @@ class Simulation {
     this.#updates.push({
       resource,
       version,
-      to: options.to ?? (options.starts ? {} : { role: 'web' }),
+      to: options.to ?? { role: 'web' },
     });
     const started = client.update(resource, version, {
       ...options,
@@ -592,7 +598,14 @@ function endOf(progress: Promise<Progress>): Promise<End> {
 
 /** Whether a start has failed because the release is lost, or its signer is no longer trusted. */
 function asksForDeploy(end: End): boolean {
-  return /send it again with "tserf deploy"|must be rolled out again/.test(end?.reason ?? '');
+  const advice = /send it again with "tserf deploy"|must be rolled out again/;
+  return advice.test(end?.reason ?? '') && !awaitsSignature(end);
+}
+
+/** Whether a new node has sat out a start, because it rejects the app's file or secrets. */
+function awaitsSignature(end: End): boolean {
+  const advice = /waiting for \S+: it must be rolled out again/;
+  return end?.result === 'incomplete' && advice.test(end.reason ?? '');
 }
 
 /**

@@ -282,6 +282,22 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
   );
 });
 
+test('a way back to an untrusted version that fails is repeated by reconciliation', async () => {
+  const { world, clock, web, client } = await runningCluster(1, { overlapping: ['shop'] });
+  const app = web[0].service();
+  world.trust = parseTrust({ operators: bob.line });
+  world.signers.distrust(ada.name);
+  client.signer = bob;
+  const rollout = await world.finish(client.update('shop', '2'));
+  await world.until(() => app.visited?.version === '2');
+
+  Object.assign(app.spare ?? {}, { healthyUntilMs: 0 });
+  await world.finish(client.operator.control('cancel', 'shop', rollout));
+  await clock.run(3 * minute);
+
+  expect(app).toMatchObject({ started: ['1', '2', '1'], visited: { version: '1' } });
+});
+
 test('a forged spec that is dated in the future does not hold back a first release', async () => {
   const { world, clock, web, ops } = await startCluster();
   const fields = { resource: 'shop/secrets', version: 'x', atMs: ops.clockMs() + 60 * minute };

@@ -10,6 +10,8 @@ interface Run {
   readonly versions: Set<string>;
   /** The version of its last change, unless that has turned back. A crash repeats the activation. */
   heading?: string | undefined;
+  /** What ran before the last spec that it has gone forward to. */
+  replaced?: { readonly version: string | undefined; readonly by: string };
 }
 
 /** Checks that a node takes on no version that only a distrusted operator has uploaded. */
@@ -46,7 +48,8 @@ export class TrustMonitor {
     const { monitor, clock } = this.#world;
     const decidedMs = monitor.changingSinceMs(service, plugin) ?? clock.nowMs - 500;
     if (!this.#isUntrusted(resourceOf(plugin, service.name), version, decidedMs)) return;
-    if (isRunning) this.#world.count('untrusted version kept running');
+    if (isRunning || (plugin === 'deploy' && this.#isRestorable(service, version)))
+      this.#world.count('untrusted version kept running');
     else this.#world.violate(`a node ${verb} an untrusted version`, `${version} of ${service}`);
   }
 
@@ -57,6 +60,8 @@ export class TrustMonitor {
     this.#runs.set(service, run);
     if (direction === 'forward') {
       if (run.heading !== spec.version) this.check(service, plugin, 'installs', spec.version);
+      const { deploy: version } = service.installed;
+      if (version !== spec.version && !service.isStopped) run.replaced = { version, by: spec.id };
       run.versions.add(spec.version);
     }
     run.heading = direction === 'forward' ? spec.version : undefined;
@@ -73,6 +78,14 @@ export class TrustMonitor {
 
   stopped(service: Service): void {
     this.#runs.delete(service);
+  }
+
+  /** If the way back from an uncommitted version fails, the node tries again by itself. */
+  #isRestorable(service: Service, version: string): boolean {
+    const { replaced } = this.#runs.get(service) ?? {};
+    if (replaced?.version !== version) return false;
+    const { rolloutKey = '' } = this.#world.commands.find(replaced.by) ?? {};
+    return !service.machine.disk.state.deploy.get('specs.json')?.includes(rolloutKey);
   }
 
   #isUntrusted(resource: string, version: string, atMs: number): boolean {
