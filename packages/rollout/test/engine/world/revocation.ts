@@ -48,16 +48,22 @@ export class Revocation {
 
 export type Remedy = 'roll out again' | 'stop or start';
 
-/** What the status of a resource tells the operator to do about a key that is no longer trusted. */
-export async function adviceOnKeys(
-  world: World,
-  resource: string,
-): Promise<{ readonly remedy: Remedy; readonly text: string } | undefined> {
+interface Advice {
+  readonly remedy: Remedy;
+  readonly text: string;
+}
+
+/**
+ * What the status of a resource tells the operator to do about a key that is no longer trusted. A stop
+ * comes first, because the nodes that have it refuse a deploy.
+ */
+export async function adviceOnKeys(world: World, resource: string): Promise<Advice | undefined> {
   const { requests } = new Client(world.machine('ops'), pluginOf(resource));
   // An app's status speaks for its secrets, and for the file that its first release waits for.
   const app = resource.replace(/[./].*/, '');
   const apps = new Client(world.machine('ops')).requests.status({ resource: app });
   const own = resource.endsWith('.conf') ? requests.status({ resource }) : undefined;
+  let rollOut: Advice | undefined;
   for (const status of await world.finish(Promise.all([apps, own])))
     for (const { resource: owner, nodes } of status?.resources ?? [])
       for (const { name, problem, warning, stop } of nodes)
@@ -68,7 +74,7 @@ export async function adviceOnKeys(
           // A stopped app can wait until it is started.
           const canWait = stop !== undefined && resource === app;
           if (part.includes('rolled out again') && !canWait)
-            return { remedy: 'roll out again', text };
+            rollOut ??= { remedy: 'roll out again', text };
         }
-  return undefined;
+  return rollOut;
 }
