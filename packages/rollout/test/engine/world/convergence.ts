@@ -83,7 +83,12 @@ export class Convergence {
       ...this.#unsettledStatus(),
     ];
     const { signers, stops } = this.#world;
-    const promised = this.#promised.filter(({ id }) => !signers.isRejected(id));
+    // A new member gets neither a spec that it rejects, nor those that this has superseded elsewhere.
+    const rejected = this.#rejectedSpecs();
+    const promised = this.#promised.filter((spec) => {
+      const rivals = rejected.filter(({ resource }) => resource === spec.resource);
+      return !signers.isRejected(spec.id) && remember(rivals, spec) !== rivals;
+    });
     for (const machine of this.#world.remaining) {
       for (const name of machine.agent?.services.drained ?? [])
         if (shouldServe(machine.service(name)))
@@ -243,12 +248,16 @@ export class Convergence {
   #awaitsRejected({ service, plugin, resource }: Place): boolean {
     if (plugin !== 'deploy' || (service.installed.deploy && !service.isStopped)) return false;
     const needed = [resourceOf('files', resource), secretsOf(resource)];
+    return this.#rejectedSpecs().some((spec) =>
+      spec.resource === resource ? spec.type === 'stop' : needed.includes(spec.resource),
+    );
+  }
+
+  /** The stored specs whose signers are no longer trusted. */
+  #rejectedSpecs(): Spec[] {
     return pluginNames
       .flatMap((each) => this.#engines(each).flatMap(({ parts }) => parts.store.all))
-      .filter(({ id }) => this.#world.signers.isRejected(id))
-      .some((spec) =>
-        spec.resource === resource ? spec.type === 'stop' : needed.includes(spec.resource),
-      );
+      .filter(({ id }) => this.#world.signers.isRejected(id));
   }
 
   #engines(plugin: PluginName) {
