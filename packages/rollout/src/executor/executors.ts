@@ -261,8 +261,8 @@ export class Executors {
       isCurrent && isUnrecorded
         ? 'no desired version is recorded, so new nodes will get nothing until the next rollout'
         : undefined,
-      isCurrent ? this.#signatureWarning(desired) : undefined,
       isCurrent ? this.#rejectedStopOrStart(executor) : undefined,
+      isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,
       executor.condition.routingDoubt,
@@ -313,8 +313,10 @@ export class Executors {
     return this.#stopOrStartAgain(resource, isInForce);
   }
 
-  /** Warns that the other nodes may have been stopped or started by a spec that this one rejects. */
-  #rejectedStopOrStart({ name, stop }: Executor): string | undefined {
+  /** Warns that the nodes may disagree about a stop, because its signer or that of its end is untrusted. */
+  async #rejectedStopOrStart({ name, stop }: Executor): Promise<string | undefined> {
+    const rejection = stop && (await this.#parts.verifier.rejection(stop));
+    if (rejection?.code === 'unauthorized') return stopOrStartText(rejection);
     return this.#stopOrStartAgain(name, (spec) =>
       stop === undefined ? spec.type === 'stop' : endsStop(spec, stop),
     );
@@ -324,7 +326,7 @@ export class Executors {
     const untrusted = this.#store.untrusted.find(
       ({ spec }) => spec.resource === resource && isRelevant(spec),
     );
-    return untrusted && clipReason(`it must be stopped or started again: ${untrusted.message}`);
+    return untrusted && stopOrStartText(untrusted);
   }
 
   /** An action that this node doesn't know may overrule the desired version, so the node waits. */
@@ -414,6 +416,10 @@ export class Executors {
       resource.refuses(desired).catch(reasonOf)
     );
   }
+}
+
+function stopOrStartText({ message }: { readonly message: string }): string {
+  return clipReason(`it must be stopped or started again: ${message}`);
 }
 
 function stopProblemOf({ stop, failure }: Executor): string | undefined {

@@ -169,6 +169,20 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect((await nodes())[1]?.warning).toBeUndefined();
   });
 
+  test('the nodes that have its stop ask for another, since a new coordinator rejects it', async () => {
+    const cluster = await startCluster();
+    const { world, clock, ops, bobs, nodes } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    distrust(cluster, bob);
+    ops.recreate(second);
+    await clock.run(minute);
+
+    const advised = {
+      warning: expect.stringMatching(`^it must be stopped or started again.*${reason}`),
+    };
+    expect(await nodes()).toMatchObject([advised, advised]);
+  });
+
   test('a deploy with -start includes a new node that has rejected its stop', async () => {
     const cluster = await startCluster();
     const { world, clock, web, bobs, deploy, versions } = cluster;
