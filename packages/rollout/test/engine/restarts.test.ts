@@ -167,13 +167,14 @@ describe('a rollback', () => {
 
 describe.for(['restart', 'repeated deploy'])('a %s that applies new settings', (command) => {
   test('keeps the version of a canary that fails after its switch', async () => {
-    const { world, web, client, deploy, latest } = await runningCluster(3);
+    const { world, web, client, deploy } = await runningCluster(3);
     await deploy('2');
     for (const machine of web) machine.service().settings = 'new';
     const started = command === 'restart' ? client.restart('shop') : client.update('shop', '2');
     await world.finish(started);
-    await world.until(() => latest()?.nodes[0]?.phase === 'healthy for 3 of 4 s');
-    await world.until(() => !web[0].engine().parts.executors.find('shop')?.isRunning);
+    const canary = web[0].engine().parts.executors.find('shop');
+    await world.until(() => canary?.phase?.startsWith('healthy for'));
+    await world.until(() => !canary?.isRunning);
 
     web[0].service().sicken('until restarted');
 

@@ -96,11 +96,12 @@ describe('a coordinator that restarts', () => {
 
 describe('a target that restarts', () => {
   test('just before the end still stores the spec', async () => {
-    const { world, web, begin, latest } = await runningCluster(3);
+    const { world, web, begin } = await runningCluster(3);
     // The nodes must learn the spec only from the coordinator's final message.
     world.network.drops = ({ name }) => name === 'digest';
     const rollout = begin('shop', '2');
-    await world.until(() => latest()?.nodes[2]?.phase === 'healthy for 3 of 4 s');
+    const last = web[2].engine().parts.executors.find('shop');
+    await world.until(() => last?.phase === 'healthy for 3 of 4 s');
 
     for (const machine of web.slice(0, 2)) machine.crash(50);
     await world.finish(rollout);
