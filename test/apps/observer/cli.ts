@@ -27,9 +27,17 @@ export async function runCommand(
   if (exitCode > 128)
     throw new Error(`tserf ${args.join(' ')} did not finish:\n${stdout}${stderr}`);
   const json = stdout.startsWith('{') ? JSON.parse(stdout) : { reason: stdout };
-  const { result, reason, nodes } = (args[0] === 'secret' && json.rollout) || json;
+  const report = args[1] === 'stop' ? stopReport(json) : json;
+  const { result, reason, nodes } = (args[0] === 'secret' && json.rollout) || report;
   const message = [reason, stderr].join('\n').trim();
   return { startMs, endMs: Date.now(), exitCode, result, nodes: result ? nodes : [], message };
+}
+
+/** Puts the JSON output of `deploy stop` in the terms of a rollout. */
+function stopReport(json: { ok?: boolean; nodes?: { name: string; stopped: boolean }[] }) {
+  if (json.nodes === undefined) return json;
+  const nodes = json.nodes.map((node) => ({ ...node, state: node.stopped ? 'done' : 'running' }));
+  return { result: json.ok ? 'succeeded' : 'incomplete', nodes };
 }
 
 /** Resolves to undefined if the agent is unreachable. */

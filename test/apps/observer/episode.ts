@@ -14,16 +14,24 @@ export interface Episode {
   };
   /** The running workers need 20 s to stop, instead of 2 s. */
   readonly hasBusyWorkers?: boolean;
+  /** First replaces the key that has signed the deploys so far. Another one signs all other commands. */
+  readonly revokesKey?: boolean;
 }
 
 export type Command =
   | Rollout
+  | { readonly type: 'stop' }
   | { readonly type: 'maintenance'; readonly node: string; readonly allowsDowntime?: boolean }
   | { readonly type: 'end-maintenance'; readonly node: string };
 
 export type Rollout = { readonly to?: readonly string[] } & (
-  | ({ readonly type: 'deploy'; readonly maxFailures?: number } & Release)
-  | { readonly type: 'rollback'; readonly version: string }
+  | ({
+      readonly type: 'deploy';
+      readonly maxFailures?: number;
+      readonly starts?: boolean;
+    } & Release)
+  | { readonly type: 'rollback'; readonly version: string; readonly starts?: boolean }
+  | { readonly type: 'start' }
   /** `setting` is a new value for the `env` in every node's entry. */
   | { readonly type: 'restart'; readonly setting?: string }
   | { readonly type: 'set-secret'; readonly value: string }
@@ -63,7 +71,13 @@ export interface Fault {
 export const firstSecret = 'secret-v0';
 
 export function isRollout(command: Command | undefined): command is Rollout {
-  return command !== undefined && !('node' in command);
+  return command !== undefined && command.type !== 'stop' && !('node' in command);
+}
+
+/** Whether a command asks to end a stop. */
+export function isStart(command: Command | undefined): boolean {
+  if (command === undefined) return false;
+  return command.type === 'start' || ('starts' in command && command.starts === true);
 }
 
 /** Whether a fault keeps agents from doing their work, and leaves all other processes running. */
@@ -74,13 +88,17 @@ export function hitsAgents({ type }: Fault): boolean {
 /** Returns the arguments of `tserf`, apart from those that name files, and the common flags. */
 export function argumentsOf(command: Command): string[] {
   const to = isRollout(command) && command.to ? [`-to=name=${command.to.join('|')}`] : [];
+  const start = isStart(command) ? ['-start'] : [];
   switch (command.type) {
     case 'deploy': {
       const tolerance = command.maxFailures ? [`-max-failures=${command.maxFailures}`] : [];
-      return ['deploy', 'shop', command.version, ...to, ...tolerance];
+      return ['deploy', 'shop', command.version, ...to, ...tolerance, ...start];
     }
     case 'rollback':
-      return ['deploy', 'rollback', 'shop', command.version, ...to];
+      return ['deploy', 'rollback', 'shop', command.version, ...to, ...start];
+    case 'stop':
+    case 'start':
+      return ['deploy', command.type, 'shop'];
     case 'restart':
       return ['deploy', 'restart', 'shop', ...to];
     case 'set-secret':

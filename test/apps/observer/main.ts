@@ -57,6 +57,8 @@ async function playRandomly(random: RandomSource): Promise<void> {
   // Each episode has its own generator, so that one different outcome doesn't derail a replay.
   for (let index = 1; Date.now() < endMs; index += 1)
     await play(layout.randomEpisode(random.fork(index), modelOf(timeline), `v${index}`));
+  if (modelOf(timeline).isStopped)
+    await play({ command: { type: 'deploy', version: 'last', starts: true } });
   // Long outages are rare, because they take up so much of a run.
   if (longOutages(timeline).length === 0) await play(randomOutage(random, modelOf(timeline)));
 }

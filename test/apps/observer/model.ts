@@ -1,4 +1,11 @@
-import { firstSecret, isRollout, type Release, type Rollout } from './episode.ts';
+import {
+  type Command,
+  firstSecret,
+  isRollout,
+  isStart,
+  type Release,
+  type Rollout,
+} from './episode.ts';
 import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
 
 /** What an operator believes who has read the output of every command. */
@@ -7,10 +14,18 @@ export interface Model {
   readonly versions: ReadonlyMap<string, readonly string[]>;
   readonly releases: ReadonlyMap<string, Release>;
   /** Which version a deploy was meant to bring to which server, whatever its result. */
-  readonly sent: readonly { readonly node: string; readonly version: string }[];
+  readonly sent: readonly Delivery[];
+  /** The deploys that were committed since the last revocation. */
+  readonly trusted: readonly Delivery[];
+  readonly isStopped: boolean;
   readonly inMaintenance: readonly string[];
   readonly secret: string;
   readonly balancer: string;
+}
+
+interface Delivery {
+  readonly node: string;
+  readonly version: string;
 }
 
 /** Returns the model after the first `count` episodes, or after all of them. */
@@ -23,6 +38,8 @@ export function modelOf(
     versions,
     releases: new Map(),
     sent: [],
+    trusted: [],
+    isStopped: false,
     inMaintenance: [],
     secret: firstSecret,
     balancer,
@@ -30,8 +47,16 @@ export function modelOf(
   return episodes.slice(0, count).reduce(modelAfter, empty);
 }
 
-export function modelAfter(model: Model, { command, output }: PlayedEpisode): Model {
-  if (command === undefined || output === undefined || command.type === 'restart') return model;
+export function modelAfter(before: Model, { command, output, revokesKey }: PlayedEpisode): Model {
+  const model = revokesKey ? { ...before, trusted: [] } : before;
+  if (command === undefined || output === undefined) return model;
+  const isStopped = model.isStopped && !(isStart(command) && isCommitted(output));
+  return afterCommand({ ...model, isStopped }, command, output);
+}
+
+function afterCommand(model: Model, command: Command, output: Output): Model {
+  if (command.type === 'restart' || command.type === 'start') return model;
+  if (command.type === 'stop') return isCommitted(output) ? { ...model, isStopped: true } : model;
   if (command.type === 'set-secret')
     return isCommitted(output) ? { ...model, secret: command.value } : model;
   if (!isRollout(command)) {
@@ -42,11 +67,14 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
   }
   const releases = new Map(model.releases);
   const sent = [...model.sent];
+  const trusted = [...model.trusted];
   if (command.type === 'deploy') {
-    for (const node of targetsOf(model, command, output))
-      sent.push({ node, version: command.version });
-    const { type: _type, to: _to, maxFailures: _maxFailures, ...release } = command;
-    releases.set(release.version, release);
+    const { type: _type, to: _to, maxFailures: _max, starts: _starts, ...release } = command;
+    const { version } = release;
+    const deliveries = targetsOf(model, command, output).map((node) => ({ node, version }));
+    sent.push(...deliveries);
+    if (isCommitted(output)) trusted.push(...deliveries);
+    releases.set(version, release);
   }
   const versions = new Map(model.versions);
   for (const node of isCommitted(output) ? targetsOf(model, command, output) : []) {
@@ -55,10 +83,10 @@ export function modelAfter(model: Model, { command, output }: PlayedEpisode): Mo
     const kept = command.type === 'rollback' ? given.slice(0, -2) : given;
     versions.set(node, [...kept, command.version]);
   }
-  return { ...model, versions, releases, sent };
+  return { ...model, versions, releases, sent, trusted };
 }
 
-/** A rollout can succeed and still exit with 1, if some nodes have yet to catch up. */
+/** A rollout or a stop can take effect and still exit with 1, if some nodes have yet to catch up. */
 export function isCommitted({ exitCode, result }: Output): boolean {
   return exitCode === 0 || result === 'incomplete';
 }
@@ -94,5 +122,21 @@ export function isGood({ releases }: Model, version: string | undefined): boolea
 
 /** Whether every server is meant to run a good release. */
 export function isSound(model: Model): boolean {
-  return [...model.versions.keys()].every((node) => isGood(model, desiredOn(model, node)));
+  const servers = [...model.versions.keys()];
+  return !model.isStopped && servers.every((node) => isGood(model, desiredOn(model, node)));
+}
+
+/** Whether each server's desired version was deployed to it with a key that is still trusted. */
+export function isTrusted(model: Model): boolean {
+  return [...model.versions.keys()].every((node) =>
+    model.trusted.some((each) => each.node === node && each.version === desiredOn(model, node)),
+  );
+}
+
+/** Returns the episodes, each with what the operator believed before and after it. */
+export function withModels(timeline: Timeline) {
+  return timeline.episodes.map((episode, index) => {
+    const before = modelOf(timeline, index);
+    return { episode, before, after: modelAfter(before, episode) };
+  });
 }

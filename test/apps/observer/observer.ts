@@ -65,9 +65,11 @@ export class Observer {
     const { command } = episode;
     const files = await this.#site.prepare(episode);
     const exited = new AbortController();
+    const key = command?.type === 'deploy' ? this.#site.deployIdentity : this.#site.identity;
     const [disturbed, output] = await Promise.all([
       this.#disturb(episode, exited.signal),
-      command && this.#run(via, [...argumentsOf(command), ...files]).finally(() => exited.abort()),
+      command &&
+        this.#run(via, [...argumentsOf(command), ...files], key).finally(() => exited.abort()),
     ]);
     return { ...disturbed, output };
   }
@@ -120,8 +122,8 @@ export class Observer {
     return { ...output, result: await resultInHistory(this.#site.agent(via), output) };
   }
 
-  #run(via: string, args: readonly string[]): Promise<Output> {
-    return runCommand(this.#site.agent(via), this.#site.identity, args);
+  #run(via: string, args: readonly string[], identity = this.#site.identity): Promise<Output> {
+    return runCommand(this.#site.agent(via), identity, args);
   }
 }
 

@@ -17,6 +17,7 @@ import { appTiming, healthInterval } from './timing.ts';
 export class ProcessSite implements Site {
   readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-observed-'));
   readonly identity = join(this.#dir, 'ada');
+  readonly deployIdentity = this.identity;
   readonly servers = ['web-1', 'web-2', 'web-3'];
   readonly balancer = 'balancer';
   readonly #haproxy = new Haproxy(this.#dir);
@@ -78,7 +79,8 @@ export class ProcessSite implements Site {
     return this.#app(node).hookStarted(signal);
   }
 
-  async prepare({ command }: Episode): Promise<string[]> {
+  async prepare({ command, revokesKey }: Episode): Promise<string[]> {
+    if (revokesKey) throw new Error('a revocation needs servers with systemd');
     return command?.type === 'deploy' ? [writeRelease(this.#dir, command)] : [];
   }
 

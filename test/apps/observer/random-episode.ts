@@ -28,8 +28,17 @@ export function randomEpisode(random: RandomSource, model: Model, version: strin
   ]);
 }
 
-/** The same for servers with systemd, which have more that can go wrong. */
+/** The same for servers with systemd, which have more that can go wrong, and can stop the app. */
 export function randomSystemdEpisode(random: RandomSource, model: Model, version: string): Episode {
+  // Only on such a site has every server got its version, which a revocation would prevent.
+  const isIntact = model.isStopped || (isSound(model) && model.inMaintenance.length === 0);
+  const revokesKey = isIntact && random.chance(0.12);
+  if (model.isStopped) return { ...whileStopped(random, model, version), revokesKey };
+  if (isIntact && random.chance(0.15)) return { ...randomStop(random, model), revokesKey };
+  return { ...whileRunning(random, model, version), revokesKey };
+}
+
+function whileRunning(random: RandomSource, model: Model, version: string): Episode {
   const episode = randomEpisode(random, model, version);
   // Without Caddy, nobody could see which of two instances a command has chosen.
   if (episode.disturbance?.type === 'kill-balancer') return { disturbance: episode.disturbance };
@@ -39,6 +48,47 @@ export function randomSystemdEpisode(random: RandomSource, model: Model, version
     ...(episode.when && random.chance(0.5) && randomSystemdFault(random, model)),
     command: systemdCommand(random, model, episode.command, version),
     hasBusyWorkers: random.chance(0.15),
+  };
+}
+
+/** One of the other servers may miss the stop. */
+function randomStop(random: RandomSource, { versions }: Model): Episode {
+  const via = random.pick([...versions.keys()]);
+  const others = [...versions.keys()].filter((node) => node !== via);
+  const episode = { via, command: { type: 'stop' }, hasBusyWorkers: random.chance(0.15) } as const;
+  if (others.length === 0 || random.chance(0.5)) return episode;
+  return { ...episode, disturbance: randomAgentFault(random, others) };
+}
+
+function whileStopped(random: RandomSource, model: Model, version: string): Episode {
+  const servers = [...model.versions.keys()];
+  const via = random.pick(servers);
+  const rollout = randomRollout(random, model, version);
+  const good = { type: 'deploy', version, starts: true } as const;
+  const start = random.pick<Rollout>([
+    { type: 'start' },
+    { type: 'start' },
+    good,
+    { ...good, flaw: random.pick(['crashes', 'fails-in-use'] as const) },
+    { type: 'rollback', version: previousOn(model, via) ?? version, starts: true },
+  ]);
+  const fault = randomAgentFault(random, servers);
+  const when = { inHookOf: random.pick(servers) };
+  return weighted<Episode>(random, [
+    [6, () => ({ via, command: start })],
+    [2, () => ({ via, command: start, disturbance: fault, when })],
+    [1, () => ({ via, command: start, disturbance: { type: 'cancel' }, when })],
+    [3, () => ({ via, command: rollout })],
+    [1, () => ({ via, command: { type: 'set-secret', value: `secret-${version}` } })],
+    [1, () => ({ disturbance: fault })],
+  ]);
+}
+
+function randomAgentFault(random: RandomSource, servers: readonly string[]): Fault {
+  return {
+    type: random.pick(['kill-agent', 'stop-agent'] as const),
+    nodes: [random.pick(servers)],
+    forMs: random.pick([0, 10_000, beyondLeaseMs]),
   };
 }
 

@@ -5,8 +5,8 @@ import { provingOutageMs, withinLeaseMs } from './timing.ts';
 export type Scripts = Readonly<Record<string, readonly ScriptedEpisode[]>>;
 
 export interface ScriptedEpisode extends Episode {
-  /** How the command must end. Default: with success. */
-  readonly outcome?: 'failure' | 'either';
+  /** How the command must end. Default: with success. After a refusal, it may have no result. */
+  readonly outcome?: 'failure' | 'refusal' | 'either';
 }
 
 const untilExit = { forMs: 90_000, endsAtExit: true };
@@ -118,6 +118,15 @@ export const caddyScripts: Scripts = {
       outcome: 'failure',
     },
   ],
+  'a server misses a stop': [
+    {
+      disturbance: { type: 'kill-agent', nodes: ['web-1'], ...untilExit },
+      command: { type: 'stop' },
+      outcome: 'failure',
+    },
+    { command: { type: 'deploy', version: 'v8' }, via: 'web-1', outcome: 'refusal' },
+    { command: { type: 'start' } },
+  ],
   // This comes last, because web-1 then waits for its coordinator, and would not be the next canary.
   'the canary is cut off until just after its lease has ended': [
     {
@@ -183,6 +192,21 @@ export const oneServerScripts: Scripts = {
     { command: { type: 'maintenance', node: 'web-1', allowsDowntime: true } },
     { command: { type: 'deploy', version: 'v10' } },
     { command: { type: 'end-maintenance', node: 'web-1' } },
+  ],
+  'a key is revoked while the app runs, and while it is stopped': [
+    { command: { type: 'deploy', version: 'v11' } },
+    { command: { type: 'deploy', version: 'v12' } },
+    { command: { type: 'rollback', version: 'v11' }, revokesKey: true, outcome: 'refusal' },
+    { command: { type: 'restart' } },
+    { command: { type: 'deploy', version: 'v13' } },
+    { command: { type: 'stop' } },
+    { command: { type: 'set-secret', value: 'secret-v13' } },
+    { command: { type: 'start' }, revokesKey: true, outcome: 'refusal' },
+    {
+      command: { type: 'deploy', version: 'v14', flaw: 'crashes', starts: true },
+      outcome: 'failure',
+    },
+    { command: { type: 'deploy', version: 'v13', starts: true } },
   ],
   'the only app dies': [
     { disturbance: { type: 'kill-app', nodes: ['web-1'], forMs: provingOutageMs } },

@@ -1,5 +1,5 @@
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { run } from '../../harness/processes.ts';
 import type { Episode, Fault, Release } from './episode.ts';
 
@@ -21,6 +21,8 @@ export interface SiteAgent {
 export interface Site {
   /** The operator's private key. */
   readonly identity: string;
+  /** The key that signs deploys. `prepare` replaces it in an episode that revokes it. */
+  readonly deployIdentity: string;
   readonly servers: readonly string[];
   /** The node that runs the load balancer. */
   readonly balancer: string;
@@ -41,10 +43,11 @@ export interface Site {
   close(): Promise<void>;
 }
 
-/** Creates a key, and returns its line for the operators file. */
+/** Creates or replaces a key, and returns its line for the operators file. */
 export async function createOperator(identity: string): Promise<string> {
+  rmSync(identity, { force: true });
   await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', identity]);
-  return `ada namespaces="*@tserf" ${readFileSync(`${identity}.pub`, 'utf8')}`;
+  return `${basename(identity)} namespaces="*@tserf" ${readFileSync(`${identity}.pub`, 'utf8')}`;
 }
 
 /** Returns the release's directory, which is below `parent`. */

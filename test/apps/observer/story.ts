@@ -37,9 +37,12 @@ export function episodeText(episode: PlayedEpisode): string {
   return format(episodeLines(episode));
 }
 
-function episodeLines({ command, via, output, cancel, fault, when }: PlayedEpisode): Line[] {
+function episodeLines(episode: PlayedEpisode): Line[] {
+  const { command, via, output, cancel, fault, when } = episode;
   const moment = when?.inHookOf && !when.afterMs ? `, during the hook of ${when.inHookOf}` : '';
   const lines: Line[] = [];
+  if (episode.revokesKey)
+    lines.push([episode.startMs, '! the key of all deploys so far is revoked']);
   if (command && output)
     lines.push(
       [output.startMs, `${via}$ ${commandText(command)}`],

@@ -67,6 +67,7 @@ export class SystemdSite implements Site {
   readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-observed-'));
   readonly #machines = new Machines();
   readonly identity = join(this.#dir, 'ada');
+  readonly deployIdentity = join(this.#dir, 'ci');
   readonly servers: readonly Machine[];
   readonly balancer: Machine;
 
@@ -80,6 +81,7 @@ export class SystemdSite implements Site {
     await this.#machines.add(...this.servers);
     const operator = await createOperator(this.identity);
     await this.#runOnAll(() => `${install}; echo '${operator}' > /opt/operators`);
+    await this.#replaceDeployKey();
     const created = await this.#run(
       this.balancer,
       `apt-get install -y caddy > /dev/null 2>&1
@@ -130,7 +132,8 @@ export class SystemdSite implements Site {
     signal.throwIfAborted();
   }
 
-  async prepare({ command, hasBusyWorkers }: Episode): Promise<string[]> {
+  async prepare({ command, hasBusyWorkers, revokesKey }: Episode): Promise<string[]> {
+    if (revokesKey) await this.#replaceDeployKey();
     await this.#runOnAll(() => `${hasBusyWorkers ? 'touch' : 'rm -f'} ${files.BUSY_FILE}`);
     if (command?.type === 'deploy') return [this.#writeRelease(command)];
     if (command?.type === 'set-secret') return this.#writeSecret(command.value);
@@ -155,6 +158,13 @@ export class SystemdSite implements Site {
   async close(): Promise<void> {
     this.#machines.remove();
     rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  async #replaceDeployKey(): Promise<void> {
+    const operator = await createOperator(this.deployIdentity);
+    await this.#runOnAll(
+      () => `sed -i '/^ci /d' /opt/operators; echo '${operator}' >> /opt/operators`,
+    );
   }
 
   /** Returns the command that writes a node's configuration. */

@@ -37,8 +37,8 @@ async function play(observer: Observer, episode: ScriptedEpisode): Promise<void>
   const { output, fault, cancel } = observer.timeline.episodes.at(-1) ?? {};
   expect(cancel ? 'cancel' : fault?.type, story).toBe(disturbance?.type);
   if (output !== undefined && outcome !== 'either')
-    expect(output.exitCode === 0 ? 'success' : 'failure', story).toBe(outcome);
-  if (command?.type !== 'deploy') return;
+    expect(output.exitCode === 0, story).toBe(outcome === 'success');
+  if (command?.type !== 'deploy' || outcome === 'refusal') return;
   expect(output?.result, story).toBeDefined();
   if (command.flaw !== 'fails-late' || outcome === 'success') return;
   const changed = output?.nodes.filter(({ state }) => state !== 'waiting');

@@ -96,6 +96,11 @@ function countWhile(visits: readonly Visit[], isEarly: (visit: Visit) => boolean
   return low;
 }
 
+/** Whether a process of the app has handled the request, successfully or not. */
+export function isFromApp({ answer, failedIn }: Visit): boolean {
+  return (answer ?? failedIn) !== undefined;
+}
+
 /** Returns the spans in which all of these visits failed. */
 export function outagesIn(visits: readonly Visit[]): Span[] {
   const outages: Span[] = [];

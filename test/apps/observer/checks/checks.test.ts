@@ -10,14 +10,75 @@ import {
   type Visit,
 } from '../timeline.ts';
 import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { brokenStops, untrustedVersions } from './permission.ts';
 import { needlessFailures, untrueResults } from './results.ts';
 import { falseAlarms, unreportedOutages } from './status.ts';
+import { violationsOf } from './violations.ts';
 
 const v1 = { type: 'deploy', version: 'v1' } as const;
 const late = { ...v1, flaw: 'fails-late' } as const;
 const bothOn = (version: string) => ({ a: { 5: version }, b: { 10: version } });
 const error = null;
+const off = false;
+const stop: Sketch = { command: { type: 'stop' }, a: { 5: off }, b: { 5: off } };
+const start = { type: 'start' } as const;
 const maintain = (node: string): Sketch => ({ command: { type: 'maintenance', node } });
+
+describe('a stop', () => {
+  const judge = (...sketches: Sketch[]) => violationsOf(timelineOf(sketches));
+
+  test('lasts through a refused deploy, until a start', () => {
+    const started = { command: start, ...bothOn('v0') };
+    expect(judge(stop, { command: v1, exitCode: 1 }, started)).toEqual([]);
+  });
+
+  test('is broken by a node that runs later, unless the output says so', () => {
+    const late = { ...stop, b: { 40: off } } as const;
+    expect(brokenStops(timelineOf([late]))).toEqual(['b runs the app']);
+    expect(brokenStops(timelineOf([{ ...late, states: { b: 'running' } }]))).toEqual([]);
+    expect(brokenStops(timelineOf([stop, { a: { 5: 'v0', 9: off } }]))).toEqual(['a runs the app']);
+  });
+
+  test('is broken by a deploy without -start', () => {
+    expect(judge(stop, { command: v1 })).toEqual(['Broken stop: deploy was accepted']);
+    expect(judge(stop, { command: { ...v1, starts: true }, ...bothOn('v1') })).toEqual([]);
+  });
+
+  test('outlasts a failed start', () => {
+    const command = { ...v1, flaw: 'fails-in-use', starts: true } as const;
+    expect(judge(stop, { command, exitCode: 1, a: { 5: 'v1', 20: off } })).toEqual([]);
+    expect(judge(stop, { command, exitCode: 1, a: { 5: 'v1', 20: 'v0' } })).toEqual([
+      'Untrue result: deploy exited with 1, but a (not listed) is not stopped',
+      'Untrue result: in the end, a should be stopped, but answers with v0',
+    ]);
+  });
+
+  test('can be ended with a start, unless the key was revoked', () => {
+    expect(judge(stop, { command: start, exitCode: 1 })).toHaveLength(1);
+    expect(judge(stop, { command: start, exitCode: 1, revokesKey: true })).toEqual([]);
+  });
+});
+
+describe('untrustedVersions', () => {
+  const judge = (...sketches: Sketch[]) => untrustedVersions(timelineOf(sketches));
+  const revoked = { revokesKey: true };
+
+  test('accepts a restart, and the way back from a failed deploy', () => {
+    expect(judge({ ...revoked, command: { type: 'restart' }, ...bothOn('v0') })).toEqual([]);
+    expect(judge({ ...revoked, command: v1, exitCode: 1, a: { 5: 'v1', 9: 'v0' } })).toEqual([]);
+  });
+
+  test('reports a rollback or a start, unless the version was deployed again', () => {
+    const rollback = { command: { type: 'rollback', version: 'v0' }, a: { 5: 'v0' } } as const;
+    const started = { command: start, a: { 5: 'v0' } };
+    const again = { ...revoked, command: { type: 'deploy', version: 'v0' } } as const;
+    expect(judge({ command: v1, ...bothOn('v1') }, revoked, rollback)).toEqual([
+      'a has started v0',
+    ]);
+    expect(judge(stop, revoked, started)).toEqual(['a has started v0']);
+    expect(judge(again, stop, started)).toEqual([]);
+  });
+});
 
 describe('untrueResults', () => {
   const judge = (...sketches: Sketch[]) => untrueResults(timelineOf(sketches));
@@ -259,14 +320,15 @@ test('lateSwitches reports a version that gets its first visitor after it has fa
   expect(judge({ 5: 'v1', 40: 'v0' })).toEqual([]);
 });
 
-/** By second: a new process, given by its version or by how it differs from `v0`, or errors. */
-type Changes = Readonly<Record<number, string | Partial<Instance> | typeof error>>;
+/** By second: a new process, given by its version or by how it differs from `v0`, errors, or no process. */
+type Changes = Readonly<Record<number, string | Partial<Instance> | typeof error | typeof off>>;
 
 type Status = typeof up & { readonly isRollingOut?: boolean };
 
 /** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and its fault ends at 45 s. */
 interface Sketch {
   readonly command?: Command;
+  readonly revokesKey?: boolean;
   readonly exitCode?: number;
   readonly states?: Readonly<Record<string, string>>;
   readonly fault?: readonly [Fault['type'], node: string];
@@ -297,6 +359,7 @@ function timelineOf(later: readonly Sketch[]): Timeline {
         const failedIn = outcomes.get(node)?.answer;
         if (change === error)
           outcomes.set(node, { error: 'status 500', ...(failedIn && { failedIn }) });
+        else if (change === off) outcomes.delete(node);
         else if (change !== undefined) {
           const usual = { node, version: 'v0', startedMs: atMs, setting: 'old' };
           const own = typeof change === 'string' ? { version: change } : change;
@@ -320,7 +383,7 @@ function timelineOf(later: readonly Sketch[]): Timeline {
 }
 
 function episodeOf(
-  { command, exitCode = 0, states = {}, fault }: Sketch,
+  { command, exitCode = 0, states = {}, fault, revokesKey = false }: Sketch,
   index: number,
 ): PlayedEpisode {
   const lasting = (ms: number) => ({ startMs: index * 60_000, endMs: index * 60_000 + ms });
@@ -329,6 +392,7 @@ function episodeOf(
   return {
     ...lasting(59_000),
     via: 'balancer',
+    revokesKey,
     ...(command && {
       command,
       output: { ...lasting(30_000), exitCode, result, nodes, message: '' },

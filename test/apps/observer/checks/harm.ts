@@ -32,7 +32,7 @@ export function harmlessEpisodes(timeline: Timeline): PlayedEpisode[] {
   return timeline.episodes.filter((episode, index) => {
     const { command, fault } = episode;
     const before = modelOf(timeline, index);
-    if (!isSound(before) || (fault && !hitsAgents(fault))) return false;
+    if (!isSound(before) || command?.type === 'stop' || (fault && !hitsAgents(fault))) return false;
     if (fault?.type === 'cut-off' && before.inMaintenance.length > 0) return false;
     if (command === undefined || !('version' in command)) return true;
     const flaw = modelAfter(before, episode).releases.get(command.version)?.flaw;

@@ -1,19 +1,22 @@
 // Compares what a command said with what visitors saw.
-import { hitsAgents, isRollout, type Rollout } from '../episode.ts';
+import { type Command, hitsAgents, isRollout, isStart, type Rollout } from '../episode.ts';
 import {
   desiredOn,
   isCommitted,
   isGood,
   isSound,
+  isTrusted,
   type Model,
   mayRestore,
   modelAfter,
   modelOf,
   targetsOf,
+  withModels,
 } from '../model.ts';
 import {
   entrance,
   type Instance,
+  isFromApp,
   lengthMs,
   type Output,
   outagesIn,
@@ -41,21 +44,34 @@ export function untrueResults(timeline: Timeline): string[] {
   });
 }
 
-/** Without a fault, a good release can be deployed and restarted, and its secret changed. */
+/** Without a fault, a good release can be deployed, restarted, stopped and started, and its secret changed. */
 export function needlessFailures(timeline: Timeline): string[] {
-  return timeline.episodes.flatMap(({ command, output, fault, cancel }, index) => {
-    const before = modelOf(timeline, index);
-    if (!isRollout(command) || !output || output.exitCode === 0 || fault || cancel) return [];
-    // A rollback is refused if it is ambiguous, and any change if it needs the last node of several.
-    if (command.type === 'rollback' || before.inMaintenance.length > 1) return [];
-    if (!isSound(before) || (command.type === 'deploy' && command.flaw)) return [];
+  return withModels(timeline).flatMap(({ episode, before }) => {
+    const { command, output, fault, cancel, revokesKey } = episode;
+    if (!command || !output || output.exitCode === 0 || fault || cancel) return [];
+    if (mayFail(command, before) || (command.type === 'start' && revokesKey)) return [];
     return `${command.type} exited with ${output.exitCode} without any fault: ${output.message}`;
   });
+}
+
+function mayFail(command: Command, model: Model): boolean {
+  if ('node' in command || !isSound({ ...model, isStopped: false })) return true;
+  // A rollback is refused if it is ambiguous, and any change if it needs the last node of several.
+  if (command.type === 'rollback' || model.inMaintenance.length > 1) return true;
+  if (command.type === 'start') return !isTrusted(model);
+  if (command.type === 'stop' || command.type === 'set-secret') return false;
+  const isRefused = model.isStopped && !isStart(command);
+  return isRefused || (command.type === 'deploy' && command.flaw !== undefined);
 }
 
 /** Describes how the site differs from the model just before `endMs`. */
 export function unsettled(timeline: Timeline, model: Model, endMs: number): string[] {
   const span = { startMs: endMs - settledForMs, endMs };
+  if (model.isStopped)
+    return timeline.servers.flatMap((node) => {
+      const wrong = visitsTo(timeline, node, span).find(isFromApp);
+      return wrong ? `in the end, ${node} should be stopped, but ${seen(wrong)}` : [];
+    });
   const good = timeline.servers.filter((node) => isGood(model, desiredOn(model, node)));
   const inService = good.filter((node) => !model.inMaintenance.includes(node));
   const balanced = visitsTo(timeline, entrance, span);
@@ -97,6 +113,8 @@ interface Exit {
 
 function problemsAtExit(exit: Exit): string[] {
   const { timeline, episode, before, command, output } = exit;
+  // `brokenStops` judges these.
+  if (before.isStopped && !isStart(command)) return [];
   const targets = targetsOf(before, command, output);
   const problems = isCommitted(output)
     ? targets.flatMap((node) => wronglyRestored(exit, node) ?? notUpdated(exit, node) ?? [])
@@ -123,7 +141,8 @@ function notUpdated(exit: Exit, node: string): string | undefined {
   const visits = visitsTo(timeline, node, { startMs: 0, endMs: atExit?.atMs ?? output.endMs });
   const answered = visits.filter(({ answer }) => answer);
   const running = answered.findLast(({ atMs }) => atMs < output.startMs)?.answer?.version;
-  const version = 'version' in command ? command.version : running;
+  const kept = before.isStopped ? desiredOn(before, node) : running;
+  const version = 'version' in command ? command.version : kept;
   const last = answered.at(-1)?.answer;
   if (last === undefined || last.version !== version)
     return `${node} ${seen(atExit)}, not ${version}`;
@@ -168,9 +187,11 @@ function notRestored(exit: Exit, node: string): string | undefined {
   if (output.nodes.length === 0 && lostAgent(episode, episode.via)) return undefined;
   if (lostAgent(episode, node) && state !== 'undone') return undefined;
 
+  const atExit = visitAtExit(exit, node);
+  if (before.isStopped)
+    return atExit && isFromApp(atExit) ? `${node} (${state}) is not stopped` : undefined;
   const desired = desiredOn(before, node);
   if (!isGood(before, desired)) return undefined;
-  const atExit = visitAtExit(exit, node);
   const running = visitsTo(timeline, node, episode)[0]?.answer;
   const { fault } = episode;
   const wasHit =

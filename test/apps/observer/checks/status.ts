@@ -1,6 +1,6 @@
 // Compares what `tserf status` said with what visitors saw.
 import { hitsAgents } from '../episode.ts';
-import { modelOf } from '../model.ts';
+import { modelOf, withModels } from '../model.ts';
 import {
   entrance,
   outagesIn,
@@ -41,7 +41,12 @@ export function falseAlarms(timeline: Timeline): string[] {
 export function longOutages(timeline: Timeline): { startMs: number; samples: StatusSample[] }[] {
   // There is no site until the first episode has deployed it.
   const span = { startMs: timeline.episodes[0]?.endMs ?? Infinity, endMs: Infinity };
+  const stopped = withModels(timeline).filter(
+    ({ before, after }) => before.isStopped || after.isStopped,
+  );
   return outagesIn(visitsTo(timeline, entrance, span)).flatMap(({ startMs, endMs }) => {
+    if (stopped.some(({ episode }) => episode.startMs <= endMs && episode.endMs >= startMs))
+      return [];
     const slowdown = slowdownDuring(timeline, { startMs, endMs });
     const noticedMs = startMs + Math.max(statusDelayMs, rolloutDetectionMs * slowdown);
     const recoveringMs = endMs - recoveryMs * slowdown;

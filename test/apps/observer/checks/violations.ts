@@ -1,5 +1,6 @@
 import type { Timeline } from '../timeline.ts';
 import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { brokenStops, untrustedVersions } from './permission.ts';
 import { needlessFailures, untrueResults } from './results.ts';
 import { falseAlarms, unreportedOutages } from './status.ts';
 
@@ -11,6 +12,8 @@ const checks = {
   'Lost requests': lostRequests,
   'Slow return': slowReturns,
   'Late switch': lateSwitches,
+  'Broken stop': brokenStops,
+  'Untrusted version': untrustedVersions,
 };
 
 export function violationsOf(timeline: Timeline): string[] {

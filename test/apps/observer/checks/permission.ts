@@ -1,0 +1,40 @@
+// Finds processes that ran although they had no permission to.
+import { isRollout, isStart } from '../episode.ts';
+import { desiredOn, isCommitted, withModels } from '../model.ts';
+import { isFromApp, type Timeline, visitsTo } from '../timeline.ts';
+
+/** A node that is reported as stopped handles no request until a command asks to start the app. */
+export function brokenStops(timeline: Timeline): string[] {
+  return withModels(timeline).flatMap(({ episode, before, after }) => {
+    const { command, output, endMs } = episode;
+    if (!after.isStopped || isStart(command)) return [];
+    const span = { startMs: before.isStopped || !output ? episode.startMs : output.endMs, endMs };
+    const problems = timeline.servers.flatMap((node) => {
+      const isAdmitted = output?.nodes.some(
+        ({ name, state }) => name === node && state === 'running',
+      );
+      const isRunning = visitsTo(timeline, node, span).some(isFromApp);
+      return isRunning && !isAdmitted ? `${node} runs the app` : [];
+    });
+    if (isRollout(command) && command.type !== 'set-secret' && output && isCommitted(output))
+      problems.push(`${command.type} was accepted`);
+    return problems;
+  });
+}
+
+/** A version whose key was revoked may go on running, but no node starts it anew. */
+export function untrustedVersions(timeline: Timeline): string[] {
+  return withModels(timeline).flatMap(({ episode, before, after }) => {
+    const deployed = episode.command?.type === 'deploy' ? episode.command.version : undefined;
+    const trusted = [deployed, ...after.trusted.map(({ version }) => version)];
+    return timeline.servers.flatMap((node) => {
+      const versions = visitsTo(timeline, node, episode).flatMap(
+        ({ answer, failedIn }) => (answer ?? failedIn)?.version ?? [],
+      );
+      // A node may lag behind the model, or be failing when the episode begins.
+      const running = before.isStopped ? [] : [versions[0], desiredOn(before, node)];
+      const wrong = versions.find((each) => !trusted.includes(each) && !running.includes(each));
+      return wrong === undefined ? [] : `${node} has started ${wrong}`;
+    });
+  });
+}
