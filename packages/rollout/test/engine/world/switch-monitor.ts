@@ -152,7 +152,9 @@ export class SwitchMonitor {
     while (machine.agent === agent && ['forward', 'returning'].includes(current.state)) {
       const { old, order } = current;
       const isOnNew = pool?.port !== old.port && pool?.published !== old.port;
-      const isUnwanted = !service.isHealthy || order?.haltedMs !== undefined;
+      // If both instances have failed, the node restarts the old program on the new port.
+      const isCanceled = order?.haltedMs !== undefined && !current.hasRestored;
+      const isUnwanted = !service.isHealthy || isCanceled;
       const mustReturn = isOnNew && isUnwanted && service.spare === old && service.works(old);
       overdueMs = mustReturn ? overdueMs + sampleMs : 0;
       if (overdueMs === sampleMs && service.isWorkerStopping)
