@@ -227,8 +227,8 @@ function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {
 }
 
 /** Filters out nodes that would accept the resource, but neither have it nor should have it. */
-function isInvolved({ version, desired, phase, leasedTo }: NodeStatus): boolean {
-  return (version ?? desired ?? phase ?? leasedTo) !== undefined;
+function isInvolved({ version, desired, phase, leasedTo, isCurrent }: NodeStatus): boolean {
+  return !isCurrent || (version ?? desired ?? phase ?? leasedTo) !== undefined;
 }
 
 function isInSync({ isCurrent, problem }: NodeStatus): boolean {

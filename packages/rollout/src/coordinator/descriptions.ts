@@ -64,7 +64,7 @@ export function admissionFailure(
     return new RolloutError(
       'failed',
       'no-release',
-      `no live target has a release of ${spec.resource}: install one with "tserf ${kind.command}"`,
+      `no live target has a release of ${spec.resource}: install one with "tserf ${kind.command}${spec.type === 'start' ? ' -start' : ''}"`,
     );
   return undefined;
 }

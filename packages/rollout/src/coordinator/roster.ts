@@ -116,7 +116,8 @@ export class Roster {
       await Promise.all(acquisitions);
       const live = this.targets.filter(({ state }) => state !== 'skipped');
       const leased = live.filter(({ wasGone }) => !wasGone);
-      if (2 * leased.length <= live.length) throw noMajority(live);
+      // Without any target, the admission explains what is missing.
+      if (live.length > 0 && 2 * leased.length <= live.length) throw noMajority(live);
     } catch (error) {
       await this.release();
       throw error;

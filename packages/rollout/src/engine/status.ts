@@ -1,4 +1,5 @@
 import { byCodePoint, type ServiceStop } from '@tserf/agent/experimental';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -11,6 +12,7 @@ import {
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
+import { stopsEndedMs } from '../protocol/precedence.js';
 import { outputsLimit } from '../protocol/progress.js';
 import { isForAll, type Spec } from '../protocol/spec.js';
 import type { ResourceState, Status } from '../protocol/status.js';
@@ -138,8 +140,8 @@ function lineOf(
   // Without its tags, there is no telling which spec selects a node.
   const spec = host.member(name) ? store.desiredFor(member, resource) : store.newest(resource);
   const desired = spec?.version;
-  const stop = store.stopFor(member, resource) && lastStop;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
+  const stop = store.stopFor(member, resource) ? lastStop : unknownStop(store, state);
   if (state !== undefined) {
     const { resource: _resource, service: _service, ...reported } = state;
     const hasVersion = stop !== undefined || (desired ?? state.version) === state.version;
@@ -154,6 +156,13 @@ function lineOf(
   const isExplicit = Object.keys(spec.to).length > 0;
   const mayHaveIt = member.plugins === undefined ? isExplicit : holders.has(name);
   return mayHaveIt ? { ...line, problem: whyUnreachable(host, member) } : undefined;
+}
+
+/** Returns a member's stop if no spec has ended it. This node has then rejected its signer. */
+function unknownStop(store: SpecStore, state: ResourceState | undefined): ServiceStop | undefined {
+  if (state?.stop === undefined) return undefined;
+  const endedMs = stopsEndedMs(store.allOf(state.resource)) ?? 0;
+  return state.stop.atMs > endedMs ? state.stop : undefined;
 }
 
 /** Warns if the version for all nodes no longer applies to any, as after rollbacks with `-to`. */
@@ -179,7 +188,7 @@ function whyUnreachable(host: RolloutHost, { name, status }: Member): string {
 
 /**
  * Fills in the reason for nodes that lack a version because its signer was removed or revoked. Such
- * nodes never store the spec, so they cannot report the reason themselves.
+ * nodes never store the spec, so they cannot tell it from a forged one.
  */
 async function withRemovedSigners(
   { host, store, verifier }: EngineParts,

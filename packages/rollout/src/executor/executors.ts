@@ -249,7 +249,10 @@ export class Executors {
     if (executor === undefined || resource === undefined) return undefined;
     const { stateProblem, stop } = executor;
     if (isForgotten && (holder ?? stateProblem ?? stop) === undefined) return undefined;
-    const obstacle = stateProblem ?? this.#unknownAction(executor) ?? stopProblemOf(executor);
+    const obstacle =
+      stateProblem ??
+      this.#unknownAction(executor) ??
+      (stop ? stopProblemOf(executor) : this.#rejectedFirstVersion(executor));
     const isReached = stop ? executor.hasStopped : desired === undefined || executor.has(desired);
     const isCurrent = obstacle === undefined && isReached;
     const auxiliary = await this.#auxiliaryState(executor);
@@ -301,6 +304,14 @@ export class Executors {
     if (untrusted === undefined) return undefined;
     const { spec, message } = untrusted;
     return clipReason(`waiting for ${spec.resource}: it must be rolled out again: ${message}`);
+  }
+
+  /** Any member can forge a rejected spec, so only a node that has no version at all reports one. */
+  #rejectedFirstVersion({ name, desired, actual }: Executor): string | undefined {
+    if ((desired ?? actual) !== undefined) return undefined;
+    const { spec, message } =
+      this.#store.untrusted.find(({ spec }) => spec.resource === name) ?? {};
+    return hasVersion(spec) ? `${spec.version} must be rolled out again: ${message}` : undefined;
   }
 
   /**

@@ -147,11 +147,19 @@ class Simulation {
       if (!hasStop && world.stops.wanted(service) === 'running') continue;
       await this.#replaceLostFile(service);
       let end = await world.finish(endOf(client.follow(client.start(service))));
-      if (asksForDeploy(end)) {
+      const deploy = () => {
         const version = this.#newVersion();
         this.#updates.push({ resource: service, version, to: {} });
         const started = client.update(service, version, { starts: true, plan: { batch: '50%' } });
-        end = await world.finish(endOf(client.follow(started)));
+        return world.finish(endOf(client.follow(started)));
+      };
+      if (asksForDeploy(end)) end = await deploy();
+      // If all nodes are new, they may all reject the app's file, and then its secrets.
+      for (let count = 0; count < 2 && end?.result === 'failed'; count += 1) {
+        const resource = awaitedResource(end);
+        if (resource === undefined) break;
+        await world.finish(this.#repeat(service, resource, 'roll out again'));
+        end = await deploy();
       }
       if (end?.result !== 'succeeded' && !awaitsSignature(end))
         world.violate('a start without faults fails', `${end?.reason}`);
@@ -598,14 +606,17 @@ function endOf(progress: Promise<Progress>): Promise<End> {
 
 /** Whether a start has failed because the release is lost, or its signer is no longer trusted. */
 function asksForDeploy(end: End): boolean {
-  const advice = /send it again with "tserf deploy"|must be rolled out again/;
+  const advice = /send it again with "tserf deploy"|install one with|must be rolled out again/;
   return advice.test(end?.reason ?? '') && !awaitsSignature(end);
 }
 
 /** Whether a new node has sat out a start, because it rejects the app's file or secrets. */
 function awaitsSignature(end: End): boolean {
-  const advice = /waiting for \S+: it must be rolled out again/;
-  return end?.result === 'incomplete' && advice.test(end.reason ?? '');
+  return end?.result === 'incomplete' && awaitedResource(end) !== undefined;
+}
+
+function awaitedResource(end: End): string | undefined {
+  return /waiting for (\S+): it must be rolled out again/.exec(end?.reason ?? '')?.[1];
 }
 
 /**

@@ -115,6 +115,21 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     ]);
   });
 
+  test('a new node says why it has no version, even if the viewer lacks the spec too', async () => {
+    const cluster = await startCluster();
+    const { clock, web, ops, nodes } = cluster;
+    distrust(cluster, ada);
+
+    web[1].recreate(second);
+    ops.recreate(second);
+    await clock.run(minute);
+
+    expect((await nodes())[1]).toMatchObject({
+      isCurrent: false,
+      problem: expect.stringMatching(`^1 must be rolled out again: .*${reason}`),
+    });
+  });
+
   test('another key can roll out its version again, without a restart', async () => {
     const cluster = await startCluster();
     const { world, web, bobs, versions } = cluster;
@@ -142,6 +157,23 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect(end?.reason).toMatch(`says: 2 must be rolled out again (repeat "tserf deploy -start"`);
     expect(web.map((each) => each.service().started)).toEqual([['1', '2'], []]);
     await cluster.deploy('2', { starts: true });
+    expect(versions()).toEqual(['2', '2']);
+  });
+
+  test('a start says how to deploy again if only new nodes are left', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, bobs, versions } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    distrust(cluster, ada);
+    for (const machine of web) machine.recreate(second);
+    await clock.run(minute);
+
+    const { end } = await world.finish(bobs.follow(bobs.start('shop')));
+
+    expect(end?.reason).toBe(
+      'no live target has a release of shop: install one with "tserf deploy -start"',
+    );
+    await world.finish(bobs.follow(bobs.update('shop', '2', { starts: true })));
     expect(versions()).toEqual(['2', '2']);
   });
 
@@ -178,6 +210,8 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     await clock.run(minute);
 
     const advised = {
+      stop: { atMs: expect.any(Number) },
+      isCurrent: true,
       warning: expect.stringMatching(`^it must be stopped or started again.*${reason}`),
     };
     expect(await nodes()).toMatchObject([advised, advised]);
