@@ -1,6 +1,7 @@
+import { pause, shortList } from '@tserf/agent/experimental';
 import { defineAgentCommand, printLine, type Result, showValue, signerFlags } from '@tserf/command';
-import { countNodes, groupNodes } from '@tserf/command/experimental';
-import { Submitter } from '@tserf/rollout/commands';
+import { countNodes, groupNodes, type TextSink } from '@tserf/command/experimental';
+import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import type { StopOutcome } from '@tserf/rollout/protocol';
 import { kind } from '../protocol.js';
 import {
@@ -9,6 +10,9 @@ import {
   refuseUnlessStoppable,
   requireAppNodes,
 } from './checks.js';
+
+/** Most apps stop sooner, and their commands print no progress. */
+const progressMs = 10_000;
 
 export const stopCommand = defineAgentCommand({
   usage: 'deploy stop [options] app',
@@ -33,10 +37,39 @@ export const stopCommand = defineAgentCommand({
     ]);
     const where = countNodes(nodes.configured.length);
     printLine(context.io.stderr, `Stopping ${app} on ${where}: waiting for it to drain and exit`);
-    const { stopOutcome } = kind.protocol.requests;
-    return stopResult(app, await client.call(stopOutcome, { resource: app }));
+    const outcome = client.call(kind.protocol.requests.stopOutcome, { resource: app });
+    const waiting = new AbortController();
+    void showProgress(() => askNodeStatuses(client, kind, app), context.io.stderr, waiting.signal);
+    return stopResult(app, await outcome.finally(() => waiting.abort()));
   },
 });
+
+/**
+ * Names the nodes that are still at work, since a worker may take an hour to finish its job.
+ *
+ * @public Exported for its test.
+ */
+export async function showProgress(
+  ask: () => Promise<readonly { name: string; phase?: string | undefined }[]>,
+  stderr: TextSink,
+  signal: AbortSignal,
+): Promise<void> {
+  const shown = new Map<string, string>();
+  for (;;) {
+    await pause(progressMs, signal);
+    // The outcome reports any problem that lasts.
+    const nodes = signal.aborted ? [] : await ask().catch(() => []);
+    if (signal.aborted) return;
+    const phases = new Map(
+      nodes.flatMap(({ name, phase }) =>
+        phase === undefined || phase === shown.get(name) ? [] : [[name, phase] as const],
+      ),
+    );
+    for (const [name, phase] of phases) shown.set(name, phase);
+    for (const { nodes: names, value } of groupNodes(phases))
+      printLine(stderr, showValue(`  ${shortList(names, 5)}: still ${value}`));
+  }
+}
 
 /** @public Exported for its test. */
 export function stopResult(app: string, outcome: StopOutcome): Result {
