@@ -145,7 +145,8 @@ async function declare(parts: EngineParts, envelope: Envelope): Promise<Declared
       'CONFLICT',
       `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
     );
-  await verifier.record(spec, 'succeeded', spec.type);
+  // Each node records by itself whether it has stopped.
+  await verifier.record(spec, spec.type === 'stop' ? 'accepted' : 'succeeded', spec.type);
   const common = {
     resource: spec.resource,
     action: spec.type,

@@ -31,6 +31,7 @@ export async function awaitStop(
   const beganMs = host.nowMs();
   const obstacles = new Map(expected.map(({ name, obstacle }) => [name, obstacle]));
   const names = new Set(obstacles.keys());
+  const overtaken = `a later command has ended the stop (see "tserf ${host.kind.command} history ${resource}")`;
   const progressMs = new Map<string, number>();
   for (; ; await host.pause(pollMs)) {
     const { resources } = await clusterStatus(parts, { resource }, { withOutput: false });
@@ -45,7 +46,7 @@ export async function awaitStop(
     const verdicts = [...names].sort(byCodePoint).map((name) => {
       const status = statuses.get(name);
       if (hasStopped(status)) return { name };
-      if (hasEnded) return { name, reason: 'the stop has ended in the meantime' };
+      if (hasEnded) return { name, reason: overtaken };
       const obstacle = obstacles.get(name);
       if (obstacle !== undefined) return { name, reason: obstacle };
       const reason = reasonIn(status);

@@ -304,6 +304,18 @@ describe('the history of a stop', () => {
     ]);
   });
 
+  test('is not audited as a success by a coordinator that has failed to stop', async () => {
+    const { world, clock, web } = await cluster(1);
+    web[0].service().hasBrokenStop = true;
+    const { audit } = web[0].disk;
+    audit.length = 0;
+
+    await world.finish(new Client(web[0]).operator.stop('shop'));
+    await clock.run(minute);
+
+    expect(audit.map(({ result }) => result)).toEqual(['accepted']);
+  });
+
   test('counts the nodes that only the command knows of', async () => {
     const { world, clock, ops, client } = await cluster(1);
     const expected = [{ name: 'db', obstacle: 'its entry is gone' }, { name: 'ops' }];
@@ -323,7 +335,10 @@ describe('the history of a stop', () => {
     await world.finish(client.operator.forget('shop'));
 
     expect(await world.finish(client.requests.stopOutcome({ resource: 'shop' }))).toEqual([
-      { name: 'web-1', reason: 'the stop has ended in the meantime' },
+      {
+        name: 'web-1',
+        reason: 'a later command has ended the stop (see "tserf deploy history shop")',
+      },
     ]);
   });
 
