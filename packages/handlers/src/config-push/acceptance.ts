@@ -1,9 +1,9 @@
-import { requireLasting } from '@tserf/signing';
 // Decides which pushes a node accepts.
 
 import { basename } from 'node:path';
 import { type HandlerContext, TserfError } from '@tserf/agent/plugin';
 import { signedText, type VersionSpec } from '@tserf/rollout';
+import { requireLasting } from '@tserf/signing';
 import { checkPath, type Destination, parseDestination } from './destination.js';
 import type { FileContent } from './file-content.js';
 import { type Options, type Rule, ruleFor, ruleSchema, rulesBelow } from './options.js';
