@@ -102,14 +102,14 @@ export class FileResource implements Resource {
 
   async prepare(spec: VersionSpec, step: StepContext): Promise<void> {
     const writes = await this.#writes(spec, step);
-    await this.#authorize(spec, writes);
+    await this.#authorize(spec, writes, step);
     await this.#refuseToLoseEdits(spec, writes, step);
     await this.#files.check(writes);
   }
 
   async preview(spec: VersionSpec, step: StepContext): Promise<Preview> {
     const writes = await this.#writes(spec, step);
-    await this.#authorize(spec, writes);
+    await this.#authorize(spec, writes, step);
     const changes = await previewChanges(this.#files, writes, step.signal);
     try {
       await this.#refuseToLoseEdits(spec, writes, step);
@@ -235,12 +235,19 @@ export class FileResource implements Resource {
    * Checks that the push may write or remove each of its files. The engine has already checked the
    * signer's role for the resource, but a directory also requires the role for each affected file.
    */
-  async #authorize(spec: VersionSpec, writes: readonly FileWrite[]): Promise<void> {
+  async #authorize(
+    spec: VersionSpec,
+    writes: readonly FileWrite[],
+    step: StepContext,
+  ): Promise<void> {
     this.#files.refuseForeign(writes);
     const { context } = this.#host;
     const paths = [...writes.map(({ path }) => path), ...this.#files.removals(writes)];
     await refuseAliases(this.#name, paths, context);
-    if (this.#accepted.destination.type === 'directory') await requireRoles(spec, paths, context);
+    // A node may repair what it has and render it again, even if the signer is no longer trusted.
+    const isInstalled = step.isReconciling && this.#files.state.applied?.key === keyOf(spec);
+    if (this.#accepted.destination.type === 'directory' && !isInstalled)
+      await requireRoles(spec, paths, context);
   }
 
   /**

@@ -237,6 +237,20 @@ bob namespaces="push./etc/*@tserf,!push./etc/private@tserf" ${keys.bob.line}\n`,
     expect(node.files()).toEqual({ open: '1', private: '1' });
   });
 
+  test('a node repairs its directory without those roles, but takes no other', async () => {
+    const node = await signedNode();
+    const installed = specFor('/etc/', { private: '1' });
+    await node.push(node.signed('ada', installed));
+    const reconcile = (spec: VersionSpec) =>
+      node.open(spec).prepare(node.signed('bob', spec), { ...step, isReconciling: true });
+
+    await expect(reconcile(installed)).resolves.toBeUndefined();
+    await expect(reconcile(specFor('/etc/', { private: '2' }))).rejects.toThrow(
+      'push./etc/private',
+    );
+    await expect(node.push(node.signed('bob', installed))).rejects.toThrow('push./etc/private');
+  });
+
   test('a directory of secrets is private, even after a rollback, and no dry run shows it', async () => {
     const node = await signedNode({ a: 'hunter0' });
     const first = await node.secret({ a: 'hunter1', 'b/c': 'hunter2' });

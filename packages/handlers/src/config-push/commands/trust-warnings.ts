@@ -24,7 +24,7 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
         const change = after.some((each) => hasSameKey(each, signer))
           ? 'given an expiry'
           : 'removed';
-        return `a key for ${signer.principals} is being ${change}, so new nodes will not receive releases, files or secrets last signed with it (deploy, push or set them again)`;
+        return `a key for ${signer.principals} is being ${change}, so new nodes will not receive releases, files or secrets last signed with it, and a stopped app will not start such a release (deploy, push or set them again)`;
       });
     return [...roleProblems(after, pluginRoles), ...new Set(ended)];
   } catch {
