@@ -117,19 +117,25 @@ const rollbackSchema = newVersionSchema.extend({
   inheritsTargets: z.boolean().optional(),
 });
 
-/** Restarts the version that each target runs. A node that misses it doesn't restart later. */
+/**
+ * Restarts the version that each target runs. A node that misses it doesn't restart later, and one
+ * that is stopped refuses it.
+ */
 const restartSchema = commonSpecSchema.extend({ type: z.literal('restart'), plan: planSchema });
 
-/** Ends a stop. Each node activates its desired version, unless that is running. */
+/** Ends a stop, unless it fails. Each node activates its desired version, if that isn't running. */
 const startSchema = forAllNodesSchema.extend({ type: z.literal('start'), plan: planSchema });
 
 /**
  * Stops the resource on all nodes, which keep their desired versions for a later start. They refuse
- * to activate any version until a spec ends the stop: see `endsStop`.
+ * to activate any version until a spec ends the stop: see `endsStop` in precedence.ts.
  */
 const stopSchema = forAllNodesSchema.extend({ type: z.literal('stop') });
 
-/** Discards the desired state. Nodes neither start nor stop anything, and new ones get nothing. */
+/**
+ * Discards the desired state, including a stop. Nodes neither start nor stop anything, and new ones
+ * get nothing. The command that removes an app signs one too.
+ */
 const forgetSchema = forAllNodesSchema.extend({ type: z.literal('forget') });
 
 /** Reports what an update would change. It is not a {@link Spec}, so it can never be rolled out. */
