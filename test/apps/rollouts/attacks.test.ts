@@ -315,7 +315,7 @@ test('a spec dated in the far future blocks nothing', async () => {
 
   for (const node of names) {
     await ask(node, 'deploy/digest', { digest: 'x' });
-    expect(await ask(node, 'deploy/commit', { envelope })).toMatchObject(rejection('clock-skew'));
+    expect(await ask(node, 'deploy/commit', { envelope })).toMatchObject(rejection('unauthorized'));
   }
   await fleet.until(() => expect(asked).toContain(memberQuery('deploy', 'specs')));
 
