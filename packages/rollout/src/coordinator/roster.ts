@@ -1,6 +1,7 @@
 import { leaseTtlMs, nodesWithRelease } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { type Answer, askEach, type RolloutHost } from '../host/host.js';
+import { noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 import type { Census } from './census.js';
@@ -240,10 +241,11 @@ export class Roster {
 function noMajority(live: readonly Participant[]): TserfError {
   const count = `only ${live.filter(({ wasGone }) => !wasGone).length} of ${live.length} live targets`;
   const other = live.find(({ wasGone, progress }) => wasGone && progress?.reason !== notResponding);
+  const silent = sampleOf(live.filter(({ wasGone }) => wasGone).map(({ name }) => name));
   return new TserfError(
     'UNREACHABLE',
     other === undefined
-      ? `${count} responded: find the others with "tserf status", or leave them out with -to`
+      ? `${count} responded (${noResponseFrom(silent)}): see "tserf status", or leave the others out with -to`
       : `${count} can take part (${other.name}: ${other.progress?.reason}): leave the others out with -to`,
   );
 }
