@@ -3,6 +3,9 @@ import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { Workings } from './workings.js';
 
+/** A node that gets a stop this soon is in contact, although its announcement was lost or overtaken. */
+const freshMs = 10_000;
+
 /** The changes that a node makes to one resource without a rollout. The executor must be idle. */
 export class OwnChanges {
   /** The ID of the last stop that its coordinator has sent to this node. */
@@ -77,15 +80,19 @@ export class OwnChanges {
   }
 
   /**
-   * Ends all that the resource runs. A node that has missed the announcement doesn't drain first,
+   * Ends all that the resource runs. A node that hears of the stop late doesn't drain first,
    * because the operator may already be relying on the stop.
    */
   async stop(stop: SpecOf<'stop'>): Promise<void> {
     const { executor, host, changer, tasks, verifier } = this.#workings;
     const wasRunning = !executor.condition.isEmpty;
-    const drains = stop.id === this.announcedId || this.hasCarriedOut(stop);
+    const isFresh = Math.abs(host.clockMs() - stop.atMs) < freshMs;
+    const drains = stop.id === this.announcedId || isFresh || this.hasCarriedOut(stop);
     const stopping = tasks.run({ attempt: executor.attempt(stop) }, async (change) => {
-      await changer.stop(change, { drains });
+      await changer.stop(change, { drains }).catch(async (error) => {
+        await verifier.record(stop, 'failed', stepError(error).message);
+        throw error;
+      });
       this.#stopId = stop.id;
       if (!wasRunning) return;
       host.log.info(`${executor.name}: stopped`);
