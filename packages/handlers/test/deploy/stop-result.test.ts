@@ -23,7 +23,7 @@ test('a slow stop names the nodes that it waits for, once for each phase', async
   const lines: string[] = [];
   const waiting = new AbortController();
 
-  const showing = showProgress(ask, { write: (text) => lines.push(text) }, waiting.signal);
+  const showing = showProgress(ask, { write: (text) => lines.push(String(text)) }, waiting.signal);
   await vi.advanceTimersByTimeAsync(35_000);
   waiting.abort();
   await showing;

@@ -36,6 +36,7 @@ import { refusalResult } from './refusals.js';
 import { submitRollback } from './rollback.js';
 import { stageUpdate } from './stage-update.js';
 import {
+  askNodeStatuses,
   askPauses,
   askStatus,
   printingWarnings,
@@ -294,8 +295,12 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
         printLine(io.stderr, showValue(`Warning: ${warning}`));
         if (!(await isConfirmed(io, `Forget ${showValue(resource)}?`, flags.yes))) return 1;
       }
+      const nodes = definition.canStop ? await askNodeStatuses(client, kind, resource) : [];
       await submitter.forget().catch(withHint(submitter));
-      return { text: `${showValue(resource)} is no longer managed`, json: { resource } };
+      const note = nodes.some(({ stop }) => stop !== undefined)
+        ? '. That ends its stop: nothing starts it now, but the next rollout does, without -start'
+        : '';
+      return { text: `${showValue(resource)} is no longer managed${note}`, json: { resource } };
     },
   });
 }

@@ -49,7 +49,8 @@ export async function refuseDuringRollout(client: RpcClient, app: string): Promi
 function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
   if (orphaned.length > 0) return `${orphaned.join(', ')}: ${orphanText(app)}`;
   const silent = unreachable.map(({ name }) => name).join(', ');
-  return `no node has an app '${app}'${silent && ` (no response from ${silent})`}`;
+  if (silent === '') return `no node has an app '${app}'`;
+  return `no node that responds has an app '${app}' (no response from ${silent}): repeat the command when one that has it is back`;
 }
 
 /**

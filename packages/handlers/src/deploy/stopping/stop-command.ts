@@ -1,6 +1,13 @@
 import { pause, shortList } from '@tserf/agent/experimental';
-import { defineAgentCommand, printLine, type Result, showValue, signerFlags } from '@tserf/command';
-import { countNodes, groupNodes, type TextSink } from '@tserf/command/experimental';
+import {
+  CommandError,
+  defineAgentCommand,
+  printLine,
+  type Result,
+  showValue,
+  signerFlags,
+} from '@tserf/command';
+import { countNodes, failureText, groupNodes, type TextSink } from '@tserf/command/experimental';
 import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import type { StopOutcome } from '@tserf/rollout/protocol';
 import { kind } from '../protocol.js';
@@ -37,7 +44,12 @@ export const stopCommand = defineAgentCommand({
     ]);
     const where = countNodes(nodes.configured.length);
     printLine(context.io.stderr, `Stopping ${app} on ${where}: waiting for it to drain and exit`);
-    const outcome = client.call(kind.protocol.requests.stopOutcome, { resource: app });
+    const outcome = client
+      .call(kind.protocol.requests.stopOutcome, { resource: app })
+      .catch((error) => {
+        const advice = `The stop is in force, but not confirmed: see "tserf deploy status ${app}" on any agent`;
+        throw new CommandError(`${failureText(error)}. ${advice}`, { cause: error });
+      });
     const waiting = new AbortController();
     void showProgress(() => askNodeStatuses(client, kind, app), context.io.stderr, waiting.signal);
     return stopResult(app, await outcome.finally(() => waiting.abort()));
