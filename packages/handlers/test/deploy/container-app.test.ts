@@ -87,7 +87,7 @@ test('asks Docker only once whether an app without secrets has had any', async (
   expect(runCommand).not.toHaveBeenCalled();
 });
 
-test('while Docker is down, only an app that has never run has nothing to serve', async () => {
+test('while Docker is down, only an app that has never run is known to have nothing to serve', async () => {
   containers = undefined;
   expect(await open().isEmpty()).toBe(true);
 
@@ -100,5 +100,5 @@ test('while Docker is down, only an app that has never run has nothing to serve'
   await resource.prune([spec]);
   containers = undefined;
 
-  expect(await open().isEmpty()).toBe(false);
+  expect(await open().isEmpty()).toBeUndefined();
 });

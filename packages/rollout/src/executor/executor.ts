@@ -257,7 +257,8 @@ export class Executor {
   get isBuilding(): boolean {
     const isGoingBack = this.#journal.pending?.course.direction === 'back';
     const { isEmpty, isEmptying, stop } = this.condition;
-    return isEmpty && this.isRunning && !isEmptying && !isGoingBack && stop === undefined;
+    const hasSpec = this.#tasks.current?.spec !== undefined;
+    return isEmpty && hasSpec && !isEmptying && !isGoingBack && stop === undefined;
   }
 
   /** Describes `lastError` for the operator. */
@@ -277,7 +278,7 @@ export class Executor {
     return activationRejection(version, {
       distrust,
       unsupported: verifier.unsupported(version),
-      running: this.installed,
+      running: this.wasStopped ? undefined : this.installed,
       stop: stop && (await verifier.describeStop(stop)),
       endsStop: stop !== undefined && rollout !== undefined && endsStop(rollout, stop),
       command: this.#host.kind.command,

@@ -39,7 +39,7 @@ export interface ManagedResource {
   readonly overlap?: Overlap<VersionSpec, EngineStep> | undefined;
   prune(specs: readonly VersionSpec[]): Promise<void>;
   find(version: string): Promise<VersionSpec['content'] | undefined>;
-  isEmpty?(): Promise<boolean>;
+  isEmpty?(): Promise<boolean | undefined>;
   difference?(spec: VersionSpec): Promise<string | undefined>;
   verify?(spec: VersionSpec, signal: AbortSignal): Promise<string | undefined>;
   describeUndo?(spec: VersionSpec | undefined): Promise<string | undefined>;

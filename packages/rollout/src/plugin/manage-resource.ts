@@ -122,7 +122,7 @@ export function manageResource(
       }
     },
     find: async (version) => resource.find?.(version),
-    ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
+    ...(resource.isEmpty && { isEmpty: async () => resource.isEmpty?.() }),
     difference: async (spec) => resource.difference?.(spec),
     ...(resource.verify && { verify }),
     describeUndo: async (spec) => resource.describeUndo?.(spec),

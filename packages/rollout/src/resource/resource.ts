@@ -123,9 +123,10 @@ export interface Resource<C extends Content = Content> {
   prune?(specs: readonly VersionSpec[]): MaybePromise<void>;
   /**
    * Whether there is nothing to serve yet. While this returns true, the `service` is drained.
-   * Otherwise, `tserf status` shows this resource's version as the service's version.
+   * Otherwise, `tserf status` shows this resource's version as the service's version. Return
+   * undefined if there is no telling at the moment, and the engine goes by what it knew before.
    */
-  isEmpty?(): MaybePromise<boolean>;
+  isEmpty?(): MaybePromise<boolean | undefined>;
   /**
    * Returns the content of a version retained on this node, so that the operator need not upload it
    * again. See {@link Rollouts.find}.

@@ -365,10 +365,10 @@ export class App implements Resource {
       throw new StepError(
         `${name} has no release on this node (see "tserf deploy status ${name}")`,
       );
-    const isStopped = await this.isEmpty();
+    const isRunning = (await this.isEmpty()) === false;
     return runtime.runConsole(
       io,
-      isStopped ? await this.#settings.withCommittedSecrets(active) : active,
+      isRunning ? active : await this.#settings.withCommittedSecrets(active),
     );
   }
 
@@ -378,7 +378,7 @@ export class App implements Resource {
     return this.#settings.options.drain ?? this.#state.runtime.defaultDrainMs;
   }
 
-  isEmpty(): Promise<boolean> {
+  isEmpty(): Promise<boolean | undefined> {
     return this.#state.runtime.isEmpty();
   }
 

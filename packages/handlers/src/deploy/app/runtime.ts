@@ -19,7 +19,7 @@ export interface Runtime {
   /** Asks the machine which release is selected. Undefined if none is. */
   current(): Promise<Current | undefined>;
   /** Whether there is nothing to serve. It is called often. */
-  isEmpty(): Promise<boolean>;
+  isEmpty(): Promise<boolean | undefined>;
   /** Whether an earlier deploy has left data without the record of `hadSecrets`, as a restore does. */
   hasOnlyData?(): Promise<boolean>;
   /** The record of whether the app has run with secrets. It is kept with the app, not in `data_dir`. */

@@ -48,7 +48,7 @@ export class ContainerRuntime implements Runtime {
   readonly #next: string;
   /** The name of the container while the app is stopped. It is kept for its output. */
   readonly #stopped: string;
-  #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
+  #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean | undefined> } | undefined;
   /** Once known, this is final, because the secrets of any later container are on record. */
   #hadNoSecrets = false;
 
@@ -73,7 +73,7 @@ export class ContainerRuntime implements Runtime {
    * Whether there is no container named after the app. One that has exited counts as down,
    * not empty.
    */
-  isEmpty(): Promise<boolean> {
+  isEmpty(): Promise<boolean | undefined> {
     const atMs = performance.now();
     if (this.#emptiness === undefined || atMs - this.#emptiness.atMs > lookupEveryMs)
       this.#emptiness = { atMs, isEmpty: this.#lacksContainer() };
@@ -316,14 +316,13 @@ export class ContainerRuntime implements Runtime {
     return this.#docker.imageIn(this.#name, signal);
   }
 
-  async #lacksContainer(): Promise<boolean> {
+  async #lacksContainer(): Promise<boolean | undefined> {
     try {
       const image = await withSignal([], lookupLimitMs, (signal) => this.#runningImage(signal));
       return image === undefined;
     } catch {
-      // Docker may start after the agent. Until it responds, use the release list to tell whether a
-      // release has ever run here.
-      return !this.#records.list.all.some(({ state }) => state === 'good');
+      // Docker may start after the agent. If a release has run here, only Docker knows if it still does.
+      return this.#records.list.all.some(({ state }) => state === 'good') ? undefined : true;
     }
   }
 

@@ -31,7 +31,8 @@ export class MemoryRuntime implements Runtime {
     return { name: version, version, is: (release) => release.version === version };
   }
 
-  async isEmpty(): Promise<boolean> {
+  async isEmpty(): Promise<boolean | undefined> {
+    if (this.#service.isRuntimeSilent) return undefined;
     return this.#service.installed.deploy === undefined || this.#service.isStopped;
   }
 

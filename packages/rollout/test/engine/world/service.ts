@@ -70,6 +70,8 @@ export class Service {
   /** Whether the start command fails before it has stopped the running process. */
   hasBrokenStart = false;
   hasBrokenStop = false;
+  /** Whether the runtime can't tell what runs, as while Docker is down. */
+  isRuntimeSilent = false;
   /** Whether the app's processes have been stopped, and don't start at boot. */
   isStopped = false;
   /** Whether the start command restarts the agent, as `tserf unit restart tserf` does. */
