@@ -264,7 +264,7 @@ export class Coordinator {
 
   async #refusal(change: Change, census: Census): Promise<Turn | undefined> {
     if (change.type === 'start') return undefined;
-    const stop = await this.drafts.describeStop(change.resource, census);
+    const stop = await this.drafts.describeStop(change.resource);
     const starts = hasVersion(change) && change.starts;
     if (stop !== undefined && !starts) return { status: 'stopped', stop };
     return change.type === 'restart' && !census.hasRelease ? { status: 'no-release' } : undefined;

@@ -54,7 +54,7 @@ export class Drafts {
     const previous = before?.[0] && (await this.#knownOriginal(resource, before[0]));
     const evidence = { ...subject.evidence, previous };
     const startedMs = this.#store.startedMs(resource);
-    const stop = await this.describeStop(resource, census);
+    const stop = await this.describeStop(resource);
     return { ...order, subject: { ...subject, before, migrated, startedMs, stop, evidence } };
   }
 
@@ -77,7 +77,7 @@ export class Drafts {
   async isOutdated(spec: RolloutSpec, census: Census): Promise<boolean> {
     const newest = this.#store.allOf(spec.resource).at(-1);
     if (newest !== undefined && compare(newest, spec) >= 0) return true;
-    const stop = this.#stop(spec.resource, census);
+    const stop = this.#store.stopOf(spec.resource);
     if (stop !== undefined && !endsStop(spec, stop)) return true;
     if (!hasVersion(spec)) return false;
     const startedMs = Math.min(this.#store.startedMs(spec.resource) ?? 0, spec.atMs - 1);
@@ -98,16 +98,18 @@ export class Drafts {
     return [...new Set(versions)];
   }
 
-  /** Says who has stopped a resource and when, if that is in force on any target. */
-  async describeStop(resource: string, census: Census): Promise<ServiceStop | undefined> {
-    const stop = this.#stop(resource, census);
-    return stop && this.#verifier.describeStop(stop);
-  }
-
-  #stop(resource: string, census: Census): Spec | undefined {
-    return this.#targets(census)
-      .map((member) => this.#store.stopFor(member, resource))
-      .find(Boolean);
+  /**
+   * Says who has stopped a resource and when, if it is stopped.
+   *
+   * @param reported The stops that its targets have, whose signers this node may not trust.
+   */
+  async describeStop(
+    resource: string,
+    reported: readonly ServiceStop[] = [],
+  ): Promise<ServiceStop | undefined> {
+    const stop = this.#store.stopOf(resource);
+    if (stop !== undefined) return this.#verifier.describeStop(stop);
+    return reported.find((each) => this.#store.unendedStop(resource, each));
   }
 
   async #updateSubject(change: Extract<Change, { type: 'update' }>) {

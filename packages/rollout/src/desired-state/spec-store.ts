@@ -1,4 +1,9 @@
-import { type MemberSelector, memberSelector, reasonOf } from '@tserf/agent/experimental';
+import {
+  type MemberSelector,
+  memberSelector,
+  reasonOf,
+  type ServiceStop,
+} from '@tserf/agent/experimental';
 import { listFormat, type StateFile, TserfError } from '@tserf/agent/plugin';
 import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
@@ -6,7 +11,7 @@ import { authorize, rejected } from '../protocol/authorize.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { Envelope } from '../protocol/envelope.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
-import { compare, endsStop, remember, startedMsOf } from '../protocol/precedence.js';
+import { compare, endsStop, remember, startedMsOf, stopsEndedMs } from '../protocol/precedence.js';
 import { readSpec, storedEnvelopeSchema } from '../protocol/read-spec.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import { hasVersion, type Spec, type SpecOf, type VersionSpec } from '../protocol/spec.js';
@@ -205,16 +210,20 @@ export class SpecStore {
     return this.allOf(resource).findLast((spec) => this.selects(spec, member));
   }
 
-  /** The spec that keeps a resource stopped on this member, if any. */
-  stopFor(member: Member, resource: string): SpecOf<'stop'> | undefined {
-    const all = this.allOf(resource);
-    const stop = all.findLast((spec) => spec.type === 'stop');
-    return stop && !this.#isEnded(stop, member) ? stop : undefined;
+  /** The stop that is in force, if any. It applies to all nodes. */
+  stopOf(resource: string): SpecOf<'stop'> | undefined {
+    const stop = this.allOf(resource).findLast((spec) => spec.type === 'stop');
+    return stop && !this.#isEnded(stop) ? stop : undefined;
   }
 
-  #isEnded(stop: Spec, member: Member): boolean {
-    const specs = this.allOf(stop.resource);
-    return specs.some((spec) => endsStop(spec, stop) && this.selects(spec, member));
+  /** Returns a stop that a member reports, unless a spec has ended it. This node may have rejected it. */
+  unendedStop(resource: string, reported: ServiceStop | undefined): ServiceStop | undefined {
+    const endedMs = stopsEndedMs(this.allOf(resource)) ?? 0;
+    return reported !== undefined && reported.atMs > endedMs ? reported : undefined;
+  }
+
+  #isEnded(stop: Spec): boolean {
+    return this.allOf(stop.resource).some((spec) => endsStop(spec, stop));
   }
 
   /** When an operator last started a resource, or forgot it. Undefined if none has. */
@@ -235,8 +244,7 @@ export class SpecStore {
 
   #wouldBeLatest(spec: Spec): boolean {
     const { self } = this.#host;
-    if (spec.type === 'stop')
-      return !this.#isEnded(spec, self) && !this.stopFor(self, spec.resource);
+    if (spec.type === 'stop') return !this.#isEnded(spec) && !this.stopOf(spec.resource);
     const known = assignsVersions(spec)
       ? (this.desiredFor(self, spec.resource) ?? this.lastForget(spec.resource))
       : this.latestFor(self, spec.resource);

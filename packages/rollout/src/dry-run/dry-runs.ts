@@ -81,7 +81,8 @@ export class DryRuns {
       const migration = planMigration(spec, census);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
       const nodes = nodesOf(this.#host, spec, census, previews);
-      const stop = await this.#coordinator.drafts.describeStop(spec.resource, census);
+      const reported = [...previews.values()].flatMap(({ stop }) => stop ?? []);
+      const stop = await this.#coordinator.drafts.describeStop(spec.resource, reported);
       const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, nodes), stop };
       if (migration?.state !== 'due') return { ...dryRun, migration: migration && 'done' };
       const migrationNode = migratorOf(spec, census, nodes, dryRun);
@@ -130,7 +131,7 @@ export class DryRuns {
 
 function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
   const byText = new Map<string, { readonly preview: NodePreview; readonly names: string[] }>();
-  for (const [name, { impact: _impact, ...preview }] of previews) {
+  for (const [name, { impact: _impact, stop: _stop, ...preview }] of previews) {
     const text = JSON.stringify(preview);
     const group = byText.get(text) ?? { preview, names: [] as string[] };
     group.names.push(name);

@@ -94,6 +94,7 @@ export class Previews {
     return {
       version: executor?.actual?.version,
       impact: await executor?.steps.impactOf(spec, { waiting: step }),
+      stop: executor?.stop && (await verifier.describeStop(executor.stop)),
       counts: countChanges(changes),
       changes: clipChanges(changes),
       result: isUnchanged ? 'unchanged' : isValidated ? 'validated' : 'accepted',

@@ -1,5 +1,4 @@
 import { byCodePoint, type ServiceStop } from '@tserf/agent/experimental';
-import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -12,7 +11,6 @@ import {
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
-import { stopsEndedMs } from '../protocol/precedence.js';
 import { outputsLimit } from '../protocol/progress.js';
 import { isForAll, type Spec } from '../protocol/spec.js';
 import type { ResourceState, Status } from '../protocol/status.js';
@@ -31,8 +29,7 @@ interface Selection {
 interface ResourceFacts {
   readonly resource: string;
   readonly holders: ReadonlySet<string>;
-  /** The last stop. It doesn't apply to the nodes that a newer spec selects. */
-  readonly lastStop: ServiceStop | undefined;
+  readonly stop: ServiceStop | undefined;
 }
 
 /** Returns this node's contribution to the output of `status`. */
@@ -102,9 +99,8 @@ export async function clusterStatus(
       host.kind.plugin,
       states.map(({ service }) => service),
     );
-    const stop = store.allOf(resource).findLast(({ type }) => type === 'stop');
-    const lastStop = stop && (await parts.verifier.describeStop(stop));
-    const facts = { resource, holders, lastStop };
+    const stop = store.stopOf(resource);
+    const facts = { resource, holders, stop: stop && (await parts.verifier.describeStop(stop)) };
     const lines = expected.flatMap(
       (node) => lineOf(parts, facts, node, answers.get(node.name)) ?? [],
     );
@@ -132,7 +128,7 @@ export async function clusterStatus(
  */
 function lineOf(
   { host, store }: EngineParts,
-  { resource, holders, lastStop }: ResourceFacts,
+  { resource, holders, ...facts }: ResourceFacts,
   member: ExpectedNode,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -141,7 +137,7 @@ function lineOf(
   const spec = host.member(name) ? store.desiredFor(member, resource) : store.newest(resource);
   const desired = spec?.version;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
-  const stop = store.stopFor(member, resource) ? lastStop : unknownStop(store, state);
+  const stop = facts.stop ?? store.unendedStop(resource, state?.stop);
   if (state !== undefined) {
     const { resource: _resource, service: _service, ...reported } = state;
     const hasVersion = stop !== undefined || (desired ?? state.version) === state.version;
@@ -158,20 +154,13 @@ function lineOf(
   return mayHaveIt ? { ...line, problem: whyUnreachable(host, member) } : undefined;
 }
 
-/** Returns a member's stop if no spec has ended it. This node has then rejected its signer. */
-function unknownStop(store: SpecStore, state: ResourceState | undefined): ServiceStop | undefined {
-  if (state?.stop === undefined) return undefined;
-  const endedMs = stopsEndedMs(store.allOf(state.resource)) ?? 0;
-  return state.stop.atMs > endedMs ? state.stop : undefined;
-}
-
 /** Warns if the version for all nodes no longer applies to any, as after rollbacks with `-to`. */
 function withUnusedVersion(
   { host, store }: EngineParts,
   resource: string,
   lines: readonly NodeStatus[],
 ): readonly NodeStatus[] {
-  const forAll = store.of(resource).find(isForAll);
+  const forAll = store.of(resource).findLast(isForAll);
   if (forAll === undefined || lines.some(({ desired }) => desired === forAll.version)) return lines;
   const warning = `new nodes may get ${forAll.version}, until the next "tserf ${host.kind.command}" without -to`;
   return lines.map((line) => ({

@@ -37,7 +37,7 @@ export async function awaitStop(
     const { resources } = await clusterStatus(parts, { resource }, { withOutput: false });
     const statuses = new Map(resources[0]?.nodes.map((status) => [status.name, status]));
     const nowMs = host.nowMs();
-    const hasEnded = parts.store.stopFor(host.self, resource) === undefined;
+    const hasEnded = parts.store.stopOf(resource) === undefined;
     for (const [name, status] of statuses) {
       names.add(name);
       if (status.phase !== undefined || hasStopped(status)) progressMs.set(name, nowMs);

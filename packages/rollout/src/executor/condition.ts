@@ -85,7 +85,7 @@ export class Condition {
 
   /** The spec that keeps the resource stopped on this node, if any. */
   get stop(): SpecOf<'stop'> | undefined {
-    const stop = this.#parts.store.stopFor(this.#host.self, this.#name);
+    const stop = this.#parts.store.stopOf(this.#name);
     return stop && this.#resource?.stop && stop;
   }
 
@@ -162,7 +162,8 @@ export class Condition {
     if (stop !== undefined && stop.id !== this.#described?.id)
       this.#described = { id: stop.id, stop: await this.#parts.verifier.describeStop(stop) };
     const resource = this.#resource;
-    this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
+    const isEmpty = resource?.isEmpty ? await resource.isEmpty().catch(() => undefined) : false;
+    this.isEmpty = isEmpty ?? (this.isEmpty || this.#journal.wasStopped);
     const release = resource?.isEmpty && this.#journal.actual;
     this.isStale = (release && (await resource?.isStale?.(release).catch(() => false))) ?? false;
     await this.#parts.updateOwner(this.#name);

@@ -64,6 +64,8 @@ export const previewSchema = z.object({
   reason: reasonSchema.optional(),
   output: outputSchema.optional(),
   impact: impactSchema.optional(),
+  /** The stop that is in force on the node. */
+  stop: serviceStopSchema.optional(),
 });
 
 /** What a rollout would do on one node. */
@@ -72,7 +74,9 @@ export type NodePreview = Readonly<z.output<typeof previewSchema>>;
 export const dryRunSchema = z.object({
   targetCount: z.int().nonnegative(),
   /** Targets grouped by identical previews, with problems first. */
-  groups: z.array(previewSchema.omit({ impact: true }).extend({ nodes: nodeSampleSchema })),
+  groups: z.array(
+    previewSchema.omit({ impact: true, stop: true }).extend({ nodes: nodeSampleSchema }),
+  ),
   /** The number of targets in groups that did not fit in the reply. */
   omittedCount: z.int().nonnegative(),
   /** The first batches, assuming that every step succeeds and no node goes down. */

@@ -15,8 +15,8 @@ export function compare(one: Dated, other: Dated): number {
 }
 
 /**
- * Whether a spec ends a stop for its targets. Being newer isn't enough, because its signer may not
- * have known of the stop, as in a partition.
+ * Whether a spec ends a stop, which it then does on all nodes. Being newer isn't enough, because its
+ * signer may not have known of the stop, as in a partition.
  */
 export function endsStop(spec: Spec, stop: Dated): boolean {
   const startedMs = startedMsOf(spec);
@@ -68,7 +68,9 @@ function replaces(one: Spec, older: Spec): boolean {
   switch (one.type) {
     case 'update':
     case 'rollback':
-      return older.type !== 'stop' || endsStop(one, older);
+      if (older.type === 'stop') return endsStop(one, older);
+      // The older one may be the only proof that a stop has ended, which an absent node still has.
+      return (one.startedMs ?? 0) >= Math.min(startedMsOf(older) ?? 0, one.atMs - 1);
     case 'forget':
       return true;
     case 'stop':

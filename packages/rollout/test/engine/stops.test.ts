@@ -232,6 +232,23 @@ describe('a node that runs a stopped app', () => {
     expect(declaredOn(web[0])?.isStopping).toBeFalsy();
   });
 
+  test('drains first if the announcement is lost, and a peer tells it in time', async () => {
+    const { world, clock, web, ops, client, stopped } = await cluster(2);
+    setWaits(web, { drainMs: 20 * second });
+    world.network.drops = ({ name }) => name.endsWith('commit');
+
+    void client.operator.stop('shop');
+    const { store } = ops.engine().parts;
+    await world.until(() => store.stopOf('shop') !== undefined);
+    await world.finish(
+      web[0].engine().parts.store.learn(store.all.map(({ envelope }) => envelope)),
+    );
+    await clock.run(15 * second);
+
+    expect(stopped()[0]).toBe(false);
+    await world.until(() => stopped()[0] === true);
+  });
+
   test.for(['boot', 'partition'])('stops it as soon as it hears, after a %s', async (cause) => {
     const { world, clock, web, stop } = await cluster(3);
     if (cause === 'boot') web[2].cutPower(2 * minute);
@@ -313,7 +330,7 @@ describe('the history of a stop', () => {
     await world.finish(new Client(web[0]).operator.stop('shop'));
     await clock.run(minute);
 
-    expect(audit.map(({ result }) => result)).toEqual(['accepted']);
+    expect(new Set(audit.map(({ result }) => result))).toEqual(new Set(['accepted', 'failed']));
   });
 
   test('counts the nodes that only the command knows of', async () => {
@@ -375,7 +392,7 @@ describe('while an app is stopped', () => {
     const { world, ops, deploy, stop, starts } = await cluster(2, { migrateMs: second });
     await stop();
     const migrations = world.database.runs.length;
-    vi.spyOn(ops.engine().parts.store, 'stopFor').mockReturnValue(undefined);
+    vi.spyOn(ops.engine().parts.store, 'stopOf').mockReturnValue(undefined);
 
     const { end } = await deploy('2');
 
@@ -552,7 +569,7 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
     const { executors, store } = web[0].engine().parts;
     await world.until(() => executors.find('shop')?.phase === 'rolling back: stopping');
 
-    vi.spyOn(store, 'stopFor').mockReturnValue(undefined);
+    vi.spyOn(store, 'stopOf').mockReturnValue(undefined);
 
     expect((await world.finish(rollout)).end?.reason).toMatch(/\(it is stopped again\)$/);
     await world.until(() => web[0].service().isServing);
@@ -615,4 +632,38 @@ describe.for([{ overlapping: [] }, { overlapping: ['shop'] }])('a stopped app (%
 
     expect(stopped()).toEqual([true, true]);
   });
+});
+
+test('a stop that has ended does not come back after a deploy that knew of neither', async () => {
+  const { world, clock, web, deploy, stop, stopped } = await cluster(5);
+  const [starter, absent] = web.slice(3) as [Machine, Machine];
+  const client = new Client(starter);
+  world.partition([starter, absent]);
+  await clock.run(minute);
+  await stop(client);
+  absent.crash();
+  await clock.run(30 * second);
+  await world.finish(client.follow(client.start('shop')));
+  await deploy('2', { to: {} });
+  world.partition([]);
+  await clock.run(2 * minute);
+
+  absent.start();
+  await clock.run(2 * minute);
+
+  expect(stopped()).toEqual(web.map(() => false));
+});
+
+test('a rollback with -start ends the stop also for nodes that it does not select', async () => {
+  const { world, clock, web, client, deploy, stop, stopped } = await cluster(2);
+  await deploy('2');
+  await stop();
+  await world.finish(client.follow(client.rollback('shop', '1', {}, true)));
+
+  web[1].tags = { role: 'spare' };
+  web[1].reload();
+  await clock.run(minute);
+
+  expect(stopped()).toEqual([false, false]);
+  expect((await deploy('3', { to: {} })).end?.result).toBe('succeeded');
 });

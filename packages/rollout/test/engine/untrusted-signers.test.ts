@@ -160,6 +160,35 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect(versions()).toEqual(['2', '2']);
   });
 
+  test('a start refuses its version while the runtime cannot tell what runs', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, bobs } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    await clock.run(20 * second);
+    distrust(cluster, ada);
+    for (const machine of web) {
+      machine.service().isRuntimeSilent = true;
+      machine.crash(second);
+    }
+    await clock.run(minute);
+
+    const { end } = await world.finish(bobs.follow(bobs.start('shop')));
+
+    expect(end?.reason).toContain('1 must be rolled out again');
+    expect(web[0].agent?.services.list()[0]).toMatchObject({ condition: 'empty' });
+  });
+
+  test('a dry run mentions its stop, although a new coordinator rejects it', async () => {
+    const cluster = await startCluster();
+    const { world, clock, ops, client, bobs } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    distrust(cluster, bob);
+    ops.recreate(second);
+    await clock.run(minute);
+
+    expect((await world.finish(client.dryRun('shop', '2'))).stop).toBeDefined();
+  });
+
   test('a start says how to deploy again if only new nodes are left', async () => {
     const cluster = await startCluster();
     const { world, clock, web, bobs, versions } = cluster;
