@@ -191,13 +191,22 @@ export class Executors {
   #withStandings(services: readonly ManagedService[]): ManagedService[] {
     const lags = this.lags();
     if (this.isConfirmed)
-      for (const name of this.onStandby) if (!lags.has(name)) this.onStandby.delete(name);
+      for (const name of this.onStandby)
+        if (!lags.has(name) && !this.#runsDespiteStop(name)) this.onStandby.delete(name);
     return services.map((service) => {
       const isOnStandby = this.onStandby.has(service.name);
       const isDrained = service.isDrained || isOnStandby;
       const behindOn = lags.get(service.name)?.resources;
       if (behindOn !== undefined) return { ...service, isDrained, standing: { behindOn } };
       return isOnStandby ? { ...service, isDrained, standing: 'unconfirmed' } : service;
+    });
+  }
+
+  /** Such a service is not behind, but news of its stop must not return it to the rotation. */
+  #runsDespiteStop(service: string): boolean {
+    return this.all.some(({ name, stop, condition, admission }) => {
+      if (stop === undefined || condition.isEmpty || this.serviceOf(name) !== service) return false;
+      return !(admission?.isFinished === false && endsStop(admission.spec, stop));
     });
   }
 

@@ -249,6 +249,21 @@ describe('a node that runs a stopped app', () => {
     await world.until(() => stopped()[0] === true);
   });
 
+  test('does not end its standby because it has heard of the stop', async () => {
+    const { world, clock, web, stop } = await cluster(2);
+    const app = web[1].service();
+    web[1].crash();
+    await clock.run(30 * second);
+    await stop();
+    app.hasBrokenStop = true;
+
+    web[1].start();
+    await world.until(() => web[1].agent?.isStarted === true);
+    await clock.run(minute);
+
+    expect(app).toMatchObject({ isStopped: false, offered: undefined });
+  });
+
   test.for(['boot', 'partition'])('stops it as soon as it hears, after a %s', async (cause) => {
     const { world, clock, web, stop } = await cluster(3);
     if (cause === 'boot') web[2].cutPower(2 * minute);
