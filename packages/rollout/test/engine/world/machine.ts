@@ -239,6 +239,7 @@ export class Machine {
     for (const name of services)
       if (!this.services.has(name))
         this.services.set(name, this.#dropped.get(name) ?? new Service(this, name));
+    for (const name of this.#dropped.keys()) this.services.get(name)?.pool?.followSoon();
   }
 
   /** Replaces the machine with an empty one of the same name, which starts after `ms`. */
