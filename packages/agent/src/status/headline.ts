@@ -38,7 +38,7 @@ export function headlineOf(
       'have warnings',
     ],
     [
-      'notice',
+      'warning',
       servicesThatAre('stopped').filter(isStillRunning),
       'services',
       'was stopped, but still runs',

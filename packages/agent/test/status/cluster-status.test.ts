@@ -126,7 +126,7 @@ test.for<[string, TestNode]>([
 ])('a stopped service still runs on a node that %s', ([, node]) => {
   const { headline, services } = statusOf([stopped, node]);
 
-  expect(headline).toEqual({ level: 'notice', text: 'notes was stopped, but still runs.' });
+  expect(headline).toEqual({ level: 'warning', text: 'notes was stopped, but still runs.' });
   expect(services[0]).toMatchObject({
     stop,
     nodes: [{ node: 'web-2', state: 'stopping' }, { state: 'stopped' }],

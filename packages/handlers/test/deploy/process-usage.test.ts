@@ -34,3 +34,7 @@ test('the status says so if a node cannot measure its processes', () => {
     json: { processes: null },
   });
 });
+
+test('a process that has been asked to stop is running until it exits', () => {
+  expect(usageIn(['SubState=stop-sigterm'], ['worker'])).toMatchObject([{ isRunning: true }]);
+});

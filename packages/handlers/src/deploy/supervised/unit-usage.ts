@@ -10,7 +10,8 @@ export function usageIn(lines: readonly string[], names: readonly string[]): Pro
   return names.map((name, index) => {
     const property = (key: string) =>
       new RegExp(`^${key}=(.*)`, 'm').exec(paragraphs[index] ?? '')?.[1];
-    const isRunning = property('SubState') === 'running';
+    // In states such as `stop-sigterm`, it is still finishing its work.
+    const isRunning = /^(running|stop|final-)/.test(property('SubState') ?? '');
     // Without a measurement, it is "[not set]" or the largest 64-bit number.
     const memoryBytes = Number(property('MemoryCurrent'));
     return {
