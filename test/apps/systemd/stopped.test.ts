@@ -117,3 +117,15 @@ test('after a stopped app was removed, its first deploy needs no flag', async ()
 
   expect(await processes()).not.toBe('');
 });
+
+test('a slow stop says what it waits for, and nothing claims that the worker has ended', async () => {
+  const worker = "trap 'sleep 40; exit' TERM; sleep infinity & wait";
+  await deploy({ ...definition, run: { ...definition.run, worker }, stop_timeout: '60s' });
+
+  const interrupted = await sh('timeout -s INT 18 tserf deploy stop shop 2>&1 || true');
+
+  expect(interrupted).toMatch(/: still stopping\n.*The stop is in force, but shop may still be/);
+  expect(await sh('tserf deploy status shop || true')).toMatch(/ worker +(running|[\d.]+ [kM]B)/);
+  expect(await sh('tserf status || echo "exit $?"')).toMatch(/but still run.*exit 1/s);
+  expect(await output('tserf deploy stop shop')).toContain('shop has stopped on 1 node');
+});

@@ -14,7 +14,7 @@ test.for([
   const { code, stdout, stderr } = await run([...line.split(' '), '-format=json'], agent);
 
   const reason =
-    'shop was stopped by ada 3 h ago, so nothing was changed. To start it, repeat the command with -start, or run "tserf deploy start shop" first';
+    'shop was stopped by ada 3 h ago, so nothing was changed. Once it may run again, repeat the command with -start, or run "tserf deploy start shop" first';
   expect(stderr).toContain(`Error: ${reason}\n`);
   expect(JSON.parse(stdout)).toEqual({
     ok: false,

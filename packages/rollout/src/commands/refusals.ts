@@ -26,6 +26,6 @@ export function refusalResult(
   const remedy = action === 'restart' ? start : `repeat the command with -start, or ${start} first`;
   return result(
     'stopped',
-    `${resource} was ${stopText(error.stop)}, so nothing was changed. To start it, ${remedy}`,
+    `${resource} was ${stopText(error.stop)}, so nothing was changed. Once it may run again, ${remedy}`,
   );
 }

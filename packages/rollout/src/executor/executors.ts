@@ -274,7 +274,7 @@ export class Executors {
         ? 'no desired version is recorded, so new nodes will get nothing until the next rollout'
         : undefined,
       isCurrent ? this.#rejectedStopOrStart(executor) : undefined,
-      isCurrent ? this.#signatureWarning(desired) : undefined,
+      isCurrent ? this.#signatureWarning(executor) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,
       executor.condition.routingDoubt,
@@ -379,14 +379,15 @@ export class Executors {
   }
 
   /**
-   * Warns if the desired spec's signature is no longer valid. This node keeps its version, but a
-   * new node would reject it.
+   * Warns if the desired spec's signature is no longer valid. This node keeps a version that it
+   * runs, but a new node would reject it.
    */
-  async #signatureWarning(desired: Spec | undefined): Promise<string | undefined> {
+  async #signatureWarning({ desired, stop }: Executor): Promise<string | undefined> {
     const { verifier } = this.#parts;
     const rejection = desired && (await verifier.rejection(desired));
     if (desired === undefined || rejection === undefined) return undefined;
-    return `new nodes will not get it until it is rolled out again: ${rejection.message}`;
+    const effect = stop === undefined ? 'new nodes will not get it' : 'it cannot be started';
+    return `${effect} until it is rolled out again: ${rejection.message}`;
   }
 
   /**

@@ -36,7 +36,7 @@ export function activationRejection(
   if (isSame(spec, running)) return unsupported;
   // A rollout's date is checked with each of its steps, and a stored spec's was when it arrived.
   if (distrust === undefined || distrust.code === 'clock-skew') return unsupported;
-  const remedy = `repeat "tserf ${command}${stop === undefined ? '' : ' -start'}" with a trusted key`;
+  const remedy = `repeat the "tserf ${command}" that uploaded it, with a trusted key${stop === undefined ? '' : ' and -start'}`;
   const text = `${spec.version} must be rolled out again (${remedy}): ${distrust.message}`;
   return rejected('unauthorized', text);
 }

@@ -154,7 +154,9 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
 
     const { end } = await world.finish(client.follow(client.start('shop')));
 
-    expect(end?.reason).toMatch(`says: 2 must be rolled out again (repeat "tserf deploy -start"`);
+    expect(end?.reason).toMatch(
+      `says: 2 must be rolled out again (repeat the "tserf deploy" that uploaded it, with a trusted key and -start)`,
+    );
     expect(web.map((each) => each.service().started)).toEqual([['1', '2'], []]);
     await cluster.deploy('2', { starts: true });
     expect(versions()).toEqual(['2', '2']);

@@ -1,9 +1,11 @@
-import { pause, shortList } from '@tserf/agent/experimental';
+import { abortable, pause, shortList } from '@tserf/agent/experimental';
 import {
   CommandError,
   defineAgentCommand,
+  type Io,
   printLine,
   type Result,
+  type RpcClient,
   showValue,
   signerFlags,
 } from '@tserf/command';
@@ -44,17 +46,26 @@ export const stopCommand = defineAgentCommand({
     ]);
     const where = countNodes(nodes.configured.length);
     printLine(context.io.stderr, `Stopping ${app} on ${where}: waiting for it to drain and exit`);
-    const outcome = client
-      .call(kind.protocol.requests.stopOutcome, { resource: app })
-      .catch((error) => {
-        const advice = `The stop is in force, but not confirmed: see "tserf deploy status ${app}" on any agent`;
-        throw new CommandError(`${failureText(error)}. ${advice}`, { cause: error });
-      });
-    const waiting = new AbortController();
-    void showProgress(() => askNodeStatuses(client, kind, app), context.io.stderr, waiting.signal);
-    return stopResult(app, await outcome.finally(() => waiting.abort()));
+    return stopResult(app, await awaitOutcome(client, app, context.io));
   },
 });
+
+/** @throws {CommandError} After Ctrl-C, or if the agent goes away. */
+async function awaitOutcome(client: RpcClient, app: string, io: Io): Promise<StopOutcome> {
+  const waiting = new AbortController();
+  const ignoreSignal = io.onSignal('SIGINT', () => waiting.abort(new Error('interrupted')));
+  void showProgress(() => askNodeStatuses(client, kind, app), io.stderr, waiting.signal);
+  try {
+    const { stopOutcome } = kind.protocol.requests;
+    return await abortable(waiting.signal, () => client.call(stopOutcome, { resource: app }));
+  } catch (error) {
+    const advice = `The stop is in force, but ${app} may still be running: repeat the command to wait for it`;
+    throw new CommandError(showValue(`${failureText(error)}. ${advice}`), { cause: error });
+  } finally {
+    ignoreSignal();
+    waiting.abort();
+  }
+}
 
 /**
  * Names the nodes that are still at work, since a worker may take an hour to finish its job.
