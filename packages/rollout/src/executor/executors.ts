@@ -320,7 +320,11 @@ export class Executors {
     if ((desired ?? actual) !== undefined) return undefined;
     const { spec, message } =
       this.#store.untrusted.find(({ spec }) => spec.resource === name) ?? {};
-    return hasVersion(spec) ? `${spec.version} must be rolled out again: ${message}` : undefined;
+    if (!hasVersion(spec)) return undefined;
+    // A new rollout would wait for this too.
+    const prerequisite = this.waitForRejected((each) => ownerOf(this.#host.kind, each) === name);
+    const text = `${spec.version} must be rolled out again: ${message}`;
+    return prerequisite === undefined ? text : `${text}; ${prerequisite}`;
   }
 
   /**

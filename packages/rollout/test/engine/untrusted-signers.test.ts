@@ -130,6 +130,18 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     });
   });
 
+  test('a new node that rejects both the version and its secrets names both', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, client, nodes } = cluster;
+    await world.finish(client.follow(client.setSecrets('shop', 'a')));
+    distrust(cluster, ada);
+
+    web[1].recreate(second);
+    await clock.run(minute);
+
+    expect((await nodes())[1]?.problem).toMatch(/^1 must be rolled.*; waiting for shop\/secrets/);
+  });
+
   test('another key can roll out its version again, without a restart', async () => {
     const cluster = await startCluster();
     const { world, web, bobs, versions } = cluster;
