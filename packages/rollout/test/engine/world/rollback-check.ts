@@ -35,6 +35,8 @@ export function rollbackViolations(
       return isMeant ? [['a rollback without -to leaves a node out', detail]] : [];
     }
     const wasChosen = own.some((update) => update.version === version && selects(update));
-    return wasChosen ? [] : [['a rollback spreads a version to another node', detail]];
+    // Its tags may have been different then.
+    const hasRunIt = machine.services.get(resource)?.started.includes(version);
+    return wasChosen || hasRunIt ? [] : [['a rollback spreads a version to another node', detail]];
   });
 }
