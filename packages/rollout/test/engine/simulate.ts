@@ -185,6 +185,7 @@ class Simulation {
           if (world.clock.nowMs > endMs) return world.violate('advice does not help', advice.text);
           world.count(`advised to ${advice.remedy}`, advice.text);
           quietRounds = -1;
+          if (resource === service) await this.#replaceLostFile(service);
           await world
             .finish(this.#repeat(service, resource, advice.remedy))
             .catch((error) => world.tell(`the remedy has failed: ${reasonOf(error)}`));
