@@ -18,7 +18,7 @@ export interface Runtime {
 
   /** Asks the machine which release is selected. Undefined if none is. */
   current(): Promise<Current | undefined>;
-  /** Whether there is nothing to serve. It is called often. */
+  /** Whether there is nothing to serve, or undefined if it cannot tell. It is called often. */
   isEmpty(): Promise<boolean | undefined>;
   /** Whether an earlier deploy has left data without the record of `hadSecrets`, as a restore does. */
   hasOnlyData?(): Promise<boolean>;
