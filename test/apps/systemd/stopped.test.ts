@@ -122,7 +122,9 @@ test('a slow stop says what it waits for, and nothing claims that the worker has
   const worker = "trap 'sleep 40; exit' TERM; sleep infinity & wait";
   await deploy({ ...definition, run: { ...definition.run, worker }, stop_timeout: '60s' });
 
-  const interrupted = await sh('timeout -s INT 18 tserf deploy stop shop 2>&1 || true');
+  const interrupted = await sh(
+    'timeout --foreground -s INT 18 tserf deploy stop shop 2>&1 || true',
+  );
 
   expect(interrupted).toMatch(/: still stopping\n.*The stop is in force, but shop may still be/);
   expect(await sh('tserf deploy status shop || true')).toMatch(/ worker +(running|[\d.]+ [kM]B)/);

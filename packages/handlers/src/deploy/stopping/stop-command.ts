@@ -1,4 +1,4 @@
-import { abortable, pause, shortList } from '@tserf/agent/experimental';
+import { abortable, pause, reasonOf, shortList } from '@tserf/agent/experimental';
 import {
   CommandError,
   defineAgentCommand,
@@ -9,7 +9,13 @@ import {
   showValue,
   signerFlags,
 } from '@tserf/command';
-import { countNodes, failureText, groupNodes, type TextSink } from '@tserf/command/experimental';
+import {
+  countNodes,
+  failureText,
+  groupNodes,
+  rpcTarget,
+  type TextSink,
+} from '@tserf/command/experimental';
 import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import type { StopOutcome } from '@tserf/rollout/protocol';
 import { kind } from '../protocol.js';
@@ -46,24 +52,38 @@ export const stopCommand = defineAgentCommand({
     ]);
     const where = countNodes(nodes.configured.length);
     printLine(context.io.stderr, `Stopping ${app} on ${where}: waiting for it to drain and exit`);
-    return stopResult(app, await awaitOutcome(client, app, context.io));
+    const connect = () => context.connect(rpcTarget(context.flags, context.io.env));
+    return stopResult(app, await awaitOutcome(client, app, context.io, connect));
   },
 });
 
 /** @throws {CommandError} After Ctrl-C, or if the agent goes away. */
-async function awaitOutcome(client: RpcClient, app: string, io: Io): Promise<StopOutcome> {
+async function awaitOutcome(
+  client: RpcClient,
+  app: string,
+  io: Io,
+  connect: () => Promise<RpcClient>,
+): Promise<StopOutcome> {
   const waiting = new AbortController();
-  const ignoreSignal = io.onSignal('SIGINT', () => waiting.abort(new Error('interrupted')));
-  void showProgress(() => askNodeStatuses(client, kind, app), io.stderr, waiting.signal);
+  const ignoreSignal = io.onSignal('SIGINT', () => waiting.abort());
+  // Replies keep their order, so one on the same connection would wait for the outcome.
+  let second: Promise<RpcClient> | undefined;
+  const ask = async () => {
+    second ??= connect();
+    return askNodeStatuses(await second, kind, app);
+  };
+  void showProgress(ask, io.stderr, waiting.signal);
   try {
     const { stopOutcome } = kind.protocol.requests;
     return await abortable(waiting.signal, () => client.call(stopOutcome, { resource: app }));
   } catch (error) {
+    const cause = waiting.signal.aborted ? 'interrupted' : failureText(error);
     const advice = `The stop is in force, but ${app} may still be running: repeat the command to wait for it`;
-    throw new CommandError(showValue(`${failureText(error)}. ${advice}`), { cause: error });
+    throw new CommandError(showValue(`${cause}. ${advice}`), { cause: error });
   } finally {
     ignoreSignal();
     waiting.abort();
+    await second?.then((each) => each.close(), reasonOf);
   }
 }
 
