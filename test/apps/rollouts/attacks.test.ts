@@ -315,7 +315,9 @@ test('a spec dated in the far future blocks nothing', async () => {
 
   for (const node of names) {
     await ask(node, 'deploy/digest', { digest: 'x' });
-    expect(await ask(node, 'deploy/commit', { envelope })).toMatchObject(rejection('unauthorized'));
+    // Only the date protects a node that accepts unsigned specs.
+    const code = node === 'web-2' ? 'clock-skew' : 'unauthorized';
+    expect(await ask(node, 'deploy/commit', { envelope })).toMatchObject(rejection(code));
   }
   await fleet.until(() => expect(asked).toContain(memberQuery('deploy', 'specs')));
 
