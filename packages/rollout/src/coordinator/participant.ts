@@ -217,6 +217,11 @@ export class Participant implements PlanNode {
     return this.#watch.companionProblem !== undefined;
   }
 
+  get wasEmpty(): boolean {
+    const report = this.service === undefined ? undefined : this.lease.report(this.service);
+    return report?.availability === 'empty' && this.availability(this.service) === 'unknown';
+  }
+
   get isWatched(): boolean {
     return this.#context.host.nowMs() < this.#watchedUntilMs;
   }

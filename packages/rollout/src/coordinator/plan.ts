@@ -30,6 +30,8 @@ export interface PlanNode {
   readonly wasDown: boolean;
   /** Whether a companion, such as a worker, is down on a node that has the version. */
   readonly hasFailedCompanion?: boolean;
+  /** Whether it is silent, and had nothing to serve when it was last heard. */
+  readonly wasEmpty?: boolean;
   /** That of the node's next or running change. A node that has promised to overlap is held to it. */
   readonly impact?: Impact | undefined;
   /** Whether a node that is changing is back in service, and only has to stay healthy. */
@@ -195,7 +197,9 @@ function withUnprovenService(nodes: readonly PlanNode[]): PlanNode[] {
  * are excluded, because a file pushed to them is never health-checked.
  */
 function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
-  return inState(nodes, 'done').filter((node) => !isIn(node, 'empty', 'down', 'rejected'));
+  return inState(nodes, 'done').filter(
+    (node) => !node.wasEmpty && !isIn(node, 'empty', 'down', 'rejected'),
+  );
 }
 
 /** Decides the next action of a failed restart. Only the nodes that have gone down are restored. */

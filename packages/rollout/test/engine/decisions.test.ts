@@ -44,6 +44,7 @@ function nodesOf(list: string): PlanNode[] {
       service: state && own,
       isCanary: words.includes('canary'),
       wasDown: words.includes('unfixed'),
+      wasEmpty: words.includes('unreleased'),
       isRefusing: words.includes('refusing'),
       wasGone: state === 'skipped',
       recordType: words.find((word) => word === 'maintenance'),
@@ -63,6 +64,12 @@ type Row = [behavior: string, nodes: string, decision: string, limits?: Partial<
 describe('an update', () => {
   test.for<Row>([
     ['prepares all nodes first', 'queued, waiting, queued', 'prepare a c'],
+    [
+      'takes another canary if one without a release has gone silent',
+      'done canary unknown unreleased, waiting, waiting, waiting',
+      'apply b',
+      { batch: 3 },
+    ],
     ['changes none while one prepares', 'waiting, preparing', 'wait'],
     [
       'does not wait for a node that is finishing an earlier change',
