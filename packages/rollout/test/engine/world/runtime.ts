@@ -82,7 +82,10 @@ export class MemoryRuntime implements Runtime {
     this.#service.deselect();
   }
 
-  async start(_: Settings, step: StepContext): Promise<void> {
+  async start({ port }: Settings, step: StepContext): Promise<void> {
+    // After a switch that could not be recorded, the app had been running on its other port.
+    if (this.#service.isStopped && port !== undefined)
+      this.#service.active = { ...this.#service.active, port };
     this.#service.isStopped = false;
     await this.#service.runStartCommand(this.#agent, 'deploy', step);
   }

@@ -126,7 +126,8 @@ export class Service {
   /** The instance that the load balancer would use if it could hear the node. */
   get offered(): Instance | undefined {
     const { agent } = this.machine;
-    if (!agent?.isStarted || agent.services.isOut(this.name)) return undefined;
+    const isConfigured = this.machine.services.get(this.name) === this;
+    if (!agent?.isStarted || !isConfigured || agent.services.isOut(this.name)) return undefined;
     return this.pool === undefined ? this.active : this.instanceOn(this.pool.port);
   }
 
