@@ -264,6 +264,7 @@ test.each<[string, LocalService[], string[]]>([
 ])(
   'a service that is removed from %s while a node is absent is not an outage',
   async (_, rest, states) => {
+    await network.pass(minuteMs);
     await network.stop('web-2', 'failed');
 
     await network.change('web-1', { services: rest });
@@ -275,6 +276,7 @@ test.each<[string, LocalService[], string[]]>([
 test('a worker that is removed from the disk while a node is absent keeps its owner there', async () => {
   const worker = { ...notes, name: 'notes.worker', owner: 'notes' };
   for (const name of ['web-1', 'web-2']) await network.change(name, { services: [worker] });
+  await network.pass(minuteMs);
   await network.stop('web-2', 'failed');
   const empty = { name: 'notes.worker', owner: 'notes', condition: 'empty' } as const;
 
@@ -282,6 +284,19 @@ test('a worker that is removed from the disk while a node is absent keeps its ow
 
   const nodes = network.agent('monitor').inventory.nodes();
   expect(nodes.find(({ node }) => node === 'web-2')?.services).toEqual([empty]);
+});
+
+test('a node that restarts without a service first waits to meet the others that run it', async () => {
+  await network.start('web-3', [notes]);
+  await network.stop('web-3', 'failed');
+  await network.stop('web-1', 'left');
+  network.statuses.set('web-2', 'failed');
+
+  await network.start('web-1', []);
+  network.statuses.set('web-2', 'alive');
+  await network.pass(minuteMs);
+
+  expect(services()).toMatchObject([{ serving: 1, total: 2 }]);
 });
 
 test('moving a service off one node does not hide a later outage', async () => {
@@ -445,6 +460,7 @@ test.each([
 });
 
 test('an absent node keeps a removed app in its entry for as long as a live node lists it', async () => {
+  await network.pass(minuteMs);
   await network.stop('web-2', 'failed');
 
   await network.change('web-1', { services: [{ name: 'notes', condition: 'empty' }] });

@@ -208,6 +208,8 @@ export class Inventory {
     // announced.
     for (const { node } of table.missing()) if (records.get(node) === 'retired') table.remove(node);
     table.removeEphemeral(nowMs - host.config().shutdownGraceMs, (node) => records.has(node));
+    // After a sync with one peer, this agent may have yet to meet those that still run the service.
+    if (host.clock.nowMs() - this.#openedMs <= settleMs) return;
     for (const [service, droppedMs] of this.#dropped)
       if (nowMs - droppedMs > removalMs || host.isExpected(service)) this.#dropped.delete(service);
       else this.replicator.announce(table.removeService(service, droppedMs));
