@@ -49,8 +49,8 @@ describe('tserf agents exit like Serf agents on', () => {
           if (signals.length > 1) await process.printed(/Gracefully shutting down agent/);
         }
         const { code, stdout, stderr } = await end(process);
-        // Ignores log lines, and the empty line that Serf sometimes prints among them as it exits.
-        const printed = stdout.slice(started).replace(/^( {4}\d{4}\/.*)?\n/gm, '');
+        // Ignores log lines. As it exits, Serf may print an empty line among them, or end none.
+        const printed = stdout.slice(started).replace(/^( {4}\d{4}\/.*\n?|\n)/gm, '');
         return { code, printed, stderr, signal: process.child.signalCode };
       }),
     );
