@@ -210,7 +210,8 @@ test("says which of an archive's files and modes are not deployed", async () => 
 
 test('forget warns that secrets, unlike a release, are deleted', async () => {
   const answers = { managed: [{ version: '1', earliestMs: 0 }], declare: [null] };
-  const forget = (resource: string) => run(['deploy', 'forget', resource], agentWith(answers));
+  const forget = (resource: string) =>
+    run(['deploy', 'forget', resource], agentWith({ ...answers, status: [{ resources: [] }] }));
 
   expect((await forget('shop/secrets')).stderr).toContain('will delete the secrets of shop');
   expect((await forget('shop')).stderr).not.toContain('Warning');

@@ -84,3 +84,11 @@ test('with -start, a dry run says that the app would start, and shows the steps'
   expect(stdout).toContain('Batches:\n  1. web-1 (canary)');
   expect(code).toBe(0);
 });
+
+test('forgetting a stopped app says that this ends the stop', async () => {
+  const nodes = [{ name: 'web-1', isCurrent: true, stop }];
+  const status = [{ resources: [{ resource: 'shop', nodes }] }];
+  const agent = agentWith({ managed: [{ earliestMs: 0 }], declare: [null], status });
+
+  expect((await run(['deploy', 'forget', 'shop'], agent)).stdout).toContain('That ends its stop');
+});
