@@ -68,6 +68,18 @@ export function afterCheck(
 }
 
 /**
+ * Like `afterCheck`, for the state that only the status reads during a change. One pass is enough
+ * to be up, because it may come from another instance than the failures did.
+ */
+export function afterInterimCheck(
+  state: CheckState,
+  result: CheckResult,
+  { failures }: Pick<Check, 'failures'>,
+): CheckState {
+  return afterCheck(afterChange(state), result, { failures, recoveries: 1 });
+}
+
+/**
  * Resets flapping after a rollout has changed the service. The flapping belonged to the previous
  * version, and should not delay the recovery of a fixed one.
  */

@@ -20,7 +20,7 @@ import {
   type ServiceReport,
   serviceReport,
 } from './service-report.js';
-import type { Doubt, ServiceCondition } from './vocabulary.js';
+import type { Doubt, InterimHealth, ServiceCondition } from './vocabulary.js';
 import type { Watcher } from './watcher.js';
 
 export interface NodeServicesHost extends Partial<NodePoolsHost> {
@@ -110,6 +110,7 @@ export class NodeServices {
       const running = starting.has(name) || this.#isRestartHidden(name) ? 'starting' : 'ready';
       const doubt = this.#doubtAbout(name);
       const isDown = this.#statesOf(name).some((state) => state.isDown);
+      const interim = this.#interimHealthOf(name);
       const declarations = this.#declarationsOf(name);
       const isBuilding = declarations.some((each) => each.isBuilding);
       const owner = declarations.findLast((each) => each.owner)?.owner;
@@ -128,6 +129,7 @@ export class NodeServices {
         ...(startedMs && { startedMs }),
         ...(doubt && { doubt }),
         ...(isDown && hasUnlistedDown(this.#announced) && { isDown }),
+        ...(interim && { interim }),
         ...(healthPath && { healthPath }),
         ...(isBehind(declarations) && { isBehind: true }),
       };
@@ -136,10 +138,15 @@ export class NodeServices {
 
   /** Other members see a restart in the `drain` tag, unless that covers all services already. */
   #isRestartHidden(name: string): boolean {
-    return (
-      drainedServices(this.#announced) === 'all' &&
-      this.#declarationsOf(name).some((each) => each.condition === 'changing' && each.isDrained)
-    );
+    return drainedServices(this.#announced) === 'all' && this.isRestarting(name);
+  }
+
+  #interimHealthOf(name: string): InterimHealth | undefined {
+    const plugins = [...this.#plugins];
+    const found = plugins.map((plugin) => plugin.interimHealthOf(name));
+    if (found.includes('failing')) return 'failing';
+    const isStillDown = plugins.some((each, index) => each.stateOf(name)?.isDown && !found[index]);
+    return found.includes('passing') && !isStillDown ? 'passing' : undefined;
   }
 
   /** See `ServiceDeclaration.isExpected`. */
@@ -178,19 +185,26 @@ export class NodeServices {
     const now = new Map(services.map((service) => [service.name, service]));
     if (now.size === 0) this.#declarations.delete(plugin);
     else this.#declarations.set(plugin, now);
-    for (const name of [...(before?.keys() ?? []), ...now.keys()])
-      if (before?.get(name)?.condition !== now.get(name)?.condition) this.#fresh.forget(name);
-    for (const [name, { condition }] of before ?? []) {
-      if (condition !== 'changing' || now.get(name)?.condition === 'changing') continue;
-      const downtime = now.get(name)?.downtime;
-      for (const each of this.#plugins) {
-        if (downtime && !this.#isInMaintenance) each.recordDowntime(name, downtime);
-        if (!this.isChanging(name)) each.changed(name);
-      }
-    }
+    for (const name of new Set([...(before?.keys() ?? []), ...now.keys()]))
+      this.#noteDeclaration(name, before?.get(name), now.get(name));
     if (!isDeepStrictEqual(before, this.#declarations.get(plugin))) this.#host.changed?.();
     // Tags change in order, so no member sees the end of a drain with the old port.
     await Promise.all([this.#updatePorts(), this.#updateDrain()]);
+  }
+
+  #noteDeclaration(name: string, before?: ServiceDeclaration, now?: ServiceDeclaration): void {
+    if (before?.condition !== now?.condition) this.#fresh.forget(name);
+    const wasChanging = before?.condition === 'changing';
+    const isChanging = now?.condition === 'changing';
+    const hasSwitched = before?.isDrained !== now?.isDrained || before?.port !== now?.port;
+    if (isChanging && (hasSwitched || !wasChanging)) this.#host.balancers?.forgetConfirmation(name);
+    if (!wasChanging) return;
+    for (const plugin of this.#plugins) {
+      if (hasSwitched || !isChanging) void plugin.recheck(name);
+      if (isChanging) continue;
+      if (now?.downtime && !this.#isInMaintenance) plugin.recordDowntime(name, now.downtime);
+      if (!this.isChanging(name)) plugin.changed(name);
+    }
   }
 
   /**
@@ -244,6 +258,12 @@ export class NodeServices {
 
   isChanging(name: string): boolean {
     return this.#conditionOf(name) === 'changing';
+  }
+
+  /** Whether a change has drained a service. */
+  isRestarting(name: string): boolean {
+    const declarations = this.#declarationsOf(name);
+    return declarations.some(({ condition, isDrained }) => condition === 'changing' && isDrained);
   }
 
   /** Runs every plugin's check for a service. Resolves to the first failure, if there is one. */

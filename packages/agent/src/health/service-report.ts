@@ -1,6 +1,7 @@
 import type { ObservedRouting } from './pools/routing.js';
 import type {
   Doubt,
+  InterimHealth,
   PublishedCondition,
   ServiceAvailability,
   ServiceCondition,
@@ -55,7 +56,7 @@ export interface ServiceDeclaration {
    */
   readonly standing?: Standing | undefined;
   /**
-   * How long a failed change kept the service down, while its checks were paused. It is read only
+   * How long a failed change kept the service down, while its checks didn't count. It is read only
    * from the declaration that ends `changing`. It lowers the uptime, and raises no alert.
    */
   readonly downtime?: Downtime | undefined;
@@ -106,6 +107,8 @@ export interface LocalService {
   readonly doubt?: Doubt | undefined;
   /** Set only if the `down` tag has no room for the name. */
   readonly isDown?: boolean | undefined;
+  /** Set while the checks contradict the `down` tag, because of a change. */
+  readonly interim?: InterimHealth | undefined;
   readonly healthPath?: string | undefined;
   readonly version?: string | undefined;
 }
@@ -126,6 +129,8 @@ export interface ServiceReport {
   readonly behindOn?: string[] | undefined;
   /** Why it is not serving, or why no load balancer confirms it, in up to 300 characters. */
   readonly reason?: string | undefined;
+  /** Set if it should get visitors, but no pool has confirmed that since it last changed. */
+  readonly isUnconfirmed?: boolean | undefined;
   /** Set if the last check has failed, but the service doesn't count as down yet. */
   readonly isFailing?: boolean | undefined;
   /**
@@ -195,7 +200,14 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
     ...availabilityOf(facts),
     ...(isBehind(facts.declarations) && { isBehind: true }),
     ...(facts.pools && { pools: facts.pools }),
+    ...(isUnconfirmed(facts) && { isUnconfirmed: true }),
   };
+}
+
+/** A node that is drained, or in no pool on purpose, needs no confirmation. */
+function isUnconfirmed({ routing, pools = [], isAnnouncedDrained }: ServiceFacts): boolean {
+  if (routing === undefined || pools.length === 0 || isAnnouncedDrained) return false;
+  return !routing.wasConfirmed && routing.state !== 'excluded';
 }
 
 export function isBehind(declarations: ServiceFacts['declarations']): boolean {

@@ -9,7 +9,7 @@
 /**
  * What is there to serve on this node, according to the plugin that manages the service?
  *
- * - `changing`: the plugin is updating it, so its scheduled checks are skipped.
+ * - `changing`: the plugin is updating it, so its scheduled checks inform only the status.
  * - `empty`: there is nothing to serve yet, or it has been stopped on purpose.
  * - `ready`: it is installed, whether or not it works.
  */
@@ -28,6 +28,15 @@ export type PublishedCondition = (typeof publishedConditions)[number];
 
 /** Does the service work on this node, according to its scheduled checks? */
 export type ServiceHealth = 'up' | 'down' | 'flapping';
+
+/**
+ * A service's health is frozen during a change, so that a restart raises no alert, and a version that
+ * is to repair it stays out of the pools until it has proven itself. Its checks may meanwhile find
+ * the opposite, which is what its visitors get.
+ */
+export const interimHealths = ['failing', 'passing'] as const;
+
+export type InterimHealth = (typeof interimHealths)[number];
 
 /** Why a node may be unable to tell the health of a service. */
 export const doubts = ['no-check', 'no-result', 'inconclusive', 'no-plugin'] as const;

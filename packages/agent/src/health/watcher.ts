@@ -4,10 +4,16 @@ import { reasonOf } from '../system/reason-of.js';
 import type { Supervise } from '../system/supervisor.js';
 import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
-import { afterChange, afterCheck, type CheckState, newService } from './check-state.js';
+import {
+  afterChange,
+  afterCheck,
+  afterInterimCheck,
+  type CheckState,
+  newService,
+} from './check-state.js';
 import type { HealthGauge } from './gauges.js';
 import type { Downtime } from './service-report.js';
-import type { Doubt } from './vocabulary.js';
+import type { Doubt, InterimHealth } from './vocabulary.js';
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
@@ -24,8 +30,10 @@ export interface WatcherHost {
     labels: Readonly<Record<string, string>>,
   ): void;
   setTag(name: string, value: string | undefined): Promise<void>;
-  /** Whether a service's scheduled checks are currently paused. */
-  isPaused?(name: string): boolean;
+  /** Whether a service is being changed. Its scheduled checks then inform only the status. */
+  isChanging?(name: string): boolean;
+  /** Whether that change has drained the service, which is then expected to fail. */
+  isRestarting?(name: string): boolean;
   /** Called when the set of services has changed, or what is known about one of them. */
   changed?(): void;
 }
@@ -35,6 +43,8 @@ interface Watched {
   readonly ending: AbortController;
   /** The number of scheduled checks since the last result. */
   inconclusive: number;
+  /** What the checks have found since a change began, until the service's state agrees with that. */
+  interim?: CheckState | undefined;
   /** The first check of a service that is starting. */
   first?: Promise<void>;
   /** The most recent check, which may still be running. */
@@ -158,7 +168,22 @@ export class Watcher {
     return this.states.has(name) ? undefined : 'no-result';
   }
 
-  /** Records a failure that the paused checks have missed, without marking the service as down. */
+  /** Undefined unless the checks have found the opposite of a service's state during a change. */
+  interimHealthOf(name: string): InterimHealth | undefined {
+    const isDown = this.#watched.get(name)?.interim?.isDown;
+    if (isDown === undefined || isDown === this.stateOf(name)?.isDown) return undefined;
+    return isDown ? 'failing' : 'passing';
+  }
+
+  /** Checks a service that may just have been repaired, so that the status needn't wait for it. */
+  async recheck(name: string): Promise<void> {
+    const watched = this.#watched.get(name);
+    if (!watched || !(watched.interim ?? this.stateOf(name))?.isDown) return;
+    const result = await this.checkNow(name);
+    if (result !== undefined) this.#recordInterim(name, watched, result);
+  }
+
+  /** Records a failure during a change, without marking the service as down. */
   recordDowntime(name: string, downtime: Downtime): void {
     const state = this.states.get(name);
     if (state === undefined) return;
@@ -215,9 +240,11 @@ export class Watcher {
   }
 
   async #checkScheduled(name: string, watched: Watched, signal: AbortSignal): Promise<void> {
-    if (this.#host.isPaused?.(name)) return;
+    const wasChanging = this.#host.isChanging?.(name);
     const result = await this.checkNow(name);
-    if (signal.aborted || this.#host.isPaused?.(name)) return;
+    if (signal.aborted) return;
+    if (wasChanging || this.#host.isChanging?.(name))
+      return result && this.#recordInterim(name, watched, result);
     if (result !== undefined) return this.record(name, result, watched.service.every);
     watched.inconclusive += 1;
     if (watched.inconclusive === watched.service.failures) this.#host.changed?.();
@@ -225,15 +252,23 @@ export class Watcher {
 
   async #checkStart(name: string, { ending, service }: Watched): Promise<void> {
     if (ending.signal.aborted) return;
-    const wasPaused = this.#host.isPaused?.(name);
+    const wasChanging = this.#host.isChanging?.(name);
     const result = await this.checkNow(name);
     if (ending.signal.aborted) return;
     // A change may cause failures. A pass still counts, since the change may wait for the drain to end.
     const hasPassed = result !== undefined && result.problem === undefined;
-    if (!hasPassed && (wasPaused || this.#host.isPaused?.(name))) return;
+    if (!hasPassed && (wasChanging || this.#host.isChanging?.(name))) return;
     // If the check is inconclusive, end the grace period, so that the service doesn't stay drained.
     if (result === undefined) this.#endStart(name);
     else this.record(name, result, Math.min(service.every, startingCheckMs));
+  }
+
+  #recordInterim(name: string, watched: Watched, result: CheckResult): void {
+    if (result.problem !== undefined && this.#host.isRestarting?.(name)) return;
+    const before = this.interimHealthOf(name);
+    const state = watched.interim ?? this.states.get(name) ?? newService;
+    watched.interim = afterInterimCheck(state, result, watched.service);
+    if (this.interimHealthOf(name) !== before) this.#host.changed?.();
   }
 
   #endStart(name: string): void {
@@ -257,6 +292,8 @@ export class Watcher {
     }
     const state = afterCheck(before, result, watched.service);
     this.states.set(name, state);
+    if (watched.interim !== undefined) this.#recordInterim(name, watched, result);
+    if (watched.interim?.isDown === state.isDown) watched.interim = undefined;
     const { gauge, log } = this.#host;
     gauge('service_up', Number(!state.isDown), { service: name });
     gauge('service_response_seconds', state.responseMs && state.responseMs / 1_000, {

@@ -48,6 +48,7 @@ const serviceReportSchema = z.object({
   isBehind: z.boolean().optional(),
   behindOn: z.array(z.string().max(behindOnLimits.nameLength)).max(behindOnLimits.count).optional(),
   reason: z.string().max(reportReasonLimit).optional(),
+  isUnconfirmed: z.boolean().optional(),
   isFailing: z.boolean().optional(),
   pools: z
     .array(z.string().max(reportedPoolLimits.nameLength))

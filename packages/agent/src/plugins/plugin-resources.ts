@@ -114,7 +114,8 @@ export class PluginResources {
         gauge: this.#serviceGauges.set,
         setTag: (tag, value) => host.setTag(this.services, tag, value),
         changed: () => host.services.checksChanged(),
-        isPaused: (service) => host.services.isChanging(service),
+        isChanging: (service) => host.services.isChanging(service),
+        isRestarting: (service) => host.services.isRestarting(service),
         problem: (text) => owner.report('services', text),
         get dir() {
           return ownDir();

@@ -1,17 +1,13 @@
-import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
 import type { Balancer } from '../health/pools/balancers.js';
-import type { PublishedPool } from '../health/pools/pool.js';
-import type { LocalService, ServiceStop } from '../health/service-report.js';
-import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.js';
-import type { NodeRecord } from '../node/node-record.js';
-import { downServices } from '../node/tags/down-tag.js';
-import { drainedServices, isDrained } from '../node/tags/drain-tag.js';
+import { instanceStates, serviceStates } from '../health/vocabulary.js';
 import { isHung } from '../node/tags/unfit-tag.js';
-import { type Absence, absenceOf, type NodeWarning, type StatusFacts } from './facts.js';
+import { isOverdue, type StatusFacts, sinceOf } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
+import { hasRelease, idleInstances, instanceOf, isStopping, type Placement } from './instances.js';
 import { nodeStates } from './node-states.js';
-import { isKept, isRunning, isUnselected, type PlacedPool, poolVerdict } from './pool-verdicts.js';
+import { type Node, nodesOf } from './nodes.js';
+import { doubtAboutOutage, isUnselected, type PlacedPool } from './pool-verdicts.js';
 import type {
   ClusterStatus,
   InventoryNode,
@@ -21,7 +17,7 @@ import type {
 } from './protocol.js';
 import { serviceWarnings } from './service-warnings.js';
 import { inventorySites, sitesOf } from './site-verdicts.js';
-import { isUnderStop, newestStop } from './stops.js';
+import { newestStop } from './stops.js';
 
 /**
  * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all
@@ -84,103 +80,6 @@ export function balancerNodes(facts: StatusFacts): Balancer[] {
 
 /** A member's entry reaches every agent within this time, even if its announcement is lost. */
 const entryLimitMs = 120_000;
-
-/** An instance may be unknown for this long while a plugin restarts and runs its first checks. */
-const unknownGraceMs = 30_000;
-
-/** A balancer may reject an instance for this long while it restarts without a drain. */
-const rejectedGraceMs = 30_000;
-
-/** The facts about one node, from all sources. */
-interface Node {
-  readonly name: string;
-  /** Empty unless the node is alive. */
-  readonly tags: Tags;
-  readonly services: readonly LocalService[];
-  readonly plugins: readonly string[] | undefined;
-  readonly tserfVersion: string | undefined;
-  readonly warnings: readonly NodeWarning[];
-  readonly pools: readonly PublishedPool[];
-  readonly isEphemeral: boolean;
-  /** Whether it may be absent only because this agent has not reached it yet. */
-  readonly isUnreached: boolean;
-  readonly absence: Absence | undefined;
-  readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
-  /**
-   * Whether the node is ephemeral and permanently gone. Such a node is counted only for services
-   * that have no other node.
-   */
-  readonly isExempt: boolean;
-  readonly previous: NodeSummary | undefined;
-}
-
-interface Placement {
-  readonly node: Node;
-  readonly service: LocalService;
-  /** The service's pools, on all nodes. */
-  readonly pools: readonly PlacedPool[];
-}
-
-function nodesOf(facts: StatusFacts): Node[] {
-  const members = new Map(facts.members.map((member) => [member.name, member]));
-  const inventory = new Map(facts.inventory.map((known) => [known.node, known]));
-  const records = new Map(facts.records.map((record) => [record.node, record]));
-  const summaries = new Map(facts.previous?.nodes.map((node) => [node.name, node]));
-  const names = new Set([...members.keys(), ...inventory.keys(), ...records.keys()]);
-  return [...names].flatMap((name): Node[] => {
-    const member = members.get(name);
-    const known = inventory.get(name);
-    const record = records.get(name);
-    const previous = summaries.get(name);
-    const absence = absenceOf(member?.status, known?.absence ?? absenceIn(previous), facts.nowMs);
-    // Omit a removed or retired node only if it is absent. One that is still alive may have
-    // rejected its retirement and still be receiving requests.
-    if (absence !== undefined && (known?.isRemoved || record?.type === 'retired')) return [];
-    // Serf agents and embedded members are not in the inventory, so they count as missing only
-    // while they are listed as failed.
-    const isMissed = known !== undefined || record !== undefined || member?.status === 'failed';
-    if (absence !== undefined && !isMissed) return [];
-
-    const tags = absence === undefined ? (member?.tags ?? {}) : {};
-    const isEphemeral = known?.isEphemeral ?? false;
-    const isGone = absence?.cause === 'stopped' || (absence && isOverdue(absence, facts));
-    return [
-      {
-        name,
-        tags,
-        services: withDownServices(known?.services ?? [], tags),
-        // A live node with a tombstone has come back, and its new entry has not arrived yet.
-        plugins: known?.isRemoved ? undefined : known && (known.plugins ?? []),
-        tserfVersion: known?.isRemoved ? undefined : known?.tserfVersion,
-        warnings: absence === undefined ? withHungWarning(known?.warnings ?? [], tags) : [],
-        pools: known?.pools ?? [],
-        isEphemeral,
-        isUnreached: member === undefined && facts.isSettled === false,
-        absence,
-        maintenance: record?.type === 'maintenance' ? record : undefined,
-        isExempt: isEphemeral && isGone === true && record === undefined,
-        previous,
-      },
-    ];
-  });
-}
-
-function absenceIn(node: NodeSummary | undefined): Absence | undefined {
-  if (node?.state !== 'failed' && node?.state !== 'stopped') return undefined;
-  return { cause: node.state, sinceMs: node.sinceMs };
-}
-
-/** Adds any services that a script has listed in the `down` tag but that no plugin knows about. */
-function withDownServices(services: readonly LocalService[], tags: Tags): readonly LocalService[] {
-  const others = downServices(tags).filter((name) => !services.some((each) => each.name === name));
-  return [...services, ...others.map((name): LocalService => ({ name, condition: 'ready' }))];
-}
-
-function withHungWarning(warnings: readonly NodeWarning[], tags: Tags): readonly NodeWarning[] {
-  if (!isHung(tags)) return warnings;
-  const message = 'its main thread is blocked, so no checks or handlers run (restart the agent)';
-  return [{ name: 'agent', message }, ...warnings.filter(({ name }) => name !== 'agent')];
-}
 
 function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
   const { absence, maintenance, tserfVersion } = node;
@@ -245,10 +144,6 @@ function poolsOf(nodes: readonly Node[]): Map<string | undefined, PlacedPool[]> 
   return byService;
 }
 
-function hasRelease({ service }: Placement): boolean {
-  return service.condition !== 'empty';
-}
-
 /**
  * Returns the last stop that the nodes know of. Absent nodes may have missed the stop or the start, so
  * they count only if there is no other.
@@ -259,13 +154,6 @@ function stopOf(placements: readonly Placement[]) {
   const lastStop = newestStop(witnesses.map(({ service }) => service));
   const isStarted = witnesses.some((each) => hasRelease(each) && !isStopping(each, lastStop));
   return { lastStop, stop: isStarted ? undefined : lastStop };
-}
-
-/** Whether a live node still runs a service, because it is stopping it or has missed the stop. */
-function isStopping(placement: Placement, stop: ServiceStop | undefined): boolean {
-  const { node, service } = placement;
-  if (node.absence) return false;
-  return service.isStopping || (hasRelease(placement) && isUnderStop(service, stop));
 }
 
 function summarizeService(
@@ -280,143 +168,32 @@ function summarizeService(
     .map((placement) => instanceOf(placement, lastStop, before.get(placement.node.name), facts))
     .sort(worstFirst(instanceStates, ({ node }) => node));
   const pools = placements[0]?.pools ?? [];
-  const state = stop === undefined ? serviceState(nodes, pools) : 'stopped';
+  const apparent = stop === undefined ? serviceState(nodes, pools) : 'stopped';
+  const looksDown = apparent === 'outage' || apparent === 'maintenance';
+  const doubt = looksDown ? doubtAboutOutage(idleInstances(placements), pools) : undefined;
+  const state = doubt === undefined ? apparent : 'unknown';
+  // A doubt neither delays an alert, nor raises one about maintenance.
+  const isInGrace =
+    apparent === 'maintenance' ? state === 'unknown' : isServiceInGrace(apparent, nodes);
   const sites = sitesOf(pools);
   return {
     name,
     state,
+    ...(doubt !== undefined && { reason: doubt }),
     sinceMs: sinceOf(state, previous, facts),
-    isInGrace: isServiceInGrace(state, nodes),
+    isInGrace,
     serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
     ...(stop && { stop }),
     versions: versionsOf(nodes),
-    warnings: serviceWarnings({ instances: nodes, pools }),
+    warnings: serviceWarnings({
+      instances: nodes,
+      pools,
+      possibleOutage: isInGrace ? undefined : doubt,
+    }),
     ...(sites.length > 0 && { sites }),
     nodes,
   };
-}
-
-function instanceOf(
-  placement: Placement,
-  lastStop: ServiceStop | undefined,
-  previous: ServiceInstance | undefined,
-  facts: StatusFacts,
-): ServiceInstance {
-  const { name: node, absence } = placement.node;
-  const { version } = placement.service;
-  // A drain that outlasts the grace period is no restart, and must raise an alert.
-  const isRestarting =
-    isKeptThroughRestart(placement) &&
-    !isOverdue({ sinceMs: instanceSinceMs('starting', previous, facts) }, facts);
-  const usual = isRestarting ? restartingVerdict : instanceState(placement);
-  const verdict: Verdict = isStopping(placement, lastStop) ? { state: 'stopping' } : usual;
-  const { state } = verdict;
-  const offline = state === 'offline' ? absence : undefined;
-  const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);
-  // A node that only a pool leaves out, such as a worker, is not about to come back.
-  const isPlanned =
-    (state === 'drained' && isDrained(placement.node.tags, placement.service.name)) ||
-    offline?.cause === 'stopped';
-  const mayBeRestarting =
-    state === 'rejected' && placement.pools.some(isRunning) && !hasRelapsed(previous, facts);
-  const isInGrace =
-    state === 'starting' ||
-    (state === 'unknown' && facts.nowMs - sinceMs < unknownGraceMs) ||
-    (mayBeRestarting && facts.nowMs - sinceMs < rejectedGraceMs) ||
-    (isPlanned && !isOverdue({ sinceMs }, facts));
-  return { node, ...verdict, ...(version !== undefined && { version }), sinceMs, isInGrace };
-}
-
-/** Whether a rejected instance had served only briefly, which doesn't earn it a grace period. */
-function hasRelapsed(previous: ServiceInstance | undefined, { nowMs }: StatusFacts): boolean {
-  if (previous?.state === 'rejected') return !previous.isInGrace;
-  const hasServed = previous?.state === 'serving' || previous?.state === 'unchecked';
-  return hasServed && nowMs - previous.sinceMs < rejectedGraceMs;
-}
-
-/**
- * `rejected` and `unknown` share one grace period. Otherwise, a balancer whose agent keeps
- * restarting would renew it forever. So do `drained` and `starting`, for an app that keeps crashing.
- */
-function instanceSinceMs(
-  state: ServiceInstance['state'],
-  previous: ServiceInstance | undefined,
-  facts: StatusFacts,
-): number {
-  const isInDoubt = (each: typeof state) => each === 'rejected' || each === 'unknown';
-  if (previous && isInDoubt(previous.state) && isInDoubt(state)) return previous.sinceMs;
-  const isHeldBack = (each: typeof state) => each === 'drained' || each === 'starting';
-  if (previous && isHeldBack(previous.state) && isHeldBack(state)) return previous.sinceMs;
-  return sinceOf(state, previous, facts);
-}
-
-type Verdict = Pick<ServiceInstance, 'state' | 'reason' | 'isBuilding'>;
-
-const doubtVerdicts: Record<Doubt, Verdict> = {
-  'no-check': { state: 'unchecked' },
-  'no-result': { state: 'unknown', reason: 'its check has no result yet' },
-  inconclusive: { state: 'unknown', reason: 'its checks are inconclusive' },
-  'no-plugin': { state: 'unknown', reason: 'the plugin that checks it is not running' },
-};
-
-const unconfirmedVerdict: Verdict = {
-  state: 'unknown',
-  reason: 'it was the last server of a pool that cannot be read now',
-};
-
-const restartingVerdict: Verdict = {
-  state: 'starting',
-  reason: 'it is drained, but gets requests as the last server',
-};
-
-/** Whether visitors reach an instance whose checks may be paused, so that nobody knows what they get. */
-function isKeptThroughRestart({ node, service, pools }: Placement): boolean {
-  if (!isKept(node.name, pools) || !isDrained(node.tags, service.name)) return false;
-  if (isDown(node, service) || service.condition === 'empty') return false;
-  return service.condition === 'starting' || (isDrainedByName(node, service) && !service.isBehind);
-}
-
-/** A rollout drains a service by name, whereas maintenance sets `drain=true`. */
-function isDrainedByName({ tags }: Node, service: LocalService): boolean {
-  return drainedServices(tags) !== 'all' && isDrained(tags, service.name);
-}
-
-function instanceState({ node, service, pools }: Placement): Verdict {
-  if (isKept(node.name, pools) && !isDrainedByName(node, service) && isWorking(node, service))
-    return isKept(node.name, pools.filter(isRunning)) ? checkVerdict(service) : unconfirmedVerdict;
-  if (node.maintenance) return { state: 'maintenance' };
-  if (service.stop !== undefined) return { state: node.absence ? 'offline' : 'stopped' };
-  if (node.isUnreached && service.condition !== 'empty')
-    return { state: 'unknown', reason: 'this agent has not reached the node yet' };
-  if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
-  // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
-  // a service is drained, and has the names that don't fit.
-  if (isDown(node, service)) return { state: 'down' };
-  if (service.condition === 'empty')
-    return { state: 'empty', ...(service.isBuilding && { isBuilding: true }) };
-  if (isDrained(node.tags, service.name) && service.isBehind)
-    return { state: 'drained', reason: 'it has not caught up with the desired state' };
-  if (isDrained(node.tags, service.name))
-    return { state: service.condition === 'starting' ? 'starting' : 'drained' };
-  const lowered = poolVerdict(node.name, pools);
-  if (lowered !== undefined) return lowered;
-  if (isHung(node.tags)) return { state: 'unknown', reason: 'its agent hangs' };
-  return checkVerdict(service);
-}
-
-function checkVerdict({ doubt }: LocalService): Verdict {
-  return doubt === undefined ? { state: 'serving' } : doubtVerdicts[doubt];
-}
-
-function isDown({ tags }: Node, service: LocalService): boolean {
-  return service.isDown || downServices(tags).includes(service.name);
-}
-
-/** Whether a live node has nothing against its own service, apart from a drain. */
-function isWorking(node: Node, service: LocalService): boolean {
-  if (node.absence || node.isUnreached || isHung(node.tags)) return false;
-  return service.condition === 'ready' && !isDown(node, service);
 }
 
 function serviceState(
@@ -458,18 +235,6 @@ function versionsOf(nodes: readonly ServiceInstance[]): string[] {
   return [...counts]
     .sort(([a, countOfA], [b, countOfB]) => countOfB - countOfA || byCodePoint(a, b))
     .map(([version]) => version);
-}
-
-function isOverdue({ sinceMs }: { readonly sinceMs: number }, facts: StatusFacts): boolean {
-  return facts.nowMs - sinceMs >= facts.graceMs;
-}
-
-function sinceOf(
-  state: string,
-  previous: { readonly state: string; readonly sinceMs: number } | undefined,
-  { nowMs }: StatusFacts,
-): number {
-  return previous?.state === state ? previous.sinceMs : nowMs;
 }
 
 function worstFirst<T extends { readonly state: string }>(

@@ -74,3 +74,15 @@ export function absenceOf(
   if (status === undefined) return { cause: before?.cause ?? 'stopped', sinceMs };
   return { cause: status === 'failed' ? 'failed' : 'stopped', sinceMs };
 }
+
+export function isOverdue({ sinceMs }: { readonly sinceMs: number }, facts: StatusFacts): boolean {
+  return facts.nowMs - sinceMs >= facts.graceMs;
+}
+
+export function sinceOf(
+  state: string,
+  previous: { readonly state: string; readonly sinceMs: number } | undefined,
+  { nowMs }: StatusFacts,
+): number {
+  return previous?.state === state ? previous.sinceMs : nowMs;
+}

@@ -40,6 +40,42 @@ export function poolVerdict(
   return { state: 'unknown', reason: `${titleOf(truncated)} has too many unused servers to list` };
 }
 
+/** An instance that is out of service, without being known to be broken. */
+export interface IdleInstance {
+  readonly node: string;
+  /** Whether its agent is there to check it. */
+  readonly isChecked: boolean;
+}
+
+/**
+ * Says why visitors may be served although no instance is known to serve them, if they may. An app
+ * outlives its agent, and only a pool can tell whether it has let go of a server.
+ */
+export function doubtAboutOutage(
+  idle: readonly IdleInstance[],
+  all: readonly PlacedPool[],
+): string | undefined {
+  if (idle.length === 0) return undefined;
+  const pools = withSay(all);
+  const running = pools.filter(isRunning);
+  const doubts =
+    running.length > 0
+      ? running.flatMap((pool) => remainingUseOf(pool, idle) ?? [])
+      : pools.filter((pool) => !isDown(pool)).map(faultOf);
+  return doubts.length > 0 ? shortList(doubts, 2) : undefined;
+}
+
+function remainingUseOf(pool: PlacedPool, idle: readonly IdleInstance[]): string | undefined {
+  const { kept, unused } = pool;
+  if (idle.every(({ node }) => unused.some((server) => server.node === node))) return undefined;
+  if (kept === undefined) return `${titleOf(pool)} last reported that it has servers`;
+  const unchecked = idle.flatMap(({ node, isChecked }) =>
+    !isChecked && kept.includes(node) ? node : [],
+  );
+  if (unchecked.length === 0) return undefined;
+  return `${titleOf(pool)} still sends requests to ${shortList(unchecked, 3)}, where no agent checks it`;
+}
+
 /**
  * Warns of a balancer's trouble while another one keeps the service up. An absent balancer needs no
  * warning, because its node is reported already.
@@ -58,7 +94,7 @@ export function isRunning({ state, isAbsent }: PlacedPool): boolean {
   return state === 'up' && !isAbsent;
 }
 
-/** Whether a drained node still gets requests, because a pool keeps its last servers. */
+/** Whether a node that is drained or down still gets requests, because a pool keeps its last servers. */
 export function isKept(node: string, all: readonly PlacedPool[]): boolean {
   return withSay(all).some((pool) => !pool.isAbsent && pool.kept?.includes(node));
 }
@@ -90,7 +126,10 @@ function isDown({ state, isAbsent }: PlacedPool): boolean {
 }
 
 export function troubleOf(pool: PlacedPool): string {
-  if (pool.isInMaintenance) return `${titleOf(pool)} is in maintenance`;
+  return pool.isInMaintenance ? `${titleOf(pool)} is in maintenance` : faultOf(pool);
+}
+
+function faultOf(pool: PlacedPool): string {
   if (pool.isAbsent) return `${titleOf(pool)} is silent, because its agent is gone or hangs`;
   const trouble = isDown(pool) ? 'is not running' : 'is in an unknown state';
   return `${titleOf(pool)} ${trouble}${pool.reason === undefined ? '' : `: ${pool.reason}`}`;

@@ -33,7 +33,7 @@ const serviceInstanceSchema = z.object({
    * - `unchecked`: it receives requests, but has no check.
    * - `unknown`: there is no telling whether it works, for the `reason` given.
    * - `starting`: the agent has just started, and no check has passed yet. Or it is drained for a
-   *   restart, but a pool keeps it as its last server.
+   *   restart, but a pool keeps it as its last server. Or a change that has repaired it goes on.
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
    * - `stopping`: an operator has stopped it, but it still runs on this node.
@@ -57,7 +57,7 @@ const serviceInstanceSchema = z.object({
   sinceMs: time,
   /**
    * Whether the instance is not serving but is expected back: it is `starting`, or it has been
-   * `drained` or shut down for less than the grace period, or `unknown` or `rejected` for less than
+   * `drained`, shut down, or `down` because of a change for less than the grace period, or `unknown` or `rejected` for less than
    * 30 s.
    */
   isInGrace: z.boolean(),
@@ -78,6 +78,8 @@ const serviceSummarySchema = z.object({
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
   state: openEnum(serviceStates, 'unknown'),
+  /** Why the state is `unknown`, if the instances don't explain that. */
+  reason: z.string().optional(),
   /** When this agent first saw this state. */
   sinceMs: time,
   /**

@@ -8,6 +8,8 @@ export interface ServiceView {
   readonly pools: readonly PlacedPool[];
   /** Worst first. */
   readonly instances: readonly ServiceInstance[];
+  /** Set if the service would have an outage that is due for an alert, but for this doubt. */
+  readonly possibleOutage: string | undefined;
 }
 
 /** Returns a message that reads well after `SERVICE: `, or undefined if nothing is wrong. */
@@ -28,7 +30,8 @@ export function serviceWarnings(service: ServiceView): ServiceSummary['warnings'
   });
 }
 
-function unknownHealth({ instances }: ServiceView): string | undefined {
+function unknownHealth({ instances, possibleOutage }: ServiceView): string | undefined {
+  if (possibleOutage !== undefined) return `no node is known to serve it, and ${possibleOutage}`;
   const unknown = instances.filter(({ state, isInGrace }) => state === 'unknown' && !isInGrace);
   if (unknown.length === 0) return undefined;
   const nodes = unknown.map(({ node }) => node);

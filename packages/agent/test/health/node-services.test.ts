@@ -55,7 +55,8 @@ async function openNode(operatorTags: Tags = {}) {
           stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
           setTag: (name, value) => tags.setForPlugin(owner, name, value, send),
           changed: () => node.checksChanged(),
-          isPaused: (name) => node.isChanging(name),
+          isChanging: (name) => node.isChanging(name),
+          isRestarting: (name) => node.isRestarting(name),
         },
         node,
       );
@@ -186,23 +187,57 @@ describe('the drain tag', () => {
   });
 });
 
-test("while a service is changing, other plugins' checks run only on demand", async () => {
-  const { plugin, announced } = await openNode();
-  const deploy = plugin();
-  const check = vi.fn(() => ({ problem: 'refused' }));
-  await deploy.declare(undrained('changing'));
-  deploy.watch('shop', () => true);
-  plugin().watch('shop', check);
+describe('while a service is changing,', () => {
+  async function changing(isHealthy: boolean) {
+    const opened = await openNode();
+    const deploy = opened.plugin();
+    const shop = { isHealthy };
+    await deploy.declare(undrained('ready'));
+    opened.plugin().watch('shop', () => shop.isHealthy);
+    await advance(30_000);
+    await deploy.declare(undrained('changing'));
+    return { ...opened, deploy, shop, interim: () => opened.node.list()[0]?.interim };
+  }
 
-  await advance(60_000);
-  expect(check).not.toHaveBeenCalled();
-  expect(await deploy.check('shop')).toEqual({ problem: 'refused' });
-  expect(await deploy.check('blog')).toBeUndefined();
-  expect(announced).toEqual([]);
+  test('its failures reach the status, but not the tag', async () => {
+    const { deploy, shop, announced, interim } = await changing(true);
 
-  await deploy.declare([]);
-  await advance(5_000);
-  expect(announced).toEqual([{ down: 'shop' }]);
+    shop.isHealthy = false;
+    await advance(15_000);
+    expect([interim(), announced]).toEqual(['failing', []]);
+    expect(await deploy.check('shop')).toEqual({ problem: 'the check failed' });
+
+    await deploy.declare(undrained('ready'));
+    await advance(5_000);
+    expect(interim()).toBe('failing');
+    await advance(10_000);
+    expect([interim(), announced]).toEqual([undefined, [{ down: 'shop' }]]);
+  });
+
+  test('a repair reaches the status with the switch, and the tag only afterwards', async () => {
+    const { deploy, shop, announced, interim } = await changing(false);
+
+    shop.isHealthy = true;
+    await deploy.declare([{ name: 'shop', condition: 'changing', isDrained: false, port: 4001 }]);
+    await advance(0);
+    expect(interim()).toBe('passing');
+    await advance(60_000);
+    expect(announced.at(-1)).toMatchObject({ down: 'shop' });
+
+    await deploy.declare(undrained('ready'));
+    await advance(10_000);
+    expect([interim(), announced.at(-1)?.['down']]).toEqual([undefined, undefined]);
+  });
+
+  test('it is expected to fail if the change has drained it', async () => {
+    const { deploy, shop, interim } = await changing(true);
+
+    await deploy.declare([drained('shop', 'changing')]);
+    shop.isHealthy = false;
+    await advance(60_000);
+
+    expect(interim()).toBeUndefined();
+  });
 });
 
 describe('a service', () => {

@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 /** Starts the checks as an agent does. `changes` records the tags after each change. */
-async function startAgent(check: ServiceCheck, everyMs = 5_000, isPaused = () => false) {
+async function startAgent(check: ServiceCheck, everyMs = 5_000, isChanging = () => false) {
   const tags = new Map<string, string>();
   const changes: string[] = [];
   const setTag = async (name: string, value: string | undefined) => {
@@ -50,7 +50,7 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000, isPaused = () =>
       stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
       setTag,
       changed,
-      isPaused,
+      isChanging,
     },
     node,
   );

@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { PublishedPool } from '../../src/health/pools/pool.js';
+import type { InterimHealth } from '../../src/health/vocabulary.js';
 import { clusterStatus } from '../../src/status/cluster-status.js';
 import type { StatusFacts } from '../../src/status/facts.js';
 
@@ -87,6 +88,7 @@ test('a balancer in maintenance has no say while there is another', () => {
 
 const listing = (node: string, state: 'excluded' | 'unselected'): Pool => ({
   unused: [{ node, state }],
+  kept: [],
 });
 
 test('a node that only an unrelated pool has nothing against is rejected', () => {
@@ -141,12 +143,14 @@ test.each<[string, Pool, string, string]>([
   expect(statusOf([pool])).toMatchObject({ headline: { level }, services: [{ sites }] });
 });
 
-test.each<[string, object, Pool, number]>([
-  ['works', {}, {}, 1],
-  ['is down', { tags: { drain: 'true', down: 'shop' } }, {}, 0],
-  ['has failed', { status: 'failed' }, {}, 0],
-  ['has a silent balancer', {}, { status: 'failed' }, 0],
-])('when all nodes are in maintenance, and the one in the pool %s', (_, member, pool, serving) => {
+test.each<[string, object, Pool, string]>([
+  ['works', {}, {}, 'ok'],
+  ['is down', { tags: { drain: 'true', down: 'shop' } }, {}, 'maintenance'],
+  ['has lost its agent', { status: 'failed' }, {}, 'unknown'],
+  ['has a silent balancer', {}, { status: 'failed' }, 'unknown'],
+  ['is not yet known to be kept', {}, { kept: undefined }, 'unknown'],
+  ['is not kept', {}, { kept: [] }, 'maintenance'],
+])('when all nodes are in maintenance, and the one in the pool %s', (_, member, pool, state) => {
   const records = webs.map(
     (node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const,
   );
@@ -155,9 +159,73 @@ test.each<[string, object, Pool, number]>([
     { name: 'lb-0', status: pool.status ?? 'alive', tags: {} },
   ];
 
-  expect(statusOf([{ kept: ['web-1'] }], { records, members }).services).toMatchObject([
-    { state: serving > 0 ? 'ok' : 'maintenance', serving },
+  expect(statusOf([{ kept: ['web-1'], ...pool }], { records, members }).services).toMatchObject([
+    { state, serving: state === 'ok' ? 1 : 0, isInGrace: state === 'unknown', warnings: [] },
   ]);
+});
+
+/** The members, if both servers are in the same state. */
+const membersWith = (member: object, balancer = 'alive') => [
+  ...webs.map((name) => ({ name, status: 'alive', tags: {}, ...member })),
+  { name: 'lb-0', status: balancer, tags: {} },
+];
+
+test.each<[string, Pool, string | undefined]>([
+  ['still uses one', { kept: ['web-2'] }, 'proxy on lb-0 still sends requests to web-2'],
+  ['has not noticed', {}, 'proxy on lb-0 last reported that it has servers'],
+  ['is silent', { status: 'failed', kept: [] }, 'proxy on lb-0 is silent'],
+  ['has let go of them', { kept: [] }, undefined],
+  ['is dead', dead, undefined],
+])('when the agents of all servers have failed, and the balancer %s', (_, pool, doubt) => {
+  const members = membersWith({ status: 'failed' }, pool.status);
+
+  const [shop] = statusOf([pool], { members }).services;
+
+  const reason = doubt && expect.stringContaining(doubt);
+  expect([shop?.state, shop?.reason]).toEqual([doubt ? 'unknown' : 'outage', reason]);
+  expect(shop?.warnings).toEqual(doubt ? [{ name: 'health', message: reason }] : []);
+});
+
+test('a possible outage raises its warning when an outage would be due for an alert', () => {
+  const members = membersWith({ status: 'left' }, 'left');
+  const previous = statusOf([{}], { members });
+  const later = statusOf([{}], { members, previous, nowMs: 300_000 });
+
+  expect(previous.services).toMatchObject([{ state: 'unknown', warnings: [] }]);
+  expect(later.services).toMatchObject([{ state: 'unknown', warnings: [{ name: 'health' }] }]);
+});
+
+test('servers that all fail their checks are an outage, even if the balancer is silent', () => {
+  const members = membersWith({ tags: { down: 'shop' } }, 'failed');
+
+  expect(statusOf([{}], { members }).services).toMatchObject([{ state: 'outage' }]);
+});
+
+describe('during a change', () => {
+  function changing(interim: InterimHealth, tags: object, pool: Pool, facts = {}) {
+    const node = 'web-1';
+    const services = [{ name: 'shop', condition: 'ready', interim } as const];
+    return statusOf([], {
+      members: [{ name: node, status: 'alive', tags: { ...tags } }],
+      inventory: [{ node, services, pools: [{ ...healthy, ...pool }] }],
+      ...facts,
+    });
+  }
+
+  test('an instance that fails is down, but gets a grace period', () => {
+    const previous = changing('failing', {}, {});
+    const later = changing('failing', {}, {}, { previous, nowMs: 300_000 });
+
+    expect(previous.services).toMatchObject([{ state: 'outage', serving: 0, isInGrace: true }]);
+    expect(later.services).toMatchObject([{ state: 'outage', isInGrace: false }]);
+  });
+
+  test('a repaired instance serves only if its pool keeps it', () => {
+    const tags = { down: 'shop' };
+
+    expect(changing('passing', tags, { kept: ['web-1'] }).headline.text).toBe('shop is up.');
+    expect(changing('passing', tags, { kept: [] }).headline.text).toBe('shop is starting.');
+  });
 });
 
 test('a last server that a rollout has drained is starting while its pool uses it, but not forever', () => {
@@ -168,7 +236,7 @@ test('a last server that a rollout has drained is starting while its pool uses i
   }));
   const keeping = [{ kept: ['web-1'] }];
 
-  const closed = statusOf([{}], { members });
+  const closed = statusOf([{ kept: [] }], { members });
   const open = statusOf(keeping, { members, previous: closed, nowMs: 1_000 });
   const overdue = statusOf(keeping, { members, previous: open, nowMs: 300_000 });
   const later = statusOf(keeping, { members, previous: overdue, nowMs: 301_000 });
@@ -216,7 +284,7 @@ test('only a service with a site is said to be down for maintenance', () => {
   const headlineWith = (pools: readonly Pool[]) => statusOf(pools, { records }).headline.text;
 
   expect(headlineWith([])).toBe('web-1 and web-2 are in maintenance.');
-  expect(headlineWith([{ sites: [{ url: 'http://shop.test', state: 'up' }] }])).toBe(
+  expect(headlineWith([{ kept: [], sites: [{ url: 'http://shop.test', state: 'up' }] }])).toBe(
     'shop is down for maintenance.',
   );
 });

@@ -44,9 +44,6 @@ const serfNote =
 const noServicesNote =
   'No services: deploy an app, or add "checks" to the handler "@tserf/handlers/uptime".';
 
-/** A change pauses the node's checks, which keeps an unproven version out of the pools. */
-const repairNote = 'a node that it repairs counts as down until its change has finished';
-
 type Color = 'red' | 'yellow' | 'green' | 'cyan' | 'dim';
 
 interface Row {
@@ -146,7 +143,7 @@ function siteRows({ name, stop, sites = [] }: ServiceSummary): Row[] {
 }
 
 /** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */
-function exceptionsOf({ state, stop, nodes }: ServiceSummary, nowMs: number): string {
+function exceptionsOf({ state, reason, stop, nodes }: ServiceSummary, nowMs: number): string {
   if (state === 'undeployed' && !nodes.some(({ isBuilding }) => isBuilding)) return 'not deployed';
   const usual = stop === undefined ? 'serving' : 'stopped';
   const wordOf = ({ state, isBuilding }: ServiceInstance) =>
@@ -162,7 +159,7 @@ function exceptionsOf({ state, stop, nodes }: ServiceSummary, nowMs: number): st
   });
   if (stop !== undefined)
     parts.unshift(`stopped by ${stop.by} ${showDuration(Math.max(0, nowMs - stop.atMs))} ago`);
-  return parts.join('; ');
+  return [...parts, ...(reason === undefined ? [] : [reason])].join('; ');
 }
 
 /**
@@ -250,16 +247,10 @@ function maintenanceRow({ name, maintenance, isAlive }: NodeSummary, nowMs: numb
   };
 }
 
-function rolloutText(rollout: RunningRollout, { services, atMs }: ClusterStatus): string {
+function rolloutText(rollout: RunningRollout, { atMs }: ClusterStatus): string {
   const { description, coordinator, sinceMs, isPaused, cancel } = rollout;
-  if (!isPaused || cancel === undefined) {
-    const hasDownNode = services.some(
-      ({ name, nodes }) =>
-        rollout.services.includes(name) && nodes.some(({ state }) => state === 'down'),
-    );
-    const note = hasDownNode ? `; ${repairNote}` : '';
-    return `Running: ${description}, for ${showDuration(atMs - sinceMs)}, from ${coordinator}${note}`;
-  }
+  if (!isPaused || cancel === undefined)
+    return `Running: ${description}, for ${showDuration(atMs - sinceMs)}, from ${coordinator}`;
   const run = (verb: string) => command(`${cancel.command} ${verb}`, cancel.resource);
   return `Paused: ${description}; to go on: ${run('promote')}; to undo it: ${run('cancel')}`;
 }

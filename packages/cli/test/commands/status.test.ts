@@ -104,18 +104,6 @@ test('services come first, then nodes with a suggested command, then rollouts', 
   ]);
 });
 
-test.each([
-  ['says when a repair will show, if its service is down', 'notes', /web-1; a node .* finished$/m],
-  ['ignores another service that is down', 'postgres', /from web-1$/m],
-])('a running rollout %s', async (_, down, expected) => {
-  const members = [fakeMember({ name: 'web-1', tags: { down } })];
-  const leases = { 'web-1': [{ holder, services: ['notes'] }] };
-
-  const agent = agentWith({ inventory: [web('web-1')], members }, leases);
-
-  expect((await run(['status'], agent)).stdout).toMatch(expected);
-});
-
 test('a paused rollout is shown with the commands that end the pause', async () => {
   const paused = { ...holder, isPaused: true, cancel: { command: 'deploy', resource: 'notes' } };
   const leases = { 'web-1': [{ holder: paused, services: ['notes'] }] };

@@ -12,6 +12,7 @@ import {
   withSay,
 } from './pool.js';
 import {
+  isConfirming,
   isWithdrawn,
   type ObservedRouting,
   type PoolView,
@@ -66,6 +67,9 @@ interface Memory {
     | undefined;
   /** When this node's tags last began or ceased to withdraw the service. */
   turnedMs: number;
+  /** When the service last changed, and when the last query began that a pool has confirmed. */
+  changedMs: number;
+  confirmedMs?: number;
   /** The titles of the pools whose last answer was that they don't select this node. */
   outside?: ReadonlySet<string>;
   followUp?: Timer;
@@ -97,12 +101,18 @@ export class Balancers {
     }
   }
 
+  /** Call this when another instance of a service is to get the visitors. */
+  forgetConfirmation(service: string): void {
+    const memory = this.#memories.get(service);
+    if (memory !== undefined) memory.changedMs = performance.now();
+  }
+
   /**
    * Returns the latest answer, if it is recent. While there is a sign that a pool leaves this node
    * out, it also asks again in the background, so that a caller who polls finds out.
    */
   recent(service: string): ObservedRouting | undefined {
-    const { latest, turnedMs = 0 } = this.#memories.get(service) ?? {};
+    const { latest, turnedMs = 0, changedMs = 0, confirmedMs } = this.#memories.get(service) ?? {};
     const nowMs = performance.now();
     const ageMs = nowMs - (latest?.atMs ?? Number.NEGATIVE_INFINITY);
     const wasLeftOut = latest !== undefined && isLeftOut(latest.routing);
@@ -114,6 +124,7 @@ export class Balancers {
       isUnused: latest.routing.isUnused && ageMs <= reuseMs,
       forMs: nowMs - latest.sinceMs,
       sinceReturnMs: nowMs - turnedMs,
+      wasConfirmed: confirmedMs !== undefined && confirmedMs >= changedMs,
     };
   }
 
@@ -139,14 +150,16 @@ export class Balancers {
       this.#memories.delete(service);
       return routingOf(service, this.#tags, []);
     }
+    const askedMs = performance.now();
     const views = await Promise.all((await this.#viewsOf(service, balancers)).map(probed));
     const memory = this.#memoryOf(service);
     const own = views.filter((view) => view.service === service);
     const isOut = isWithdrawn(this.#tags, service);
     noteRemovals(memory, own, isOut);
-    memory.outside = new Set(
-      own.filter(({ state, server }) => state === 'up' && server === undefined).map(titleOf),
-    );
+    if (own.some(isConfirming)) memory.confirmedMs = askedMs;
+    const isOutside = (view: PoolView) =>
+      view.state === 'up' ? view.server === undefined : memory.outside?.has(titleOf(view));
+    memory.outside = new Set(own.filter(isOutside).map(titleOf));
     const routing = routingOf(
       service,
       this.#tags,
@@ -195,6 +208,7 @@ export class Balancers {
     const memory = this.#memories.get(service) ?? {
       removedBy: new Map(),
       turnedMs: Number.NEGATIVE_INFINITY,
+      changedMs: Number.NEGATIVE_INFINITY,
     };
     this.#memories.set(service, memory);
     return memory;

@@ -9,7 +9,6 @@ import {
   type Timer,
   withSignal,
 } from '@tserf/core/internal';
-import { isDrained } from '../../node/tags/drain-tag.js';
 import { alignedDelayMs } from '../../system/aligned-delay.js';
 import { reasonOf } from '../../system/reason-of.js';
 import {
@@ -238,11 +237,9 @@ class WatchedPool {
     const before = this.published;
     const live = this.#host.members().filter(({ status }) => status === 'alive');
     const serving = live.filter(({ tags }) => !isWithdrawn(tags, service));
-    const drained = live.filter(({ tags }) => service !== undefined && isDrained(tags, service));
     this.#summary.add(reading, {
       nowMs: performance.now(),
       serving: new Set(serving.map(({ name }) => name)),
-      drained: new Set(drained.map(({ name }) => name)),
       nodesLeftOut: () => (service && this.#host.nodesLeftOut?.(service)) || [],
       nodesWithService: () => (service && this.#host.nodesWith?.(service)) || [],
     });

@@ -16,8 +16,6 @@ export interface PoolSurroundings {
   readonly nowMs: number;
   /** The members that serve the pool's service, going by their tags. */
   readonly serving: ReadonlySet<string>;
-  /** The members whose `drain` tag covers that service. */
-  readonly drained: ReadonlySet<string>;
   /** Returns the nodes that run the pool's service. */
   nodesWithService(): readonly string[];
   /** Returns those of them that any pool lists as rejected or excluded. */
@@ -47,7 +45,7 @@ export class PoolSummary {
       this.#hasJudged = false;
       this.#unusedSinceMs = new Map();
       // A balancer that is only slow to answer goes on routing as before.
-      this.#publish(reading, [], reading.state === 'unknown' ? this.published?.kept : []);
+      this.#publish(reading, [], reading.state === 'unknown' ? this.published?.kept : undefined);
       return;
     }
     this.#lastUpMs = nowMs;
@@ -58,13 +56,13 @@ export class PoolSummary {
     const isDecided = candidates.every(({ node }) => listed.has(node));
     if (candidates.length > 0)
       this.#hasJudged ||= isDecided || candidates.some(({ state }) => state === 'used');
-    const kept = offered.length === 0 ? this.#keptAmong(reading, surroundings) : [];
+    const kept = isDecided ? this.#keptAmong(reading, surroundings) : undefined;
     // An empty list would say that all is well, just when someone checks whether a restart helped.
     if (this.#hasJudged || isDecided) this.#publish(reading, unused, kept);
     else this.#publish({ ...reading, state: 'unknown', reason: 'it uses no server yet' }, []);
   }
 
-  #publish(reading: PoolReading, unused: readonly Unused[], kept: readonly string[] = []): void {
+  #publish(reading: PoolReading, unused: readonly Unused[], kept?: readonly string[]): void {
     const { service, state, sites } = reading;
     const before = this.published;
     // The first reason stays, because one that contains a time or a count would churn the entry.
@@ -75,7 +73,7 @@ export class PoolSummary {
       state,
       ...(reason && { reason }),
       unused,
-      ...(kept.length > 0 && { kept }),
+      ...(kept && { kept }),
       ...(sites && { sites }),
     };
   }
@@ -103,13 +101,15 @@ export class PoolSummary {
 
   #keptAmong(
     { service, servers }: Extract<PoolReading, { state: 'up' }>,
-    { drained }: PoolSurroundings,
-  ): string[] {
-    if (service === undefined) return [];
+    { serving }: PoolSurroundings,
+  ): string[] | undefined {
+    if (service === undefined) return undefined;
     // A server that moves to another port may be `checking` for a moment, and gets requests meanwhile.
     const isUsed = ({ node, state }: PoolServer) =>
       state === 'used' || (state === 'checking' && this.published?.kept?.includes(node));
-    return servers.filter((each) => isUsed(each) && drained.has(each.node)).map(({ node }) => node);
+    return servers
+      .filter((each) => isUsed(each) && !serving.has(each.node))
+      .map(({ node }) => node);
   }
 
   #lasting(unused: readonly Unused[], nowMs: number): Unused[] {

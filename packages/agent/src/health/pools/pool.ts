@@ -96,7 +96,10 @@ export interface PublishedPool extends PoolHeader {
   }[];
   /** Whether there are more of them than an entry may list. */
   readonly isTruncated: boolean;
-  /** The drained nodes that the pool uses because it has no others. */
+  /**
+   * The drained, down or absent nodes that the pool uses because it has no others. Undefined while it
+   * has others.
+   */
   readonly kept?: readonly string[] | undefined;
   readonly sites?: readonly PoolSite[] | undefined;
 }

@@ -34,6 +34,8 @@ export type ObservedRouting = Routing & {
   readonly forMs: number;
   /** Time since this node's tags last withdrew the service. Infinity if they never did. */
   readonly sinceReturnMs: number;
+  /** Whether a pool has said that it uses the node, at any time since the service last changed. */
+  readonly wasConfirmed: boolean;
 };
 
 type RoutingVerdict =
@@ -91,6 +93,11 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
     isUnused: own.length > 0 && views.every(sendsNothing),
     ...(own.length > 0 && { port: portRoutingOf(publishedPorts(tags).get(service), own, views) }),
   };
+}
+
+/** Whether one of a service's own pools says that it sends the node requests that can arrive. */
+export function isConfirming({ server, isLoopbackOnly }: PoolView): boolean {
+  return server?.state === 'used' && !isLoopbackOnly;
 }
 
 /** Whether a member's tags ask pools to leave out a service, or any service if none is named. */

@@ -263,7 +263,7 @@ export class Inventory {
     this.#incompleteSinceMs ??= nowMs;
     // What was known before the agent started says nothing about the present.
     if (this.#isAnnounced && nowMs - this.#incompleteSinceMs < restartMs) return previous;
-    return previous.map(({ isDown, ...service }) => ({ ...service, doubt: 'no-plugin' }));
+    return previous.map(({ isDown, interim, ...service }) => ({ ...service, doubt: 'no-plugin' }));
   }
 
   /** Keeps the pools of a plugin that isn't running, because their balancers still route. */

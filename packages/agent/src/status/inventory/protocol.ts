@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { publishedPoolsSchema } from '../../health/pools/protocol.js';
 import { serviceLimit, warningSchema } from '../../health/protocol.js';
 import { healthPathPattern, stopperLimit, versionLimit } from '../../health/service-report.js';
-import { doubts, publishedConditions } from '../../health/vocabulary.js';
+import { doubts, interimHealths, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
 import { openEnum } from '../../system/open-enum.js';
@@ -67,6 +67,7 @@ const entrySchema = z.object({
         startedMs: z.int().optional(),
         doubt: openEnum(doubts, 'inconclusive').optional(),
         isDown: z.boolean().optional(),
+        interim: openEnum(interimHealths, 'failing').optional(),
         healthPath: z.string().regex(healthPathPattern).optional(),
         version: versionSchema.optional(),
       }),

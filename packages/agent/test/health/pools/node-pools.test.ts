@@ -205,7 +205,7 @@ test.each([
 
 test.each([
   ['used', ['web-0']],
-  ['rejected', undefined],
+  ['rejected', []],
 ] as const)('while it checks a last server that was %s, a pool keeps %j', async (state, kept) => {
   let read = playing(state);
   const { pools } = await watch((...args) => read(...args), { drain: 'true' });
@@ -218,9 +218,9 @@ test.each([
 
 test.each([
   ['used', 'true', ['web-0']],
-  ['rejected', 'true', undefined],
+  ['rejected', 'true', []],
   ['used', 'shop', ['web-0']],
-  ['rejected', 'shop', undefined],
+  ['rejected', 'shop', []],
   ['used', 'blog', undefined],
 ] as const)(
   'if its last server is %s with drain=%s, a pool keeps %j',
@@ -230,3 +230,9 @@ test.each([
     expect(publishedPoolsSchema.parse(pools.list())[0]?.kept).toEqual(kept);
   },
 );
+
+test('a pool says that it keeps a last server that is down', async () => {
+  const { pools } = await watch(playing('used'), { down: 'shop' });
+
+  expect(pools.list()?.[0]?.kept).toEqual(['web-0']);
+});

@@ -67,7 +67,7 @@ export function ServiceView({ name }: { name: string }) {
 }
 
 function Summary({ service }: { service: Service }) {
-  const { name, state, serving, total } = service;
+  const { name, state, reason, serving, total } = service;
   const { mark, word } = serviceLooks[state];
   return (
     <Banner mark={mark} title={`${state === 'unknown' ? 'The state of ' : ''}${name} is ${word}.`}>
@@ -76,6 +76,7 @@ function Summary({ service }: { service: Service }) {
         ? `It receives requests on ${share(serving, total)}, but has no health check, so a failure would go unnoticed.`
         : serving > 0 &&
           `It is ${state === 'degraded' ? 'still ' : ''}serving on ${share(serving, total)}.`}
+      {reason !== undefined && `No node is known to serve it, and ${reason}.`}
       {state === 'undeployed' && 'No node has a release.'} <OtherCauses service={service} />
     </Banner>
   );

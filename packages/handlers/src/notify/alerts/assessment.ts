@@ -59,7 +59,7 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
 
 /** Whether an instance on a live node deserves an alert. */
 export function isFailing({ state, isInGrace }: ServiceInstance): boolean {
-  return state === 'down' || (state === 'rejected' && !isInGrace);
+  return (state === 'down' || state === 'rejected') && !isInGrace;
 }
 
 export function isInMaintenance({ nodes }: ClusterStatus, node: string): boolean {
@@ -72,7 +72,7 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
   // Don't report a drain during the grace period, since a rollout may briefly drain a service's
   // only node. A longer drain counts as an ordinary outage.
-  const isBroken = nodes.some(({ state }) => state === 'down' || state === 'offline');
+  const isBroken = nodes.some((each) => isFailing(each) || each.state === 'offline');
   if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
