@@ -305,6 +305,10 @@ function outlookOf(progress: Progress): readonly string[] {
     return [
       'Both versions keep running until every load balancer confirms the switch: see "tserf status".',
     ];
+  if (end?.code === 'traffic-unconfirmed')
+    return [
+      'No load balancer has confirmed that visitors get it. Nothing was undone: bring the load balancer back, and then see "tserf status".',
+    ];
   if (action === 'restart')
     return end?.result === 'interrupted'
       ? [

@@ -37,6 +37,9 @@ const watchedMs = 1_000;
 /** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
 
+/** How long the commit waits for a load balancer that is slow or restarting to confirm a node. */
+const confirmationMs = 10_000;
+
 const notNeeded = { status: 'not-needed' } as const;
 
 const runningStates = {
@@ -62,6 +65,7 @@ export const participantSchema = z.object({
   reason: z.string().optional(),
   impact: impactSchema.optional(),
   leftover: z.string().optional(),
+  isUnconfirmed: z.boolean().default(false),
   isCanary: z.boolean().default(false),
   isRefusing: z.boolean().default(false),
   wasDown: z.boolean().default(false),
@@ -118,6 +122,8 @@ export class Participant implements PlanNode {
   impact: Impact | undefined;
   /** Why visitors may still reach the instance that the node's last step has replaced. */
   leftover: string | undefined;
+  /** Whether the version was committed without any load balancer confirming that it uses the node. */
+  isUnconfirmed: boolean;
   /** Why the node rejected the spec. */
   rejection: Rejection | undefined;
   readonly #context: ParticipantContext;
@@ -138,6 +144,8 @@ export class Participant implements PlanNode {
   #hasReported: boolean;
   /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
+  /** Since when the node has had the version, and has reported that no load balancer confirms it. */
+  #unconfirmedMs: number | undefined;
   #watchedUntilMs = 0;
   #watch = unobserved;
   /** Whether the node may have a health check that its agent doesn't run. */
@@ -153,6 +161,7 @@ export class Participant implements PlanNode {
     this.service = record.service;
     this.impact = record.impact;
     this.leftover = record.leftover;
+    this.isUnconfirmed = record.isUnconfirmed;
     this.isCanary = record.isCanary;
     this.isRefusing = record.isRefusing;
     this.wasGone = record.wasGone;
@@ -179,6 +188,7 @@ export class Participant implements PlanNode {
       isRefusing: this.isRefusing,
       impact: this.impact,
       leftover: this.leftover,
+      isUnconfirmed: this.isUnconfirmed,
       reason: this.#reason,
       hasReported: this.#hasReported,
       token: this.lease.token,
@@ -224,6 +234,12 @@ export class Participant implements PlanNode {
 
   get isWatched(): boolean {
     return this.#context.host.nowMs() < this.#watchedUntilMs;
+  }
+
+  /** Whether a load balancer still gets time to confirm that it uses this node. */
+  get awaitsBalancer(): boolean {
+    const sinceMs = this.#unconfirmedMs;
+    return sinceMs !== undefined && this.#context.host.nowMs() - sinceMs < confirmationMs;
   }
 
   get isRecent(): boolean {
@@ -304,7 +320,11 @@ export class Participant implements PlanNode {
     if (this.isGone) this.skip();
     else if (trouble !== undefined)
       this.#exclude('still-down', `it has the version, but is down: ${trouble}`);
-    else if (reason !== undefined && !isUnsettled(availability)) this.#caveat = clipReason(reason);
+    else if (this.#unconfirmedMs !== undefined) {
+      this.isUnconfirmed = true;
+      this.#reason = clipReason(reason ?? 'no load balancer has confirmed that it uses this node');
+    } else if (reason !== undefined && !isUnsettled(availability))
+      this.#caveat = clipReason(reason);
   }
 
   /** Renews or acquires the lease, which also refreshes the node's report. */
@@ -448,6 +468,7 @@ export class Participant implements PlanNode {
     if (this.state !== state) return;
     this.#watch = afterObservation(this.#watch, { ...report, atMs, availability, check });
     if (this.#watch.doubtedMs === undefined) this.wasDown = false;
+    this.#unconfirmedMs = report?.isUnconfirmed ? (this.#unconfirmedMs ?? atMs) : undefined;
   }
 
   async #check(): Promise<MessageReply<'check'>> {

@@ -32,24 +32,30 @@ const listedStates: Partial<Record<Outcome['result'], readonly NodeState[]>> = {
   incomplete: [...excludedStates, ...failedStates],
 };
 
+/** See `Participant`. */
+interface TrafficFacts {
+  readonly leftover?: string | undefined;
+  readonly isUnconfirmed?: boolean | undefined;
+}
+
 /**
  * Judges a rollout that has run to its end. The exit code, the event, the history and the dashboard
  * all follow from this. `maxFailures` lets a rollout go on past failures, but doesn't excuse them.
  */
-export function verdictOf(
-  nodes: readonly (NodeProgress & { readonly leftover?: string | undefined })[],
-): Outcome {
+export function verdictOf(nodes: readonly (NodeProgress & TrafficFacts)[]): Outcome {
   const firstIn = (states: readonly NodeState[]) =>
     nodes.find(({ state }) => states.includes(state));
   const first = firstIn(failedStates) ?? firstIn(excludedStates);
-  if (first !== undefined) {
-    const reason = clipReason(`${first.name}: ${first.reason}`);
-    return { result: 'incomplete', code: 'nodes-left-out', reason };
-  }
+  if (first !== undefined) return incomplete('nodes-left-out', first);
   const unmoved = nodes.find(({ leftover }) => leftover !== undefined);
-  if (unmoved === undefined) return { result: 'succeeded' };
-  const reason = clipReason(`${unmoved.name}: ${unmoved.leftover}`);
-  return { result: 'incomplete', code: 'traffic-not-moved', reason };
+  if (unmoved !== undefined)
+    return incomplete('traffic-not-moved', { ...unmoved, reason: unmoved.leftover });
+  const unconfirmed = nodes.find(({ isUnconfirmed }) => isUnconfirmed);
+  return unconfirmed ? incomplete('traffic-unconfirmed', unconfirmed) : { result: 'succeeded' };
+}
+
+function incomplete(code: Outcome['code'], { name, reason }: NodeProgress): Outcome {
+  return { result: 'incomplete', code, reason: clipReason(`${name}: ${reason}`) };
 }
 
 /** Builds the coordinator's progress report. It lists all targets, without paging. */

@@ -302,6 +302,10 @@ export class Rollout {
     else if (decision.type === 'commit') {
       const holders = roster.inState('done', 'unchanged');
       if (!this.#round.collect('commit', holders, nowMs)) return undefined;
+      if (holders.some(({ awaitsBalancer }) => awaitsBalancer)) {
+        this.#round.close();
+        return undefined;
+      }
       for (const node of holders) node.noteTrouble();
       return 'commit';
     } else if (
@@ -458,8 +462,8 @@ export class Rollout {
 
   get #verdict(): Outcome {
     return verdictOf(
-      this.#roster.targets.flatMap(({ progress, leftover }) =>
-        progress ? { ...this.#migration.amend(progress), leftover } : [],
+      this.#roster.targets.flatMap(({ progress, leftover, isUnconfirmed }) =>
+        progress ? { ...this.#migration.amend(progress), leftover, isUnconfirmed } : [],
       ),
     );
   }

@@ -105,6 +105,8 @@ export const outcomeSchema = z.object({
       'nodes-left-out',
       /** The change is in effect, but a load balancer may still use an old instance. */
       'traffic-not-moved',
+      /** The change is in effect, but no load balancer has confirmed that visitors reach a node. */
+      'traffic-unconfirmed',
       /** The spec is committed, but most targets have not confirmed it. */
       'unconfirmed',
       /** A newer version has given a code that this one doesn't know. */

@@ -27,6 +27,8 @@ interface Entry {
   fresh: { readonly check: FreshCheck; readonly atMs: number } | undefined;
   isOut: boolean;
   returnedMs: number;
+  /** Whether the pool has said that it uses the service since that last changed. */
+  wasConfirmed: boolean;
 }
 
 /**
@@ -47,6 +49,7 @@ export class AgentServices {
         fresh: undefined,
         isOut: false,
         returnedMs: Number.NEGATIVE_INFINITY,
+        wasConfirmed: false,
       });
     this.#watch(agent.clock.between(0, watch.everyMs));
   }
@@ -100,6 +103,7 @@ export class AgentServices {
           entry.state &&= afterChange(entry.state);
         monitor.declared(entry.service, plugin, declared?.condition === 'changing');
       }
+      if (declared?.condition === 'changing') entry.wasConfirmed = false;
       if (isOnStandby(declared) && !before?.isDrained && this.#agent.isStarted)
         monitor.standingBy(entry.service);
       // A node may decide to change just before it has to return.
@@ -137,6 +141,9 @@ export class AgentServices {
     const condition = entry && conditionOf(entry);
     if (entry === undefined || condition === undefined) return undefined;
     const { state } = entry;
+    const routing = this.#agent.machine.routing(name);
+    entry.wasConfirmed ||=
+      condition === 'ready' && (routing.state === 'used' || !entry.service.pool);
     return serviceReport({
       name,
       condition,
@@ -148,9 +155,10 @@ export class AgentServices {
       declarations: [...entry.declared.values()],
       sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       fresh: this.#recent(entry) ?? { status: 'none' },
-      pools: this.#agent.machine.pools,
+      pools: this.#agent.machine.pools ?? (entry.service.pool && ['proxy on lb']),
       routing: {
-        ...this.#agent.machine.routing(name),
+        ...routing,
+        wasConfirmed: entry.wasConfirmed,
         forMs: this.#agent.clock.nowMs - entry.returnedMs,
         sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       },
