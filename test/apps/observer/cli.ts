@@ -8,6 +8,12 @@ import type { Output, StatusSample } from './timeline.ts';
 /** Only catches a command that hangs. */
 const commandLimitMs = 300_000;
 
+const verdicts: Readonly<Record<string, StatusSample['verdict']>> = {
+  outage: 'down',
+  maintenance: 'down',
+  unknown: 'unknown',
+};
+
 /** Runs a signed command in a process of its own, without a terminal. */
 export async function runCommand(
   agent: SiteAgent,
@@ -54,7 +60,7 @@ export async function readStatus(agent: SiteAgent): Promise<StatusSample | undef
     exitCode: code,
     headline: headline.text,
     serving: shop?.serving ?? 0,
-    isDown: ['outage', 'maintenance'].includes(shop?.state),
+    verdict: verdicts[shop?.state] ?? 'up',
     isRollingOut: rollouts.length > 0,
   };
 }

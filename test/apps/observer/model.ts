@@ -129,8 +129,12 @@ export function isSound(model: Model): boolean {
 /** Whether each server's desired version was deployed to it with a key that is still trusted. */
 export function isTrusted(model: Model): boolean {
   return [...model.versions.keys()].every((node) =>
-    model.trusted.some((each) => each.node === node && each.version === desiredOn(model, node)),
+    isTrustedOn(model, node, desiredOn(model, node)),
   );
+}
+
+export function isTrustedOn({ trusted }: Model, node: string, version: string | undefined) {
+  return trusted.some((each) => each.node === node && each.version === version);
 }
 
 /** Returns the episodes, each with what the operator believed before and after it. */

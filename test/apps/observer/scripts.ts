@@ -41,6 +41,23 @@ export const haproxyScripts: Scripts = {
   'the balancer dies': [
     { disturbance: { type: 'kill-balancer', nodes: ['balancer'], forMs: provingOutageMs } },
   ],
+  "a release listens only on 127.0.0.1, and the balancer's agent is dead": [
+    {
+      disturbance: { type: 'kill-agent', nodes: ['balancer'], ...untilExit },
+      command: { type: 'deploy', version: 'v1', flaw: 'loopback-only', to: ['web-1'] },
+      via: 'web-2',
+      outcome: 'failure',
+    },
+  ],
+  'the agents of all servers are dead': [
+    {
+      disturbance: {
+        type: 'kill-agent',
+        nodes: ['web-1', 'web-2', 'web-3'],
+        forMs: provingOutageMs,
+      },
+    },
+  ],
   'an agent stops during its hook': [
     {
       command: { type: 'deploy', version: 'v1', hookMs: 5_000 },
@@ -94,6 +111,11 @@ export const caddyScripts: Scripts = {
   ],
   "the balancer's agent is stopped": [
     { disturbance: { type: 'stop-agent', nodes: ['web-3'], forMs: 5_000 } },
+  ],
+  "the balancer's agent is stopped during its maintenance": [
+    { command: { type: 'maintenance', node: 'web-3' } },
+    { disturbance: { type: 'stop-agent', nodes: ['web-3'], forMs: 10_000 } },
+    { command: { type: 'end-maintenance', node: 'web-3' } },
   ],
   'an agent stops while a release boots': [
     {
@@ -192,6 +214,18 @@ export const oneServerScripts: Scripts = {
     { command: { type: 'maintenance', node: 'web-1', allowsDowntime: true } },
     { command: { type: 'deploy', version: 'v10' } },
     { command: { type: 'end-maintenance', node: 'web-1' } },
+  ],
+  'a broken app is repaired while the old worker is busy': [
+    { command: { type: 'deploy', version: 'v15', flaw: 'fails-late', worksForMs: 25_000 } },
+    { command: { type: 'deploy', version: 'v16' }, hasBusyWorkers: true },
+  ],
+  'the running release breaks while the next one hangs': [
+    {
+      command: { type: 'deploy', version: 'v17', flaw: 'hook-hangs' },
+      disturbance: { type: 'break-app', nodes: ['web-1'], ...untilExit },
+      when: { inHookOf: 'web-1' },
+      outcome: 'failure',
+    },
   ],
   'a key is revoked while the app runs, and while it is stopped': [
     { command: { type: 'deploy', version: 'v11' } },

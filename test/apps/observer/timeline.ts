@@ -67,8 +67,8 @@ export interface StatusSample extends Span {
   readonly headline: string;
   /** How many nodes are said to serve the app. */
   readonly serving: number;
-  /** Whether the app is said to be down, be it for maintenance. */
-  readonly isDown: boolean;
+  /** `down` includes maintenance, and `up` all that is neither that nor `unknown`. */
+  readonly verdict: 'up' | 'down' | 'unknown';
   readonly isRollingOut: boolean;
 }
 
@@ -111,6 +111,10 @@ export function outagesIn(visits: readonly Visit[]): Span[] {
       outages.push({ startMs, endMs: atMs });
   }
   return outages;
+}
+
+export function overlap(one: Span | undefined, other: Span): boolean {
+  return one !== undefined && one.startMs <= other.endMs && one.endMs >= other.startMs;
 }
 
 export function lengthMs({ startMs, endMs }: Span): number {

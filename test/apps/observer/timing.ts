@@ -19,9 +19,12 @@ export const rolloutDetectionMs = 5_000;
 
 /**
  * How long a release may keep its visitors after its first error or a `cancel`, while the process
- * that it replaced is still running. The balancer has to move as well.
+ * that it replaced is still running, or another server works. The balancer has to move as well.
  */
 export const returnMs = rolloutDetectionMs + 2_000;
+
+/** How long before a failure a request that it hits may have been sent. The app takes 400 ms. */
+export const inFlightMs = 1_000;
 
 /** If all requests fail for this long, it is an outage, and not bad luck with one of the servers. */
 export const shortestOutageMs = 2_000;

@@ -9,7 +9,7 @@ import {
   type Timeline,
   type Visit,
 } from '../timeline.ts';
-import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { lateSwitches, lostRequests, slowFailovers, slowReturns } from './harm.ts';
 import { brokenStops, untrustedVersions } from './permission.ts';
 import { needlessFailures, untrueResults } from './results.ts';
 import { falseAlarms, unreportedOutages } from './status.ts';
@@ -127,13 +127,28 @@ describe('untrueResults', () => {
     expect(judge(first, { command: late, a: { 20: 'v1' } })).toEqual([]);
   });
 
-  test('reports a release that nobody could reach, unless the balancer was dead', () => {
+  test('reports exit 0 for a release that nobody could reach, even if the balancer was silent', () => {
     const deploy: Sketch = {
       command: { ...v1, flaw: 'loopback-only', to: ['a'] },
+      fault: ['kill-agent', 'balancer'],
+      states: { a: 'done' },
       a: { 28: error },
     };
     expect(judge(deploy)).toHaveLength(1);
-    expect(judge({ ...deploy, fault: ['kill-balancer', 'balancer'] })).toEqual([]);
+    expect(judge({ ...deploy, exitCode: 1, result: 'incomplete' })).toEqual([]);
+  });
+
+  test("excuses a failing target only for the time of its agent's fault", () => {
+    const deploy = {
+      command: late,
+      states: { a: 'done' },
+      a: { 5: 'v1', 10: error },
+      b: { 5: 'v1' },
+    };
+    expect(judge({ ...deploy, fault: ['kill-agent', 'a', 28_000] })).toEqual([]);
+    expect(judge({ ...deploy, fault: ['kill-agent', 'a', 20_000] })).toEqual([
+      'deploy exited with 0, but a had been failing for 10.0 s',
+    ]);
   });
 
   test('reports a change to a node that was not selected', () => {
@@ -226,10 +241,9 @@ describe('unreportedOutages', () => {
     expect(judge({ ...outage, status: { 5: { exitCode: 1, serving: 0 } } })).toEqual([]);
   });
 
-  test('lets a node count as serving during a rollout, if status fails', () => {
-    const rollingOut = { serving: 1, isRollingOut: true };
-    expect(judge({ ...outage, status: { 5: { ...rollingOut, exitCode: 1 } } })).toEqual([]);
-    expect(judge({ ...outage, status: { 5: { ...rollingOut, exitCode: 0 } } })).toHaveLength(1);
+  test('lets no node count as serving during a rollout either', () => {
+    const rollingOut = { exitCode: 1, serving: 1, isRollingOut: true };
+    expect(judge({ ...outage, status: { 5: rollingOut } })).toHaveLength(1);
   });
 
   test('accepts exit code 0 only while all servers are in maintenance, and none counts as serving', () => {
@@ -252,10 +266,10 @@ describe('unreportedOutages', () => {
 
 describe('lostRequests', () => {
   const judge = (...sketches: Sketch[]) => lostRequests(timelineOf(sketches));
-  const lossy = { command: v1, a: { 4: error, 5: 'v1' } };
+  const lossy = { command: v1, a: { 4: off, 5: 'v1' } } as const;
 
   test('reports a single failed request', () => {
-    expect(judge(lossy)).toEqual(['1 failed with deploy and no fault (status 500)']);
+    expect(judge(lossy)).toEqual(['1 failed with deploy and no fault (ECONNREFUSED)']);
   });
 
   test('excuses neither a release that never starts nor a stopped agent', () => {
@@ -266,16 +280,35 @@ describe('lostRequests', () => {
 
   test("lets a rollout without the balancer's agent lose some requests, but not all", () => {
     const undrained: Sketch = { ...lossy, fault: ['stop-agent', 'balancer'] };
-    const down = { 4: error, 8: 'v1' };
+    const down = { 4: off, 8: 'v1' } as const;
     expect(judge(undrained)).toEqual([]);
     expect(judge({ ...undrained, a: down, b: down })).toHaveLength(1);
+    expect(judge({ ...undrained, a: { 4: off } })).toHaveLength(1);
   });
 
-  test('does not blame tserf for a dead app or a release that fails late', () => {
+  test('lets a server that is cut off lose requests only until the balancer has noticed', () => {
+    expect(judge({ fault: ['cut-off', 'a'], a: { 0: off, 15: 'v0' } })).toEqual([]);
+    expect(judge({ fault: ['cut-off', 'a'], a: { 0: off, 17: 'v0' } })).toHaveLength(1);
+  });
+
+  test('blames a release that fails late only for what is lost while it fails', () => {
+    const failing = { command: late, a: { 5: 'v1', 10: error, 12: 'v0' } };
+    expect(judge(failing)).toEqual([]);
+    expect(judge({ ...failing, b: { 20: off, 21: 'v0' } })).toHaveLength(1);
+  });
+
+  test('does not blame tserf for a dead app, or on a site that was broken already', () => {
     expect(judge({ ...lossy, fault: ['kill-app', 'a'] })).toEqual([]);
-    expect(judge({ ...lossy, command: late })).toEqual([]);
     expect(judge({ command: { ...late, version: 'bad' } }, lossy)).toEqual([]);
   });
+});
+
+test('slowFailovers reports lasting errors only if another server has kept working', () => {
+  const judge = (a: Changes, b: Changes = {}) =>
+    slowFailovers(timelineOf([{ command: late, a: { 5: 'v1', 6: error, ...a }, b }]));
+  expect(judge({ 26: 'v0' })).toHaveLength(1);
+  expect(judge({ 12: 'v0' })).toEqual([]);
+  expect(judge({ 26: 'v0' }, { 5: 'v1', 6: error, 12: 'v0' })).toEqual([]);
 });
 
 test('needlessFailures reports a failed deploy, unless a fault or a flaw explains it', () => {
@@ -285,24 +318,44 @@ test('needlessFailures reports a failed deploy, unless a fault or a flaw explain
   expect(judge({ command: late })).toEqual([]);
 });
 
-test('falseAlarms reports a site that is said to be down for maintenance, but answers', () => {
-  const down = { ...maintain('b'), status: { 5: { exitCode: 0, serving: 0 } } };
-  const judge = (sketch: Sketch) => falseAlarms(timelineOf([maintain('a'), sketch]));
-  expect(judge(down)).toHaveLength(1);
-  expect(judge({ ...down, a: { 6: error }, b: { 6: error } })).toEqual([]);
-  expect(judge({ ...down, status: { ...down.status, 34: up } })).toEqual([]);
-  expect(judge({ ...down, status: { ...down.status, 35: up } })).toHaveLength(1);
-  expect(judge({ ...down, status: { 5: { exitCode: 2, serving: 0 }, 6: up } })).toHaveLength(1);
+test('needlessFailures accepts a failed rollback only if tserf would have had to guess', () => {
+  const judge = (sketch: Sketch) =>
+    needlessFailures(
+      timelineOf([
+        { command: v1 },
+        { command: { type: 'rollback', version: 'v0' }, exitCode: 1, ...sketch },
+      ]),
+    );
+  expect(judge({})).toHaveLength(1);
+  expect(judge({ refusal: 'no member has the content' })).toHaveLength(1);
+  expect(judge({ refusal: 'v0 is neither the previous version of a' })).toEqual([]);
+  expect(judge({ refusal: 'its key was revoked', revokesKey: true })).toEqual([]);
 });
 
-test('falseAlarms lets status lag behind a repair only while its rollout is running', () => {
+describe('falseAlarms', () => {
+  const judge = (...sketches: Sketch[]) => falseAlarms(timelineOf(sketches));
   const down = { exitCode: 2, serving: 0 };
-  const repair = { command: v1, a: { 0: error, 5: 'v1' } };
-  const lagging = { 0: { ...down, isRollingOut: true }, 30: up };
-  const judge = (sketch: Sketch) => falseAlarms(timelineOf([sketch]));
-  expect(judge({ ...repair, status: lagging })).toEqual([]);
-  expect(judge({ ...repair, status: { ...lagging, 30: down, 35: up } })).toHaveLength(1);
-  expect(judge({ command: v1, status: lagging })).toHaveLength(1);
+
+  test('reports a site that is said to be down for maintenance, but answers', () => {
+    const last = { ...maintain('b'), status: { 5: { exitCode: 0, serving: 0 }, 6: up } };
+    expect(judge(maintain('a'), last)).toHaveLength(1);
+    expect(judge(maintain('a'), { ...last, a: { 6: error }, b: { 6: error } })).toEqual([]);
+  });
+
+  test('gives status no more time after a repair while its rollout is running', () => {
+    const repair = { command: v1, a: { 0: error, 5: 'v1' } };
+    const lagging = { ...down, isRollingOut: true };
+    expect(judge({ ...repair, status: { 0: lagging, 19: up } })).toEqual([]);
+    expect(judge({ ...repair, status: { 0: lagging, 30: up } })).toHaveLength(1);
+  });
+
+  test('lets a missing agent make the state unknown, but not down', () => {
+    const fault = ['kill-agent', 'a'] as const;
+    const unknown = { 5: { exitCode: 1, serving: 0, verdict: 'unknown' }, 6: up } as const;
+    expect(judge({ fault, status: unknown })).toEqual([]);
+    expect(judge({ status: unknown })).toHaveLength(1);
+    expect(judge({ fault, status: { 5: down, 6: up } })).toHaveLength(1);
+  });
 });
 
 test('slowReturns reports lasting errors only if the old process was still running', () => {
@@ -323,15 +376,18 @@ test('lateSwitches reports a version that gets its first visitor after it has fa
 /** By second: a new process, given by its version or by how it differs from `v0`, errors, or no process. */
 type Changes = Readonly<Record<number, string | Partial<Instance> | typeof error | typeof off>>;
 
-type Status = typeof up & { readonly isRollingOut?: boolean };
+type Status = typeof up & Partial<Pick<StatusSample, 'isRollingOut' | 'verdict'>>;
 
-/** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and its fault ends at 45 s. */
+/** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and by default, its fault ends at 45 s. */
 interface Sketch {
   readonly command?: Command;
   readonly revokesKey?: boolean;
   readonly exitCode?: number;
+  /** Default: `succeeded` or `failed`. A refusal has none, and says why. */
+  readonly result?: 'incomplete';
+  readonly refusal?: string;
   readonly states?: Readonly<Record<string, string>>;
-  readonly fault?: readonly [Fault['type'], node: string];
+  readonly fault?: readonly [Fault['type'], node: string, forMs?: number];
   /** These three hold what changes, by second. */
   readonly a?: Changes;
   readonly b?: Changes;
@@ -376,29 +432,29 @@ function timelineOf(later: readonly Sketch[]): Timeline {
         endMs: atMs,
         via: 'a',
         headline: '',
-        isDown: status.serving === 0,
+        verdict: status.verdict ?? (status.serving === 0 ? 'down' : 'up'),
       });
     }
   return { servers, balancer: 'balancer', episodes: sketches.map(episodeOf), visits, statuses };
 }
 
 function episodeOf(
-  { command, exitCode = 0, states = {}, fault, revokesKey = false }: Sketch,
+  { command, exitCode = 0, states = {}, fault, revokesKey = false, refusal, ...sketch }: Sketch,
   index: number,
 ): PlayedEpisode {
   const lasting = (ms: number) => ({ startMs: index * 60_000, endMs: index * 60_000 + ms });
   const nodes = Object.entries(states).map(([name, state]) => ({ name, state }));
-  const result = exitCode === 0 ? 'succeeded' : 'failed';
+  const result = refusal ? undefined : (sketch.result ?? (exitCode === 0 ? 'succeeded' : 'failed'));
   return {
     ...lasting(59_000),
     via: 'balancer',
     revokesKey,
     ...(command && {
       command,
-      output: { ...lasting(30_000), exitCode, result, nodes, message: '' },
+      output: { ...lasting(30_000), exitCode, result, nodes, message: refusal ?? '' },
     }),
     ...(fault && {
-      fault: { ...lasting(45_000), type: fault[0], nodes: [fault[1]], forMs: 45_000 },
+      fault: { ...lasting(fault[2] ?? 45_000), type: fault[0], nodes: [fault[1]], forMs: 45_000 },
     }),
   };
 }

@@ -6,6 +6,7 @@ import {
   isGood,
   isSound,
   isTrusted,
+  isTrustedOn,
   type Model,
   mayRestore,
   modelAfter,
@@ -21,12 +22,13 @@ import {
   type Output,
   outagesIn,
   type PlayedEpisode,
+  type Span,
   seconds,
   type Timeline,
   type Visit,
   visitsTo,
 } from '../timeline.ts';
-import { rolloutDetectionMs, settledForMs, statusDelayMs } from '../timing.ts';
+import { rolloutDetectionMs, settledForMs } from '../timing.ts';
 
 /**
  * At exit 0, every live target answers with the requested version, and none has been failing. After
@@ -44,24 +46,33 @@ export function untrueResults(timeline: Timeline): string[] {
   });
 }
 
-/** Without a fault, a good release can be deployed, restarted, stopped and started, and its secret changed. */
+/** Without a fault, a good release can be deployed, restored, restarted, stopped and started, and its secret changed. */
 export function needlessFailures(timeline: Timeline): string[] {
-  return withModels(timeline).flatMap(({ episode, before }) => {
-    const { command, output, fault, cancel, revokesKey } = episode;
+  return withModels(timeline).flatMap(({ episode, before, after }) => {
+    const { command, output, fault, cancel } = episode;
     if (!command || !output || output.exitCode === 0 || fault || cancel) return [];
-    if (mayFail(command, before) || (command.type === 'start' && revokesKey)) return [];
+    if (mayFail(command, output, { ...before, trusted: after.trusted })) return [];
     return `${command.type} exited with ${output.exitCode} without any fault: ${output.message}`;
   });
 }
 
-function mayFail(command: Command, model: Model): boolean {
+/** How tserf refuses a rollback whose version or nodes it would have to guess. */
+const refusedGuess = /is neither the previous version|nothing to roll back|-to is required/;
+
+function mayFail(command: Command, output: Output, model: Model): boolean {
   if ('node' in command || !isSound({ ...model, isStopped: false })) return true;
-  // A rollback is refused if it is ambiguous, and any change if it needs the last node of several.
-  if (command.type === 'rollback' || model.inMaintenance.length > 1) return true;
+  // Any change is refused if it needs the last node of several.
+  if (model.inMaintenance.length > 1) return true;
   if (command.type === 'start') return !isTrusted(model);
   if (command.type === 'stop' || command.type === 'set-secret') return false;
-  const isRefused = model.isStopped && !isStart(command);
-  return isRefused || (command.type === 'deploy' && command.flaw !== undefined);
+  if (model.isStopped && !isStart(command)) return true;
+  if (command.type !== 'rollback') return command.type === 'deploy' && command.flaw !== undefined;
+  const { version } = command;
+  const isRevoked = targetsOf(model, command, output).some(
+    (node) => mayRestore(model, node, version) && !isTrustedOn(model, node, version),
+  );
+  const isAmbiguous = output.result === undefined && refusedGuess.test(output.message);
+  return isAmbiguous || isRevoked || !isGood(model, version);
 }
 
 /** Describes how the site differs from the model just before `endMs`. */
@@ -135,7 +146,7 @@ function notUpdated(exit: Exit, node: string): string | undefined {
   const isClaimed = ['done', 'unchanged'].includes(stateOf(output, node));
   const isLive = !lostAgent(episode, node) && !before.inMaintenance.includes(node);
   if (!isClaimed && (output.exitCode !== 0 || !isLive)) return undefined;
-  if (isHiddenFromTserf(exit, node)) return undefined;
+  if (isAdmittedlyUnreachable(exit, node)) return undefined;
 
   const atExit = visitAtExit(exit, node);
   const visits = visitsTo(timeline, node, { startMs: 0, endMs: atExit?.atMs ?? output.endMs });
@@ -153,12 +164,11 @@ function notUpdated(exit: Exit, node: string): string | undefined {
       ? answer?.startedMs === last.startedMs
       : atMs >= output.startMs && answer?.version === version,
   );
-  const outage = outagesIn(visits.filter(({ atMs }) => atMs >= (switched?.atMs ?? 0))).find(
-    (span) => span.endMs >= output.startMs && lengthMs(span) > rolloutDetectionMs,
-  );
-  // Only a node's own agent checks its app.
-  if (outage !== undefined && !lostAgent(episode, node))
-    return `${node} had been failing for ${seconds(lengthMs(outage))}`;
+  const outage = outagesIn(visits.filter(({ atMs }) => atMs >= (switched?.atMs ?? 0)))
+    // Only a node's own agent checks its app.
+    .flatMap((span) => without(span, lostAgent(episode, node) ? episode.fault : undefined))
+    .find((span) => span.endMs >= output.startMs && lengthMs(span) > rolloutDetectionMs);
+  if (outage !== undefined) return `${node} had been failing for ${seconds(lengthMs(outage))}`;
   if ('version' in command) return undefined;
   if (last.startedMs < output.startMs) return `${node} was not restarted`;
   const setting = (command.type === 'restart' && command.setting) || last.setting;
@@ -167,15 +177,23 @@ function notUpdated(exit: Exit, node: string): string | undefined {
     : `${node} has the setting ${last.setting}, not ${setting}`;
 }
 
-/** Only the balancer can tell that a release is unreachable, and a dead one blocks no deploy. */
-function isHiddenFromTserf({ timeline, episode, before, output }: Exit, node: string): boolean {
+/**
+ * Only a balancer can tell that a release is unreachable. Without its word, the command fails, unless
+ * the node is meant to get no visitors.
+ */
+function isAdmittedlyUnreachable({ episode, before, output }: Exit, node: string): boolean {
   const after = modelAfter(before, episode);
   const isUnreachable = after.releases.get(desiredOn(after, node) ?? '')?.flaw === 'loopback-only';
-  const isOutOfPool = before.inMaintenance.includes(node);
-  const { fault } = episode;
-  const isSilent =
-    fault?.nodes.includes(timeline.balancer) && output.endMs < fault.endMs + statusDelayMs;
-  return isUnreachable && (isOutOfPool || isSilent === true);
+  return isUnreachable && (output.exitCode !== 0 || before.inMaintenance.includes(node));
+}
+
+/** Returns the parts of a span before and after a gap. */
+function without(span: Span, gap: Span | undefined): Span[] {
+  if (gap === undefined) return [span];
+  return [
+    { ...span, endMs: Math.min(span.endMs, gap.startMs) },
+    { ...span, startMs: Math.max(span.startMs, gap.endMs) },
+  ];
 }
 
 /** Judges a server after a rollout that was refused, has failed or was canceled. */

@@ -1,9 +1,9 @@
 // Compares what `tserf status` said with what visitors saw.
-import { hitsAgents } from '../episode.ts';
 import { modelOf, withModels } from '../model.ts';
 import {
   entrance,
   outagesIn,
+  overlap,
   type Span,
   type StatusSample,
   seconds,
@@ -22,16 +22,20 @@ export function unreportedOutages(timeline: Timeline): string[] {
   });
 }
 
-/** While every visitor gets an answer, `tserf status` doesn't say that the app is down. */
+/**
+ * While every visitor gets an answer, `tserf status` doesn't say that the app is down. That it can't
+ * tell takes a fault, or a command that is still running.
+ */
 export function falseAlarms(timeline: Timeline): string[] {
-  const visits = visitsTo(timeline, entrance);
-  const failed = visits.filter(({ answer }) => !answer);
+  const failed = visitsTo(timeline, entrance).filter(({ answer }) => !answer);
   const recordedMs = timeline.episodes.at(-1)?.endMs ?? 0;
   const wrong = timeline.statuses.find((sample) => {
-    const startMs = lastCheckedMs(timeline, sample) - statusDelayMs;
-    const span = { startMs, endMs: sample.endMs + recoveryMs };
-    if (!sample.isDown || span.endMs > recordedMs || lacksAnAgent(timeline, span)) return false;
-    if (sample.exitCode === 0 && isEnteringMaintenance(timeline, sample)) return false;
+    const span = { startMs: sample.startMs - statusDelayMs, endMs: sample.endMs + recoveryMs };
+    if (sample.verdict === 'up' || span.endMs > recordedMs) return false;
+    const mayDoubt = timeline.episodes.some(
+      ({ fault, output }) => overlap(fault, span) || overlap(output, sample),
+    );
+    if (sample.verdict === 'unknown' && mayDoubt) return false;
     return !failed.some(({ atMs }) => atMs >= span.startMs && atMs <= span.endMs);
   });
   return wrong ? [`no request failed, but status on ${wrong.via} said "${wrong.headline}"`] : [];
@@ -45,8 +49,7 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
     ({ before, after }) => before.isStopped || after.isStopped,
   );
   return outagesIn(visitsTo(timeline, entrance, span)).flatMap(({ startMs, endMs }) => {
-    if (stopped.some(({ episode }) => episode.startMs <= endMs && episode.endMs >= startMs))
-      return [];
+    if (stopped.some(({ episode }) => overlap(episode, { startMs, endMs }))) return [];
     const slowdown = slowdownDuring(timeline, { startMs, endMs });
     const noticedMs = startMs + Math.max(statusDelayMs, rolloutDetectionMs * slowdown);
     const recoveringMs = endMs - recoveryMs * slowdown;
@@ -59,29 +62,10 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
 
 /**
  * `status` must count no node as serving, and fail. Maintenance doesn't affect the exit code, so the
- * count is enough while it covers all servers. A node doesn't check the old release while a new one
- * is starting, so during a rollout the failure is enough.
+ * count is enough while it covers all servers.
  */
 function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
-  if (sample.isRollingOut && sample.exitCode !== 0) return true;
   return sample.serving === 0 && (sample.exitCode !== 0 || areAllInMaintenance(timeline, sample));
-}
-
-/** A node that was down when a rollout began counts as down until its change has finished. */
-function lastCheckedMs({ episodes }: Timeline, sample: StatusSample): number {
-  if (!sample.isRollingOut) return sample.startMs;
-  return episodes.findLast(({ startMs }) => startMs <= sample.startMs)?.startMs ?? sample.startMs;
-}
-
-/** A pool publishes that it keeps its last server about a second after that server's drain. */
-function isEnteringMaintenance({ episodes }: Timeline, { startMs }: Span): boolean {
-  return episodes.some(
-    ({ command, output }) =>
-      command?.type === 'maintenance' &&
-      output !== undefined &&
-      startMs >= output.startMs &&
-      startMs <= output.endMs + recoveryMs,
-  );
 }
 
 /** A maintenance includes the episodes that start and end it. */
@@ -94,20 +78,9 @@ function areAllInMaintenance(timeline: Timeline, span: Span): boolean {
   );
 }
 
-/** The other agents cannot tell a missing agent from a dead server. */
-function lacksAnAgent({ episodes, servers }: Timeline, { startMs, endMs }: Span): boolean {
-  return (
-    servers.length > 1 &&
-    episodes.some(
-      ({ fault }) => fault && hitsAgents(fault) && fault.startMs <= endMs && fault.endMs >= startMs,
-    )
-  );
-}
-
-function slowdownDuring({ episodes }: Timeline, { startMs, endMs }: Span): number {
+function slowdownDuring({ episodes }: Timeline, span: Span): number {
   const isStarved = episodes.some(
-    ({ fault }) =>
-      fault?.type === 'starve-agent' && fault.startMs <= endMs && fault.endMs >= startMs,
+    ({ fault }) => fault?.type === 'starve-agent' && overlap(fault, span),
   );
   return isStarved ? starvedSlowdown : 1;
 }

@@ -1,5 +1,5 @@
 import type { Timeline } from '../timeline.ts';
-import { lateSwitches, lostRequests, slowReturns } from './harm.ts';
+import { lateSwitches, lostRequests, slowFailovers, slowReturns } from './harm.ts';
 import { brokenStops, untrustedVersions } from './permission.ts';
 import { needlessFailures, untrueResults } from './results.ts';
 import { falseAlarms, unreportedOutages } from './status.ts';
@@ -11,6 +11,7 @@ const checks = {
   'False alarm': falseAlarms,
   'Lost requests': lostRequests,
   'Slow return': slowReturns,
+  'Slow failover': slowFailovers,
   'Late switch': lateSwitches,
   'Broken stop': brokenStops,
   'Untrusted version': untrustedVersions,
