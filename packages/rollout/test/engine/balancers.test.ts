@@ -1,12 +1,13 @@
 // @module-tag ci
 import type { Routing } from '@tserf/agent/experimental';
-import { expect, test } from 'vitest';
-import { minute } from './world/clock.js';
+import { describe, expect, test } from 'vitest';
+import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 
 const used = { state: 'used', isIdle: false, isUnused: false } as const;
 const rejected = { ...used, state: 'rejected', reason: 'lb rejects it' } as const;
 const stranded = { ...used, state: 'stranded', reason: 'lb went silent' } as const;
+const silent = { ...used, state: 'unknown', reason: 'lb is silent' } as const;
 
 /** Deploys version 2, while the balancers' answer depends on the version that a node runs. */
 async function deploy(size: number, byVersion: Record<string, Routing>, drainMs?: number) {
@@ -14,6 +15,7 @@ async function deploy(size: number, byVersion: Record<string, Routing>, drainMs?
   const machines = web.slice(0, size);
   for (const machine of machines) {
     machine.routing = () => byVersion[machine.service().started.at(-1) ?? ''] ?? used;
+    machine.pools = ['proxy on lb'];
     if (drainMs) Object.assign(machine.engine().parts.host.resource('shop') ?? {}, { drainMs });
   }
   const rollout = await world.finish(client.update('shop', '2'));
@@ -58,16 +60,52 @@ test('stranded nodes do not wait for each other', async () => {
 });
 
 test("a silent balancer does not roll back a service's only node", async () => {
-  expect(await deploy(1, { 2: stranded })).toMatchObject({ result: 'succeeded' });
+  expect(await deploy(1, { 2: stranded })).toMatchObject({ started: ['1,2'] });
 });
 
-test.each<Routing>([
-  stranded,
-  { ...used, state: 'excluded', reason: 'lb leaves it out', isUnused: true },
-  { ...used, state: 'unknown', reason: 'lb is silent' },
-])('the result says that no balancer has confirmed a node that is $state', async (routing) => {
-  const { nodes } = await deploy(1, { 2: routing });
-  expect(nodes).toMatchObject([{ state: 'done', reason: routing.reason }]);
+test.each<[Routing['state'], Routing, string]>([
+  ['stranded', stranded, 'incomplete'],
+  ['unknown', silent, 'incomplete'],
+  ['excluded', { ...used, state: 'excluded', reason: 'lb leaves it out' }, 'succeeded'],
+])('the result says that no balancer uses a node that is %s', async (_, routing, result) => {
+  expect(await deploy(1, { 2: routing })).toMatchObject({
+    result,
+    nodes: [{ state: 'done', reason: routing.reason }],
+  });
+});
+
+describe('a deploy whose balancer is silent', () => {
+  async function unheard() {
+    const cluster = await runningCluster(2);
+    const answer = (routing: Routing) => {
+      for (const machine of cluster.web) machine.routing = () => routing;
+    };
+    for (const machine of cluster.web) machine.pools = ['proxy on lb'];
+    answer(silent);
+    return { ...cluster, answer };
+  }
+
+  test('is incomplete, also when it is repeated, until the balancer confirms the nodes', async () => {
+    const { web, deploy, answer } = await unheard();
+    const incomplete = { code: 'traffic-unconfirmed', reason: 'web-1: lb is silent' };
+
+    expect((await deploy('2')).end).toMatchObject(incomplete);
+    expect((await deploy('2')).end).toMatchObject(incomplete);
+    answer(used);
+    expect((await deploy('2')).end?.result).toBe('succeeded');
+    expect(web[1].service().started).toEqual(['1', '2']);
+  });
+
+  test('waits a little for it before the commit', async () => {
+    const { world, clock, begin, latest, answer } = await unheard();
+    const rollout = begin('shop', '2');
+    await world.until(() => latest()?.nodes.every(({ state }) => state === 'done'), minute);
+
+    await clock.run(5 * second);
+    answer(used);
+
+    expect((await world.finish(rollout)).end?.result).toBe('succeeded');
+  });
 });
 
 test('a node that a balancer rejects is not in sync, and repeating the deploy restarts it', async () => {

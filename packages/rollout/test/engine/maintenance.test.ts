@@ -171,7 +171,7 @@ test('a node in maintenance that does not grant its lease is still just skipped'
 
 test.for([
   { size: 1, pools: ['caddy'], isAnnounced: true },
-  { size: 1, pools: undefined, isAnnounced: false },
+  { size: 1, pools: [], isAnnounced: false },
   { size: 2, pools: ['caddy'], isAnnounced: false },
 ])(
   'a restart in maintenance is downtime only for the last server of a pool: %j',

@@ -12,7 +12,10 @@ import { submitMaintenance } from './world/maintenance-client.js';
 async function twoZones() {
   const cluster = await runningCluster(6);
   const east = [cluster.world.machine('web-5'), cluster.world.machine('web-6')] as const;
-  for (const machine of cluster.web) machine.pools = [east.includes(machine) ? 'east' : 'west'];
+  for (const machine of cluster.web) {
+    machine.pools = [east.includes(machine) ? 'east' : 'west'];
+    machine.routing = () => ({ state: 'used', isIdle: false, isUnused: false });
+  }
   const isEastDown = () => east.every((machine) => !machine.service().isServing);
   return { ...cluster, east, isEastDown };
 }

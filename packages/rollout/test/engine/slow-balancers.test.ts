@@ -82,7 +82,7 @@ test('-allow-downtime restarts the only node, and announces why', async () => {
   pool.become('silent');
 
   expect(await deploy('2', { plan: { allowDowntime: true } })).toMatchObject({
-    end: { result: 'succeeded' },
+    end: { code: 'traffic-unconfirmed' },
     downtime: expect.stringContaining('because proxy on lb is silent'),
   });
 });
@@ -93,7 +93,7 @@ test('the only node restarts if it could not overlap anyway', async () => {
   app.obstacle = 'it is locked';
 
   expect(await deploy('2')).toMatchObject({
-    end: { result: 'succeeded' },
+    end: { code: 'traffic-unconfirmed' },
     downtime: expect.stringContaining('because it is locked'),
   });
 });
@@ -104,7 +104,7 @@ test('a node restarts while another one serves', async () => {
 
   const { end, downtime } = await deploy('2');
 
-  expect([end?.result, downtime]).toEqual(['succeeded', undefined]);
+  expect([end?.code, downtime]).toEqual(['traffic-unconfirmed', undefined]);
 });
 
 test('the only node restarts to undo a change', async () => {

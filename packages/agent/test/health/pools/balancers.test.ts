@@ -60,6 +60,10 @@ afterEach(() => {
 });
 
 async function availability(afterMs = 0) {
+  return (await report(afterMs)).availability;
+}
+
+async function report(afterMs = 0) {
   await vi.advanceTimersByTimeAsync(afterMs);
   await balancers.ask('shop');
   return serviceReport({
@@ -74,7 +78,8 @@ async function availability(afterMs = 0) {
     sinceReturnMs: 60_000,
     fresh: { status: 'passed' },
     routing: balancers.recent('shop'),
-  }).availability;
+    pools: balancers.poolsOf('shop'),
+  });
 }
 
 async function drainAndReturn(during: Said, afterward: Said): Promise<void> {
@@ -135,6 +140,39 @@ test('a node is in every pool of its service that has not said otherwise', async
 
   expect(balancers.poolsOf('shop')).toEqual(['proxy on lb-0', 'proxy on lb-2', 'proxy on lb-4']);
   expect(balancers.poolsOf('blog')).toBeUndefined();
+});
+
+test.each<[Said[], boolean]>([
+  [['silent'], true],
+  [['dead', 'stopped'], true],
+  [['silent', 'dns'], true],
+  [['silent', used], false],
+  [[excluded], false],
+  [['other'], false],
+  [['dns'], false],
+])('with the answers %j, whether a node lacks a confirmation is %s', async (answers, isLacking) => {
+  said = answers;
+  expect((await report()).isUnconfirmed ?? false).toBe(isLacking);
+});
+
+test('silence takes back no confirmation, but a change does', async () => {
+  said = [used];
+  await report();
+
+  said = ['silent'];
+  expect((await report(1_000)).isUnconfirmed).toBeUndefined();
+  balancers.forgetConfirmation('shop');
+  expect((await report(1_000)).isUnconfirmed).toBe(true);
+});
+
+test('a node stays outside a pool that has gone silent', async () => {
+  said = ['other'];
+  await report();
+
+  said = ['silent'];
+  const { pools, isUnconfirmed } = await report();
+
+  expect([pools, isUnconfirmed]).toEqual([[], undefined]);
 });
 
 test.each<[Said[], boolean]>([

@@ -142,8 +142,7 @@ export class AgentServices {
     if (entry === undefined || condition === undefined) return undefined;
     const { state } = entry;
     const routing = this.#agent.machine.routing(name);
-    entry.wasConfirmed ||=
-      condition === 'ready' && (routing.state === 'used' || !entry.service.pool);
+    entry.wasConfirmed ||= condition === 'ready' && routing.state === 'used';
     return serviceReport({
       name,
       condition,
