@@ -40,4 +40,7 @@ if [ -z "$is_first" ] && ! /usr/lib/tserf/upgrade.sh check; then
 fi
 if systemctl is-enabled --quiet tserf; then systemctl restart tserf; else systemctl try-restart tserf; fi
 # A new server may need its configuration before the agent can start, for example if its port is taken.
-/usr/lib/tserf/upgrade.sh wait || [ -n "$is_first" ]
+if ! /usr/lib/tserf/upgrade.sh wait && [ -z "$is_first" ]; then
+  echo 'The new files are in place. To go back, install the previous package.' >&2
+  exit 1
+fi

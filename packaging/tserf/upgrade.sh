@@ -39,7 +39,8 @@ wait_for_agent() {
     if [ "$(systemctl show --property=ExecMainStatus --value tserf)" = 78 ]; then return; fi
     if ! systemctl is-active --quiet tserf || [ "$(date +%s)" -gt $deadline ]; then
       echo 'Error: the agent has not come up. The end of "journalctl -u tserf":' >&2
-      journalctl --unit=tserf --lines=8 --output=cat --no-pager >&2
+      # A stack trace would push out the message above it.
+      journalctl --unit=tserf --lines=100 --output=cat | grep -Ev '^( +at |$)' | tail -n 15 >&2
       exit 1
     fi
     sleep 0.2

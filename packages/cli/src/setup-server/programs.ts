@@ -6,6 +6,7 @@ type CommandLine = readonly [executable: string, ...args: string[]];
 export const packagedTserf = '/usr/lib/tserf/tserf';
 
 const timeoutMs = 120_000;
+const shownLines = 15;
 
 /** Returns a command line that runs another as the agent's user. */
 export const asAgent = (...line: CommandLine): CommandLine => [
@@ -35,7 +36,9 @@ export function run(line: CommandLine, input = '') {
 
 export const isActive = (unit: string) => attempt(['systemctl', 'is-active', unit]).isOk;
 
-/** Returns the end of a unit's log. */
+/** Returns the end of a unit's log, without stack traces, which would push out their message. */
 export function journalOf(unit: string): string {
-  return attempt(['journalctl', `--unit=${unit}`, '--lines=8', '--output=cat']).stdout.trim();
+  const { stdout } = attempt(['journalctl', `--unit=${unit}`, '--lines=100', '--output=cat']);
+  const lines = stdout.split('\n').filter((line) => !/^( +at |$)/.test(line));
+  return lines.slice(-shownLines).join('\n');
 }

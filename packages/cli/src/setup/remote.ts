@@ -13,7 +13,8 @@ interface RunOptions {
   /** Other users can see these, so secrets belong in `input`. */
   readonly args?: readonly string[];
   readonly input?: string | Uint8Array;
-  readonly onProgress?: (line: string) => void;
+  /** Gets each message as it arrives, so also those of a script that fails. */
+  readonly onMessage?: (key: string, value: string) => void;
 }
 
 /** The exit statuses of `as-root.sh` and ssh. */
@@ -61,7 +62,7 @@ export class Remote {
     );
   }
 
-  async #ssh(script: string, { args = [], input = '', onProgress }: RunOptions) {
+  async #ssh(script: string, { args = [], input = '', onMessage }: RunOptions) {
     const mode = this.#password === undefined ? 'without-password' : 'with-password';
     const asRoot = ['sh', '-c', readScript('as-root'), 'sh', mode];
     const words = [...asRoot, 'sh', '-c', readScript('prelude') + script, 'sh', ...args];
@@ -83,8 +84,8 @@ export class Remote {
         const values = messages.get(key) ?? [];
         values.push(rest.join(' '));
         messages.set(key, values);
-        if (key === 'progress') onProgress?.(rest.join(' '));
-      } else if (line !== '') others.push(line);
+        onMessage?.(key, rest.join(' '));
+      } else others.push(...line.split('\r').filter(Boolean));
     };
     let outputBytes = 0;
     let unfinished = '';

@@ -17,6 +17,7 @@ const shownConfigSchema = z.object({ settings: z.object({ bind: z.string() }) })
 export class Session {
   readonly #context: SetupContext;
   readonly #remotes = new Map<SshAddress, Remote>();
+  readonly #withNewPackage = new Set<SshAddress>();
 
   constructor(context: SetupContext) {
     this.#context = context;
@@ -93,6 +94,11 @@ export class Session {
     return report;
   }
 
+  /** Whether `apply` has put its tserf package on a server, even if it then failed. */
+  hasInstalledOn(address: SshAddress): boolean {
+    return this.#withNewPackage.has(address);
+  }
+
   #run(
     address: SshAddress,
     script: string,
@@ -101,6 +107,10 @@ export class Session {
   ) {
     const remote = this.#remotes.get(address) ?? new Remote(address, this.#context.io);
     this.#remotes.set(address, remote);
-    return remote.run(script, { args, input, onProgress: (line) => this.print(`  ${line}`) });
+    const onMessage = (key: string, value: string) => {
+      if (key === 'progress') this.print(`  ${value}`);
+      if (key === 'installed') this.#withNewPackage.add(address);
+    };
+    return remote.run(script, { args, input, onMessage });
   }
 }

@@ -30,6 +30,12 @@ test.for([
   expect(messages.get('cluster')?.[0]).toMatch(/^prüfung/);
 });
 
+test("a failed script's output has no carriage returns", async () => {
+  const failing = localRemote().run(String.raw`printf '50%%\r100%%\r\nno space\r\n'; exit 1`);
+
+  await expect(failing).rejects.toThrow(/\n50%\n100%\nno space$/);
+});
+
 test.for(['bash', 'zsh', 'fish', 'tcsh'])('the login shell can be %s', async (shell) => {
   const word = String.raw`it's !urgent, \\ \n \c %s "$HOME" ü`;
   const remote = localRemote(shell);
