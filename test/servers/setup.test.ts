@@ -8,6 +8,7 @@ import { buildRelease, removeServers } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { Laptop, on, outputOf } from '../harness/laptop.ts';
 import { killAll } from '../harness/processes.ts';
+import { thisVersion } from './next-release.ts';
 
 /* Runs `tserf setup` from this clone, against servers with sshd. The tests build on each other. */
 
@@ -66,7 +67,7 @@ test('no server is touched if one is unreachable, unsupported or needs a passwor
 });
 
 test('one command creates a cluster, which later commands use', async () => {
-  expect(await tserf(first)).toContain('7946 TCP and UDP');
+  expect(await tserf(first)).toMatch(/install tserf \d.*7946 TCP and UDP/s);
 
   on('web-1', 'command -v caddy');
   expect(await tserf('members')).toMatch(
@@ -234,6 +235,73 @@ test('only -package downgrades a server', async () => {
   expect(await tserf(line)).toMatch(/keeps tserf 9.0.0, which is newer.*no changes/s);
   await tserf(`${line} -package=mirror`);
   expect(on('demo-1', 'tserf version')).not.toContain('9.0.0');
+});
+
+test("a failed upgrade shows the agent's error, and a way back that works", async () => {
+  const line = 'setup ssh://root@demo-1';
+  laptop.write(
+    'break.sh',
+    `dpkg-deb --raw-extract mirror/*.deb unpacked; rm unpacked/DEBIAN/md5sums
+    sed -i 's/^Version: .*/Version: 9.0.0/' unpacked/DEBIAN/control
+    sed -i -e '2i [ "$1" != version ] || exec echo 9.0.0' \\
+      -e '2i [ "$1" != agent ] || exec /usr/lib/tserf/node --eval "require(String(/locked by/))"' \\
+      unpacked/usr/lib/tserf/tserf
+    mkdir broken; dpkg-deb -Znone --root-owner-group --build unpacked broken/tserf-${process.arch}.deb`,
+  );
+  await laptop.run('sh -e break.sh');
+
+  const output = await tserf(`${line} -package=broken -timeout=20s`, 1);
+
+  expect(output).toMatch(/has not come up.*Cannot find module '\/locked by\/'/s);
+  expect(output).toContain(`upgrade tserf from ${thisVersion} to 9.0.0`);
+  expect(output).toContain(`-package=OLD, where OLD is the package of tserf ${thisVersion}`);
+  expect(output).not.toMatch(/\\r|dpkg|package manager/);
+  expect(await tserf(`${line} -package=broken`, 1)).toMatch(
+    /Cannot find module.*last tserf that worked/s,
+  );
+  expect(await tserf(line, 1)).toMatch(/pass -package.*Cannot find module/s);
+
+  expect(await tserf(`${line} -package=mirror`)).toContain(
+    `downgrade tserf from 9.0.0 to ${thisVersion}`,
+  );
+  expect(on('demo-1', 'dpkg --audit; tserf members')).toMatch(/^demo-1 .* alive/);
+  expect(await tserf(`${line} -package=mirror`)).toContain('no changes');
+});
+
+test("only an app with 'image' in the operator's files gives the agent the group docker", async () => {
+  const line = 'setup ssh://root@demo-1 -config=containers';
+  const app =
+    'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { shop: { image: shop } } } }]';
+  const groupsOfAgent = () => on('demo-1', `ps -o supgrp= ${pidOf('demo-1')}`);
+  // The server is offline, so this stands in for Docker's packages.
+  on(
+    'demo-1',
+    `sed -i '2i case "$*" in *docker.io) exec groupadd -f docker ;; *docker-cli) exit ;; esac' /usr/local/bin/apt-get`,
+  );
+  laptop.write('containers/shop.yaml', app);
+  expect(await tserf(line, 1)).toMatch(/no server was changed.*no group docker.*-install/s);
+  expect(await tserf(`${line} -install=docker-cli`, 1)).toMatch(/no group docker.*-install/s);
+
+  laptop.write('containers/taken.yaml', 'rpc_addr: 127.0.0.1:22');
+  expect(await tserf(`${line} -install=docker.io`, 1)).toContain('keeps its previous');
+  rmSync(join(laptop.dir, 'containers/taken.yaml'));
+  expect(groupsOfAgent()).not.toContain('docker');
+
+  on('demo-1', `echo '${app}' > /etc/tserf/planted.yaml`);
+  expect(await tserf('setup ssh://root@demo-1')).toContain('no changes');
+  expect(on('demo-1', 'rm /etc/tserf/planted.yaml; id tserf; groupdel docker')).not.toContain(
+    'docker',
+  );
+
+  expect(await tserf(`${line} -install=docker.io`)).toMatch(/group docker.*root in effect/);
+  expect(groupsOfAgent()).toContain('docker');
+  expect(await tserf(line)).toContain('no changes');
+
+  on('demo-1', 'gpasswd -d tserf docker; systemctl restart tserf');
+  await eventually(() => on('demo-1', 'tserf members'), { withinMs: 60_000 });
+  on('demo-1', 'gpasswd -a tserf docker');
+  await tserf(line);
+  expect(groupsOfAgent()).toContain('docker');
 });
 
 const withSite = 'setup ssh://root@demo-1 -config=site -install=caddy';

@@ -38,6 +38,15 @@ else
 fi
 login=${SUDO_USER:-root}
 [ "$login" = root ] || id -nG "$login" | grep -Eq '(^| )tserf( |$)' || say outsider "$login"
+if gid=$(getent group docker | cut -d : -f 3 | grep .); then
+  # A process keeps the groups that it was started with.
+  pid=$(systemctl show --property=MainPID --value tserf)
+  if id -G tserf 2>/dev/null | grep -qw "$gid" && { [ "$pid" = 0 ] || grep -s ^Groups: "/proc/$pid/status" | grep -qw "$gid"; }; then
+    say docker-group joined
+  else
+    say docker-group present
+  fi
+fi
 if [ -x /usr/lib/tserf/tserf ]; then
   say package "$(cat /etc/tserf-control/setup-package)"
   say version "$(/usr/lib/tserf/tserf version 9<&- | head -n 1)"

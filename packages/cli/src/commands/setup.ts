@@ -12,6 +12,7 @@ import {
   notesText,
   portsText,
   type SetUpServer,
+  wayBackText,
 } from '../setup/plan-text.js';
 import { Session } from '../setup/session.js';
 
@@ -86,9 +87,9 @@ async function execute(context: SetupContext, session: Session, setup: Setup): P
         const rest = plans.slice(index + 1).map((each) => each.server.address);
         const lines = [`${server.address}: ${failureText(cause).replaceAll('\n', '\n  ')}`];
         if (rest.length > 0) lines.push(`Not changed: ${rest.join(', ')}`);
-        throw new CommandError([...lines, 'Fix the problem, and repeat this command.'].join('\n'), {
-          cause,
-        });
+        lines.push('Fix the problem, and repeat this command.');
+        if (session.hasInstalledOn(server.address)) lines.push(...wayBackText(plan));
+        throw new CommandError(lines.join('\n'), { cause });
       });
     const { node, members, warnings } = report;
     session.print(`  ${node} is healthy, in a cluster of ${plural(members.length, 'member')}`);

@@ -15,8 +15,20 @@ import {
 } from './agent-health.js';
 import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
 import { changeFiles, inverseOf } from './config-dir.js';
+import {
+  hasDockerGroup,
+  isInDockerGroup,
+  joinDockerGroup,
+  leaveDockerGroup,
+} from './docker-group.js';
 import { asAgent, attempt, isActive, packagedTserf, run } from './programs.js';
-import { isSettingsFile, type Report, type Request, records } from './protocol.js';
+import {
+  isSettingsFile,
+  noDockerGroupText,
+  type Report,
+  type Request,
+  records,
+} from './protocol.js';
 import { agentExecutable, allowSelfManagement, selfManagedConfig } from './self-managed.js';
 import { enableAgent, restoreCaddyDropIn, startCaddy } from './units.js';
 import { UndecidedError, type WaitOptions } from './verdict.js';
@@ -28,9 +40,10 @@ const staleSitesMs = 7_000;
 
 /** Applies a request to this server, which has the package, and waits for a healthy agent. */
 export async function configure(request: Request, say: Say): Promise<Report> {
-  const { init, write, remove, becomesSelfManaged, admit, needsPeer, timeoutMs } = request;
+  const { init, write, remove, admit, needsPeer, timeoutMs } = request;
   const user = findServiceUser();
   if (user === undefined) throw new CommandError('there is no user tserf: reinstall the package');
+  if (request.joinsDockerGroup && !hasDockerGroup()) throw new CommandError(noDockerGroupText);
   if (admit !== undefined) run(['usermod', '--append', '--groups=tserf', '--', admit]);
   enableAgent();
   const wereRunning = isActive('tserf') && (!request.usesCaddy || isActive('caddy'));
@@ -42,7 +55,7 @@ export async function configure(request: Request, say: Say): Promise<Report> {
     const { stderr } = run([packagedTserf, 'init', '-join', ...bind], init.invitation);
     if (stderr !== '') say(stderr);
   }
-  if (write.length + remove.length > 0 || becomesSelfManaged || existsSync(records.unfinished))
+  if (write.length + remove.length > 0 || changesService(request) || existsSync(records.unfinished))
     await changeConfiguration(request, user, say);
   else if (!wereRunning) {
     run(['systemctl', 'start', 'tserf']);
@@ -55,6 +68,11 @@ export async function configure(request: Request, say: Say): Promise<Report> {
     { timeoutMs, say },
   );
   return reportOf(state, user);
+}
+
+/** Whether the agent is to start in another way, so that it needs a restart. */
+function changesService({ becomesSelfManaged, joinsDockerGroup }: Request): boolean {
+  return becomesSelfManaged || joinsDockerGroup;
 }
 
 /** Waits until the plugins run after a start or a reload, and the status has their sites. */
@@ -80,7 +98,8 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   const names = request.write.map(({ name }) => name);
   const wasUnfinished = existsSync(records.unfinished);
   // A reload doesn't load a plugin's code again.
-  const mustRestart = wasUnfinished || becomesSelfManaged || !names.every(isSettingsFile);
+  const mustRestart = wasUnfinished || changesService(request) || !names.every(isSettingsFile);
+  const addsGroup = request.joinsDockerGroup && !isInDockerGroup();
   const before = await readBaseline();
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
@@ -98,6 +117,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     await changeFiles({ write, remove }, user);
     checkConfiguration();
     if (becomesSelfManaged) await allowSelfManagement(user);
+    if (addsGroup) joinDockerGroup();
     hasAgentSeenIt = true;
     await activate();
     const { node, sites } = await waitForAgent((now) => {
@@ -117,6 +137,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
       });
     say('restoring the previous configuration');
     try {
+      if (addsGroup) leaveDockerGroup();
       await changeFiles(inverse, user);
       await recordFiles(recorded);
       if (hasAgentSeenIt) {

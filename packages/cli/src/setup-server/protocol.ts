@@ -19,6 +19,10 @@ export const records = {
 export const selfManagedFile = 'self-managed.yaml';
 export const selfManagedDropIn = '/etc/systemd/system/tserf.service.d/self-managed.conf';
 
+/** This shows before any change if possible, and otherwise once the packages are installed. */
+export const noDockerGroupText =
+  "it has no group docker, which an app with 'image' needs (install Docker, as with -install=docker.io, or move the app to the hosts/ directory of the servers that run it)";
+
 /** A path below /etc/tserf. No part starts with a dot. */
 export const fileNamePattern = /^[\w@][\w@.+-]*(\/[\w@][\w@.+-]*)*$/;
 
@@ -48,6 +52,8 @@ export const requestSchema = z.strictObject({
   restoresCaddyDropIn: z.boolean(),
   /** A user to add to the tserf group. */
   admit: z.string().optional(),
+  /** Whether to add the agent's user to the group docker, and restart the agent. */
+  joinsDockerGroup: z.boolean(),
   /** Whether the cluster has another live member, which this server must reach. */
   needsPeer: z.boolean(),
   timeoutMs: z.number(),

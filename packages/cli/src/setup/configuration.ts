@@ -29,6 +29,8 @@ export interface Configuration {
   readonly notes: readonly string[];
   readonly addresses: AgentAddresses;
   readonly caddyEntries: readonly CaddyEntry[];
+  /** Whether it has an app with `image`. `conditional` if `where` limits all of them to some nodes. */
+  readonly containers: 'yes' | 'conditional' | 'no';
 }
 
 /** An entry of `handlers` for the caddy plugin. */
@@ -46,6 +48,14 @@ const caddyOptionsSchema = z.object({
   sites: z.record(z.string(), z.unknown()).default({}),
   reload: z.string().optional(),
 });
+
+const deployPlugin = '@tserf/handlers/deploy';
+
+const deployOptionsSchema = z.object({
+  apps: z.record(z.string(), z.object({ image: z.unknown().optional() }).nullable()).default({}),
+});
+
+type HandlerEntry = NonNullable<Awaited<ReturnType<typeof readSettings>>['handlers']>[number];
 
 const limits = { files: 1_000, bytes: 16 * 1024 * 1024 } as const;
 
@@ -126,17 +136,33 @@ export async function configurationFor(
       .map((entry) => {
         const { sites, reload } = caddyOptionsSchema.parse(entry.with ?? {});
         return {
-          isConditional: Object.keys(entry.where ?? {}).length > 0,
+          isConditional: isConditional(entry),
           isUserManaged: reload !== undefined,
           hasHttps: Object.keys(sites).some((site) => !site.startsWith('http://')),
         };
       }),
+    containers: containersOf(settings.handlers ?? []),
   };
 }
 
 /** Identifies a file's contents and mode, as `inspect.sh` does. */
 export function digestOf({ base64, isExecutable }: ConfigFile): string {
   return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
+}
+
+function containersOf(entries: readonly HandlerEntry[]): Configuration['containers'] {
+  const withImages = entries
+    .filter(({ use }) => use === deployPlugin)
+    .filter((entry) => {
+      const { apps } = deployOptionsSchema.parse(entry.with ?? {});
+      return Object.values(apps).some((app) => app?.image !== undefined);
+    });
+  if (withImages.length === 0) return 'no';
+  return withImages.every(isConditional) ? 'conditional' : 'yes';
+}
+
+function isConditional({ where }: HandlerEntry): boolean {
+  return Object.keys(where ?? {}).length > 0;
 }
 
 async function* walk(

@@ -24,6 +24,8 @@ export interface Facts {
   readonly missingPackages: readonly string[];
   /** The user who logs in, if that user may not open the agent's socket. */
   readonly outsider: string | undefined;
+  /** `joined` if the agent's user is in the group docker, and the running agent has it too. */
+  readonly dockerGroup: 'absent' | 'present' | 'joined';
   /** Whether the agent runs, and no change of its configuration was interrupted. */
   readonly isRunning: boolean;
   /** `partly` if something that `-self-managed` has created is missing. */
@@ -101,6 +103,8 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     deletedPaths: all('deleted'),
     missingPackages: requestedPackages.filter((name) => all('missing').includes(name)),
     outsider: all('outsider')[0],
+    dockerGroup:
+      (['present', 'joined'] as const).find((each) => each === one('docker-group')) ?? 'absent',
     isRunning: messages.has('running'),
     selfManaged: (['yes', 'partly'] as const).find((each) => each === one('self-managed')) ?? 'no',
     units: {

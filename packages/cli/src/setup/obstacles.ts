@@ -1,6 +1,7 @@
 // Finds what would get in the way of a server's plan. Everything here is pure.
+import { noDockerGroupText } from '../setup-server/protocol.js';
 import type { Unit } from './facts.js';
-import type { ServerPlan } from './plan.js';
+import { mayHaveDocker, type ServerPlan } from './plan.js';
 import { type AgentAddresses, agentPorts, type PortNeed, portProblems } from './ports.js';
 
 /** @param bind The value of `-bind`. */
@@ -11,6 +12,7 @@ export function obstaclesTo(plan: ServerPlan, bind: string | undefined): string[
   return [
     maskProblem('tserf', units.agent) ?? [],
     caddyProblem(plan) ?? [],
+    plan.joinsDockerGroup && !mayHaveDocker(plan.server.facts) ? noDockerGroupText : [],
     portProblems(ports, listeners),
   ].flat();
 }

@@ -3,7 +3,8 @@ import semver from 'semver';
 import type { Report } from '../setup-server/protocol.js';
 import { caddyPlugin } from './configuration.js';
 import type { Facts, Unit } from './facts.js';
-import type { ServerPlan } from './plan.js';
+import { packageKind, type ServerPlan } from './plan.js';
+import type { ServerPackage } from './released-package.js';
 
 const listLimit = 12;
 
@@ -11,14 +12,14 @@ const listLimit = 12;
 export function changesText(plan: ServerPlan): string[] {
   const { server, tserfPackage, membership } = plan;
   const { outsider, isRunning, version, deletedPaths, selfManaged, units } = server.facts;
-  const replaced = version === undefined ? '' : ` over tserf ${version}`;
   const listed = (verb: string, names: readonly string[]) =>
     names.length > 0 && `${verb} ${shortList(names, listLimit)}`;
   return [
-    tserfPackage !== undefined && `install ${tserfPackage.source}${replaced}`,
+    tserfPackage !== undefined && packageText(tserfPackage, version),
     listed('restore', deletedPaths),
     listed('install', plan.systemPackages),
     outsider !== undefined && `add ${outsider} to the group tserf`,
+    plan.joinsDockerGroup && 'add the agent to the group docker, which makes it root in effect',
     membership !== 'keep' && `${membership} the cluster`,
     listed(
       'write',
@@ -45,6 +46,20 @@ export function notesText(plans: readonly ServerPlan[]): string[] {
     ...webSocketNotes(plan),
   ]);
   return [...new Set(notes)].map((note) => `Note: ${note}`);
+}
+
+/** Says how to undo the plan's new package, after a failure. Empty if the server had none before. */
+export function wayBackText({ server: { address, facts } }: ServerPlan): string[] {
+  if (facts.packageHash === undefined) return [];
+  // After a failed upgrade, the installed version is the broken one, which systemd keeps restarting.
+  const hasResponded = typeof facts.membership !== 'string' && facts.membership.nodes.length > 0;
+  const previous =
+    hasResponded && facts.version !== undefined
+      ? `tserf ${facts.version}`
+      : 'the last tserf that worked there';
+  return [
+    `${address} keeps the new package. To go back, repeat this command with -package=OLD, where OLD is the package of ${previous} ("npm run package -- ${packageKind(facts)}" builds it from that source).`,
+  ];
 }
 
 /** A server's report, with the ports that its Caddyfile gives Caddy. */
@@ -87,6 +102,15 @@ export function grantsText(reports: readonly Report[]): string[] {
       `  tserf secret grant ${shellWord(app)}`,
     ];
   });
+}
+
+function packageText({ source, version }: ServerPackage, installed: string | undefined): string {
+  const install = `install tserf ${version ?? 'of an unknown version'}`;
+  if (installed === undefined) return `${install} (${source})`;
+  if (version === undefined || version === installed)
+    return `${install} over ${installed} (${source})`;
+  const verb = semver.lt(version, installed) ? 'downgrade' : 'upgrade';
+  return `${verb} tserf from ${installed} to ${version} (${source})`;
 }
 
 function isStopped({ isActive, state }: Unit): boolean {

@@ -11,6 +11,8 @@ export interface ServerPackage {
   /** Its path, or its URL without credentials. */
   readonly source: string;
   readonly hash: string;
+  /** Undefined if the file doesn't say. */
+  readonly version: string | undefined;
   /** @throws {CommandError} If it cannot be downloaded, or doesn't match `hash`. */
   read(): Promise<Uint8Array>;
 }
@@ -60,7 +62,7 @@ export async function releasedPackage(
     return bytes;
   };
   let content: Promise<Uint8Array> | undefined;
-  return { source, hash, read: () => (content ??= downloadVerified()) };
+  return { source, hash, version: tserfVersion(), read: () => (content ??= downloadVerified()) };
 }
 
 async function readKey(file: string): Promise<KeyObject> {

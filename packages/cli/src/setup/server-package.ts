@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { CommandError, printLine } from '@tserf/command';
 import type { CommandEnvironment } from '@tserf/command/experimental';
 import { errorText, systemErrorText } from '@tserf/core/internal';
+import { versionIn } from './package-version.js';
 import { hashOf, releasedPackage, type ServerPackage } from './released-package.js';
 
 /**
@@ -23,7 +24,7 @@ export async function findPackage(
   const bytes = await readFile(path).catch((cause) => {
     throw new CommandError(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
   });
-  return { source: path, hash: hashOf(bytes), read: async () => bytes };
+  return { source: path, hash: hashOf(bytes), version: versionIn(bytes), read: async () => bytes };
 }
 
 function givenPackage(kind: string, given: string): string {

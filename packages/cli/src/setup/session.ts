@@ -84,6 +84,7 @@ export class Session {
       usesCaddy: plan.usesCaddy,
       restoresCaddyDropIn: plan.restoresCaddyDropIn,
       admit: facts.outsider,
+      joinsDockerGroup: plan.joinsDockerGroup,
       needsPeer,
       timeoutMs: timeout,
     };

@@ -13,13 +13,24 @@ import {
   planServers,
   type Server,
 } from '../../src/setup/plan.js';
-import { changesText, grantsText, notesText, portsText } from '../../src/setup/plan-text.js';
+import {
+  changesText,
+  grantsText,
+  notesText,
+  portsText,
+  wayBackText,
+} from '../../src/setup/plan-text.js';
 
 type Said = Readonly<Record<string, string | string[]>>;
 
 const file = (name: string, text = '') => ({ name, base64: btoa(text), isExecutable: false });
 const shop = file('shop.yaml');
-const deb = { source: 'tserf-x64.deb', hash: 'new', read: async () => new Uint8Array() };
+const deb = {
+  source: 'tserf-x64.deb',
+  hash: 'new',
+  version: '0.2.0',
+  read: async () => new Uint8Array(),
+};
 
 function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const system = { system: 'Linux x86_64', systemd: 'systemd 252 (252.3)', libc: 'glibc 2.36' };
@@ -27,12 +38,19 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
   const messages = all.map(([key, value]) => [key, [value].flat()] as const);
   const facts = factsOf(new Map(messages.filter(([, values]) => values.length > 0)), [
     'caddy',
-    'git',
+    'docker.io',
   ]);
   return {
     address: `ssh://${host}`,
     facts,
-    configuration: { files, nodeName: undefined, notes: [], addresses: {}, caddyEntries: [] },
+    configuration: {
+      files,
+      nodeName: undefined,
+      notes: [],
+      addresses: {},
+      caddyEntries: [],
+      containers: 'no',
+    },
   };
 }
 
@@ -62,7 +80,8 @@ function plan(servers: Server[], wishes: Partial<ClusterWishes> = {}, isSelfMana
 }
 
 const connected = clusterOf(member('a'));
-const joins = 'install tserf-x64.deb; join the cluster; write shop.yaml';
+const installs = 'install tserf 0.2.0 (tserf-x64.deb)';
+const joins = `${installs}; join the cluster; write shop.yaml`;
 
 test('a server cannot add to the requested packages', () => {
   const server = member('a', { missing: ['caddy', 'openssh-server-', '--purge'] });
@@ -79,10 +98,12 @@ test.each([
   expect(isNewerThan('0.9.0', member('a', { version }).facts)).toBe(isNewer);
 });
 
-test('the plan says which version a package replaces', () => {
-  expect(plan([member('a', { package: 'old', version: '0.2.0' })])).toEqual([
-    'a: install tserf-x64.deb over tserf 0.2.0',
-  ]);
+test.each([
+  ['0.1.0', 'upgrade tserf from 0.1.0 to 0.2.0'],
+  ['0.10.0', 'downgrade tserf from 0.10.0 to 0.2.0'],
+  ['0.2.0', 'install tserf 0.2.0 over 0.2.0'],
+])('the plan for a server with %s is to %s', (version, text) => {
+  expect(plan([member('a', { package: 'old', version })])).toEqual([`a: ${text} (tserf-x64.deb)`]);
 });
 
 test('the first server creates the cluster, and the others join it', () => {
@@ -101,14 +122,14 @@ test("without a connection, the user's own member comes first and doesn't change
 });
 
 test.each<[string, Server]>([
-  ['install tserf-x64.deb', member('a', { package: 'old' })],
+  [installs, member('a', { package: 'old' })],
   ['install caddy', member('a', { missing: 'caddy' })],
   ['add ada to the group tserf', member('a', { outsider: 'ada' })],
   ['start the agent', member('a', { running: [] })],
   ['enable the agent', member('a', { unit: 'tserf active disabled' })],
   ['start tserf-control.socket', member('a', { unit: 'tserf-control.socket inactive static' })],
   ['', member('a', { unit: 'tserf-control.socket inactive masked' })],
-  ['install tserf-x64.deb; restore /usr/bin/tserf', member('a', { deleted: '/usr/bin/tserf' })],
+  [`${installs}; restore /usr/bin/tserf`, member('a', { deleted: '/usr/bin/tserf' })],
   ['restore the files of -self-managed', member('a', { 'self-managed': 'partly' })],
   ['write shop.yaml', member('a', {}, [file('shop.yaml', 'changed')])],
   ['write shop.yaml', member('a', {}, [{ ...shop, isExecutable: true }])],
@@ -171,6 +192,8 @@ describe('what else is on a server', () => {
   });
   const withEntry = (server: Server, entry: Partial<CaddyEntry> = {}) =>
     configured(server, { caddyEntries: [{ ...https, ...entry }] });
+  const withImage = (server: Server, containers: Configuration['containers'] = 'yes') =>
+    configured(server, { containers });
   const unconfigured = (server: Server): Server => ({ ...server, configuration: undefined });
   const plansOf = (server: Server, systemPackages: string[] = []) =>
     planServers([server], connected, {
@@ -196,6 +219,34 @@ describe('what else is on a server', () => {
     ],
   ])('Caddy is repaired only if the server uses it: "%s" (%#)', (changes, server, install) => {
     expect(plansOf(server, install).flatMap(changesText).join()).toBe(changes);
+  });
+
+  const docker = { 'docker-group': 'present' };
+
+  test.each<[boolean, Server]>([
+    [true, withImage(member('a', docker))],
+    [true, withImage(fresh('b', { missing: 'docker.io' }))],
+    [true, withImage(member('a', docker), 'conditional')],
+    [false, withImage(member('a'), 'conditional')],
+    [false, withImage(member('a', { 'docker-group': 'joined' }))],
+    [false, member('a', docker)],
+    [false, fresh('b', { missing: 'docker.io' })],
+    [false, unconfigured(member('a', docker))],
+  ])('that the agent is to join the group docker is %s (%#)', (joinsGroup, server) => {
+    const changes = plansOf(server).flatMap(changesText).join();
+
+    expect(changes.includes('group docker, which makes it root in effect')).toBe(joinsGroup);
+    expect(obstacles(server)).toEqual([]);
+  });
+
+  test('the way back names the installed version only if its agent has responded', () => {
+    const wayBack = (server: Server) => plansOf(server).flatMap(wayBackText).join();
+
+    expect(wayBack(member('a', { version: '0.1.0' }))).toMatch(/-package=OLD.*tserf 0\.1\.0/);
+    expect(wayBack(member('a', { version: '0.1.0', members: [] }))).toMatch(
+      /last tserf that worked/,
+    );
+    expect(wayBack(fresh('b'))).toBe('');
   });
 
   test.each<[string, Server, string[]?]>([
@@ -230,6 +281,7 @@ describe('what else is on a server', () => {
         ...nginx('0000000000000000FFFF00000500000A:1F40'),
       }),
     ],
+    ['no group docker', withImage(fresh('b'))],
     ['pass -install=caddy', withEntry(fresh('b'))],
     ['systemctl unmask caddy', withEntry(member('a', { unit: 'caddy inactive masked' }))],
     ['systemctl unmask tserf', fresh('b', { unit: 'tserf inactive masked' })],

@@ -49,7 +49,14 @@ test('a new server is remembered once, for its cluster', () => {
 test('a configured name wins over the hostname', () => {
   remember({
     ...server('ssh://10.0.0.2', 'a'),
-    configuration: { files: [], nodeName: 'b', notes: [], addresses: {}, caddyEntries: [] },
+    configuration: {
+      files: [],
+      nodeName: 'b',
+      notes: [],
+      addresses: {},
+      caddyEntries: [],
+      containers: 'no',
+    },
   });
 
   expect(remembered()).toEqual([first, 'b ssh://10.0.0.2']);

@@ -62,6 +62,20 @@ test("a site that serves files from outside an app's sandbox gets a note", async
   expect((await run(['config', 'check', directory(files)])).stderr).toContain(`note: ${notes[0]}`);
 });
 
+test.each([
+  ['yes', 'with: { apps: { blog: {}, shop: { image: shop } } }'],
+  ['conditional', 'where: { role: web }, with: { apps: { shop: { image: shop } } }'],
+  ['no', 'with: { apps: { image: { env: { image: shop } } } }'],
+])('whether there are containers is "%s" for %s', async (expected, entry) => {
+  const { containers } = await configure({
+    'apps.yaml': `handlers: [{ use: "@tserf/handlers/deploy", ${entry} }]`,
+    'hosts/b/b.yaml':
+      'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { b: { image: b } } } }]',
+  });
+
+  expect(containers).toBe(expected);
+});
+
 test("a clone's package is used until the code is newer", async () => {
   const clone = directory({
     'packages/cli/dist/main.js': '',
