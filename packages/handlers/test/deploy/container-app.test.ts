@@ -36,6 +36,7 @@ beforeEach(async () => {
     if (containers === undefined) throw new Error('cannot connect to Docker');
     if (command.includes('docker create')) containers.add('shop[.]tserf-next');
     if (command.startsWith('docker rename')) containers = new Set(['shop']);
+    if (command.includes('LogConfig')) return 'tserf:{"Type":"local","Config":null}\n';
     if (command.startsWith('docker container inspect')) return 'tserf:[[],null,null]\n';
     const isListed = containers.has(/name=\^\/(.*)\$/.exec(command)?.[1] ?? '');
     return isListed ? `tserf:shop:1@${content.digest}\n` : '';

@@ -36,6 +36,20 @@ export function oneOffOptions(words: readonly string[]): string[] {
   return kept;
 }
 
+/** The defaults of Docker's `local` driver, which add up to 100 MB. */
+const logLimits = { 'max-size': '20m', 'max-file': '5' };
+
+/**
+ * Returns the options that bound a log with this driver and these options, if it needs any. Only
+ * `json-file` fills the disk by default, and most other drivers reject them.
+ */
+export function logLimitOptions(driver: string, options: Readonly<Record<string, string>>) {
+  if (driver !== 'json-file' || 'max-size' in options) return [];
+  return Object.entries(logLimits)
+    .filter(([name]) => !(name in options))
+    .map(([name, value]) => `--log-opt=${name}=${value}`);
+}
+
 /** Turns off a container's log. Docker refuses options for the log in that case. */
 export function withoutLog(words: readonly string[]): string[] {
   const isLogOption = (word: string, index: number) =>

@@ -1,6 +1,6 @@
 import { runCommand, shellWord, z } from '@tserf/agent/plugin';
 import { environmentOf, type Settings } from '../app/settings.js';
-import { portVariable, splitEnvironment, volumeOption } from './arguments.js';
+import { logLimitOptions, portVariable, splitEnvironment, volumeOption } from './arguments.js';
 import { type Docker, imageLabel, secretsLabel } from './docker.js';
 
 /** Describes a container to create for an app. */
@@ -24,17 +24,26 @@ const mountsSchema = z.tuple([
   z.array(z.string()).nullable(),
 ]);
 
+const logSchema = z.object({
+  Type: z.string(),
+  Config: z.record(z.string(), z.string()).nullable(),
+});
+
 /**
- * Creates a container with the app's environment and volumes, without starting it. Replaces any
- * leftover container with the same name.
+ * Creates a container with the app's environment and volumes and a bounded log, without starting it.
+ * Replaces any leftover container with the same name.
  */
 export async function createContainer(docker: Docker, plan: ContainerPlan, signal: AbortSignal) {
   const { shared } = plan.settings;
   await create(docker, plan, shared, signal);
-  // Only Docker knows which of the image's VOLUME paths the options leave unmounted, so inspect the
-  // container and recreate it with named volumes for those paths.
+  // Only Docker knows which of the image's VOLUME paths the options leave unmounted, and which log
+  // they and its own defaults result in. So inspect the container, and recreate it with what it lacks.
   const unnamed = await anonymousVolumes(docker, plan.name, signal);
-  if (unnamed.length > 0) await create(docker, plan, [...shared, ...unnamed], signal);
+  const log = await docker.inspect(plan.name, '{{json .HostConfig.LogConfig}}', logSchema, signal);
+  const limits = logLimitOptions(log.Type, log.Config ?? {});
+  if (unnamed.length + limits.length === 0) return;
+  const options = [...limits, ...plan.options];
+  await create(docker, { ...plan, options }, [...shared, ...unnamed], signal);
 }
 
 /**
