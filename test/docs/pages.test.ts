@@ -197,7 +197,7 @@ const testedElsewhere = {
   'docs/reference/deploy-rules.md': 'has no blocks',
   'docs/guides/deploying.md': 'has a diagram only',
   'docs/guides/operating-apps.md': 'has no commands in blocks',
-  'docs/guides/containers-and-services.md': 'has no commands in blocks',
+  'docs/guides/containers-and-services.md': 'test/apps/containers/deploy.test.ts',
   'docs/reference/plugin-api.md': 'has no blocks',
   'docs/reference/errors.md': 'has no blocks',
   'docs/guides/proxies.md': 'has no blocks',

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import type { ClientRequest } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -76,10 +77,18 @@ export class Caddy {
 
   /** Sends one POST request, which is never repeated. Resolves to the body. */
   async post(site: string, path = '/'): Promise<string> {
-    const sent = this.request(site, { method: 'POST', path }).end('order');
-    const [response] = await once(sent, 'response');
-    const body = await text(response);
-    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
-    return body;
+    return bodyOf(this.request(site, { method: 'POST', path }).end('order'));
   }
+
+  /** Resolves to a site's home page. */
+  async get(site: string): Promise<string> {
+    return bodyOf(this.request(site, {}).end());
+  }
+}
+
+async function bodyOf(sent: ClientRequest): Promise<string> {
+  const [response] = await once(sent, 'response');
+  const body = await text(response);
+  if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
+  return body;
 }

@@ -1,9 +1,11 @@
 // @module-tag ci
 // @module-tag serial
 // @module-tag needs/docker
+// @module-tag needs/caddy
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -18,6 +20,8 @@ import { stopApps } from '../../../packages/handlers/src/deploy/removal/retireme
 import { appContext, appFiles } from '../../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../../packages/rollout/src/resource/resource.js';
+import { caddyPaths } from '../../../tools/test/components.mjs';
+import { Caddy } from '../../harness/caddy.ts';
 import { docker, inside } from '../../harness/docker.ts';
 import { buildShellImage, shellImage } from '../../harness/docker-images.ts';
 import { eventually } from '../../harness/eventually.ts';
@@ -384,6 +388,7 @@ test('migrate runs alongside the app with its secrets and volumes, and is killed
   const running = Promise.resolve(endless.migrate?.(spec, { ...context, signal: stopping.signal }));
   const outcome = running.catch((error) => error);
   await eventually(() => inside(app, 'test -e /data/begun'), patience);
+  expect(docker('inspect', `${app}.tserf-migrate`)).toContain('"max-size"');
   stopping.abort();
   expect(await outcome).toMatchObject({ name: 'InterruptedStepError' });
   expect(docker('ps', '-a', '--format={{.Names}}', `--filter=name=${app}`)).toBe(app);
@@ -462,6 +467,63 @@ test('the recipe in docs/guides/recipes.md migrates once, keeps its data, and su
     await deployTag('1.2', 0);
     expect(await page()).toBe('Hello\n');
   }
+});
+
+test('the first example in docs/guides/containers-and-services.md loses no request to a deploy', {
+  tags: ['nightly'],
+  timeout: 600_000,
+}, async () => {
+  const [example] = blocksOf('docs/guides/containers-and-services.md');
+  const text = example?.text
+    .replace('registry.example/shop', image)
+    .replace('shop.example.com: shop', `shop.localhost: ${app}`)
+    .replace(' shop:', ` ${app}:`);
+  const [deployEntry, caddyEntry] = parse(text ?? '').handlers;
+  const slowServer = `mkdir /www; echo $DEPLOY_VERSION | tee /www/up > /www/index.html; sleep 1
+    trap exit TERM; httpd -f -p 8080 -h /www & wait`;
+  for (const tag of ['5.0', '5.1']) publish(tag, slowServer, 'VOLUME /data');
+  publish('5.2', 'sleep 1; exit 1', 'VOLUME /data');
+  const caddy = new Caddy(dir, caddyPaths.stable);
+  await caddy.start();
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(deploy, {
+    nodes: [{ name: 'web', options: deployEntry.with }],
+    config: { handlers: [caddy.plugin(caddyEntry.with.sites)] },
+    operators: [ada],
+  });
+  const deployTag = async (tag: string, expectedCode: number) => {
+    const env = cluster.node('web').env(ada);
+    const { code, stdout, stderr } = await invokeCommand(deployCommand, [app, tag], { env });
+    expect(code, stdout + stderr).toBe(expectedCode);
+  };
+  await deployTag('5.0', 0);
+  await eventually(() => caddy.get('shop.localhost'), patience);
+
+  const answers = new Set<string>();
+  let isDeploying = true;
+  const visit = async () => {
+    for (; isDeploying; await sleep(20))
+      answers.add(await caddy.get('shop.localhost').catch(String));
+  };
+  const deploys = deployTag('5.1', 0).then(() => deployTag('5.2', 1));
+  await Promise.all([deploys.finally(() => (isDeploying = false)), visit()]);
+
+  expect([...answers]).toEqual(['5.0\n', '5.1\n']);
+});
+
+test("a container's log is bounded, unless its options choose another size or driver", async () => {
+  const spec = await resolved('2.1');
+  const logWith = async (options: string) => {
+    await change(open({ docker_options: `--init ${options}` }), spec);
+    return JSON.parse(docker('inspect', '--format={{json .HostConfig.LogConfig.Config}}', app));
+  };
+
+  expect(await logWith('')).toEqual({ 'max-size': '20m', 'max-file': '5' });
+  expect(await logWith('--log-opt max-file=2')).toEqual({ 'max-size': '20m', 'max-file': '2' });
+  expect(await logWith('--log-opt max-size=1g')).toEqual({ 'max-size': '1g' });
+  expect(await logWith('--log-driver=syslog --log-opt syslog-address=udp://127.0.0.1:9')).toEqual({
+    'syslog-address': 'udp://127.0.0.1:9',
+  });
 });
 
 test("an app cannot intercept other containers' traffic, unless its options allow raw sockets", async () => {
