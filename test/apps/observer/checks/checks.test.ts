@@ -283,7 +283,8 @@ describe('lostRequests', () => {
     const down = { 4: off, 8: 'v1' } as const;
     expect(judge(undrained)).toEqual([]);
     expect(judge({ ...undrained, a: down, b: down })).toHaveLength(1);
-    expect(judge({ ...undrained, a: { 4: off } })).toHaveLength(1);
+    expect(judge({ ...undrained, a: { 4: off } })).toEqual([]);
+    expect(judge({ ...undrained, a: { 4: off, 5: { startedMs: 5_000 } } })).toHaveLength(1);
   });
 
   test('lets a server that is cut off lose requests only until the balancer has noticed', () => {

@@ -124,9 +124,11 @@ function failuresOfRelease(timeline: Timeline, episode: PlayedEpisode): Span[] {
 
 /** Returns the times from a server's last answer before a restart until the pools have noticed its return. */
 function restartsOf(timeline: Timeline, node: string, episode: PlayedEpisode): Span[] {
-  const answered = visitsTo(timeline, node, episode).filter(({ answer }) => answer);
-  return answered.flatMap(({ atMs, answer }, index) => {
-    const last = answered[index - 1];
+  const visits = visitsTo(timeline, node, episode);
+  // The last visit has no answer if the server has never returned.
+  const marks = visits.filter((visit) => visit.answer || visit === visits.at(-1));
+  return marks.flatMap(({ atMs, answer }, index) => {
+    const last = marks[index - 1];
     if (last === undefined || last.answer?.startedMs === answer?.startedMs) return [];
     return { startMs: last.atMs, endMs: atMs + recoveryMs };
   });
