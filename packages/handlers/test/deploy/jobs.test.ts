@@ -239,6 +239,26 @@ describe('a job', () => {
     expect(only.runs.map(([, second]) => second)).toEqual([300, 900]);
   });
 
+  test('keeps its last run through a stop of the app and a restart of the agent', async () => {
+    const [only] = await start(1);
+    only.jobs = { report: job('false') };
+    await until(330);
+    only.standing = 'stopped';
+    await until(340);
+    expect(listOn(only).text).toMatch(/40 s ago +failed on web-1 +none: the app is stopped/);
+    expect(only.handler?.warnings).toEqual([]);
+
+    await only.stop();
+    await until(700);
+    await only.start();
+    only.standing = 'current';
+    await until(720);
+
+    expect(listOn(only).text).toMatch(/7 min ago +failed on web-1/);
+    expect(only.handler?.warnings).toHaveLength(1);
+    expect(only.runs).toHaveLength(1);
+  });
+
   test('is taken over only once its node has had time to restart its agent', async () => {
     const [first, second] = await start(2);
     await until(305);

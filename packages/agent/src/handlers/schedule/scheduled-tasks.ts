@@ -26,6 +26,8 @@ export interface ScheduledTask {
    * run. While it is empty, such as without a quorum, the run waits.
    */
   nodes(): readonly string[];
+  /** A paused task keeps its last run, but has no warning, and makes up for no run later. */
+  readonly isPaused?: boolean;
   /** While this returns false, a run that is due waits, and the node keeps its place in the order. */
   isReady?(): boolean;
   /**
@@ -39,7 +41,7 @@ export interface ScheduledTask {
 export interface ScheduledTaskState {
   /** Whether this node is running it. */
   readonly isRunning: boolean;
-  /** Undefined if the schedule is invalid or has no further occurrence. */
+  /** Undefined while it is paused, and if the schedule is invalid or has no further occurrence. */
   readonly nextMs: number | undefined;
   /** The latest finished run. Its result is `unknown` if another node has done it. */
   readonly lastRun:
@@ -61,6 +63,7 @@ const recordSchema = z.object({
   name: z.string(),
   /** The schedule that `progress` refers to. */
   when: z.string(),
+  isPaused: z.boolean().optional(),
   progress: z.object({ sinceMs: time, finishedMs: time }),
   /** Set if the latest run that is known to have finished was on this node. */
   ownRun: z.object({ scheduledAt: time, problem: z.string().optional() }).optional(),
@@ -160,7 +163,8 @@ export class ScheduledTasks {
     const entry = this.#entries.get(name);
     if (entry === undefined) return undefined;
     const { record, schedule } = entry;
-    const nextMs = typeof schedule === 'string' ? undefined : schedule.next(Date.now());
+    const nextMs =
+      typeof schedule === 'string' || record.isPaused ? undefined : schedule.next(Date.now());
     return {
       isRunning: this.#schedules.schedulerOf(name)?.isRunning ?? false,
       nextMs: Number.isFinite(nextMs) ? nextMs : undefined,
@@ -184,15 +188,16 @@ export class ScheduledTasks {
     });
   }
 
-  #entryFor({ name, cron, timezone = 'UTC' }: ScheduledTask): Entry {
+  #entryFor({ name, cron, timezone = 'UTC', isPaused = false }: ScheduledTask): Entry {
     checkName(name);
     const when = `${cron} ${timezone}`;
     const entry = this.#entries.get(name);
-    if (entry?.record.when === when) return entry;
+    if (entry?.record.when === when && entry.record.isPaused === isPaused) return entry;
     const saved = this.#file.value.find((record) => record.name === name);
-    const progress = saved?.when === when ? saved.progress : { sinceMs: Date.now(), finishedMs: 0 };
+    const known = saved?.when === when ? saved.progress : { sinceMs: Date.now(), finishedMs: 0 };
+    const progress = saved?.isPaused ? { ...known, sinceMs: Date.now() } : known;
     return {
-      record: { ...saved, name, when, progress },
+      record: { ...saved, name, when, isPaused, progress },
       schedule: cronProblem(cron, timezone)?.message ?? cronSchedule(cron, timezone),
     };
   }
@@ -200,7 +205,8 @@ export class ScheduledTasks {
   #handlerFor(task: ScheduledTask): ScheduledHandler | undefined {
     const { name, cron: expression, timezone = 'UTC' } = task;
     const entry = this.#entries.get(name);
-    if (entry === undefined || typeof entry.schedule === 'string') return undefined;
+    if (task.isPaused || entry === undefined || typeof entry.schedule === 'string')
+      return undefined;
     return {
       name,
       config: { type: 'cron', expression, timezone },
@@ -240,9 +246,9 @@ export class ScheduledTasks {
   }
 
   #recordRun(name: string, ownRun: TaskRecord['ownRun']): void {
-    // The task may have been removed or given another schedule in the meantime.
+    // The task may have been removed, paused or given another schedule in the meantime.
     const entry = this.#entries.get(name);
-    if (entry !== undefined) this.#update(entry, { ownRun });
+    if (entry !== undefined && !entry.record.isPaused) this.#update(entry, { ownRun });
   }
 
   #update(entry: Entry, changes: Partial<TaskRecord>): void {
@@ -255,7 +261,8 @@ export class ScheduledTasks {
   #warn({ record, schedule }: Entry): void {
     const problem =
       typeof schedule === 'string' ? `its schedule is invalid: ${schedule}` : undefined;
-    this.#context.services.warn(record.name, problem ?? record.ownRun?.problem);
+    const failure = record.isPaused ? undefined : record.ownRun?.problem;
+    this.#context.services.warn(record.name, problem ?? failure);
   }
 
   /** Tasks keep running on a full disk. */

@@ -30,7 +30,7 @@ export class AppJobs {
   readonly #context: HandlerContext;
   readonly #parts: JobsParts;
   readonly #tasks: ScheduledTasks;
-  /** The scheduled jobs, by app. A stopped app has none, so that it makes up for no run later. */
+  /** The scheduled jobs, by app. */
   #jobs: ReadonlyMap<string, App['jobs']> = new Map();
   /** The nodes of each app that has jobs. Empty until this node knows the cluster. */
   #nodes: ReadonlyMap<string, readonly JobNode[]> = new Map();
@@ -56,19 +56,10 @@ export class AppJobs {
 
   reportsOf(app: string): JobReport[] {
     this.#schedule();
-    if (this.#isStopped(app))
-      return Object.entries(this.#parts.apps().get(app)?.jobs ?? {}).map(
-        ([name, { cron, timezone }]) => ({
-          name,
-          cron,
-          timezone,
-          isRunning: false,
-          isStopped: true,
-        }),
-      );
+    const stop = this.#isStopped(app) && { isStopped: true };
     return Object.entries(this.#jobs.get(app) ?? {}).flatMap(([name, { cron, timezone }]) => {
       const state = this.#tasks.stateOf(taskName(app, name));
-      return state === undefined ? [] : { name, cron, timezone, ...state };
+      return state === undefined ? [] : { name, cron, timezone, ...state, ...stop };
     });
   }
 
@@ -88,7 +79,6 @@ export class AppJobs {
 
   #schedule(): void {
     const jobs = [...this.#parts.apps()].map(([name, app]) => {
-      if (this.#isStopped(name)) return [name, {}] as const;
       // A release that fails its check must not reset the jobs of the one that comes back.
       const kept = this.#parts.standing(name) === 'unsettled' ? this.#jobs.get(name) : undefined;
       return [name, kept ?? app.jobs] as const;
@@ -109,7 +99,7 @@ export class AppJobs {
 
   async #findNodes(): Promise<void> {
     const apps = [...this.#jobs].flatMap(([app, jobs]) =>
-      Object.keys(jobs).length > 0 ? app : [],
+      Object.keys(jobs).length > 0 && !this.#isStopped(app) ? app : [],
     );
     if (apps.length === 0) return;
     const status = await this.#context.status();
@@ -125,6 +115,7 @@ export class AppJobs {
       name,
       cron: definition.cron,
       timezone: definition.timezone,
+      isPaused: this.#isStopped(app),
       nodes: () => failoverOrder(name, this.#nodes.get(app) ?? []),
       isReady: () => isCurrent() && this.#mayStart(app),
       run: ({ scheduledAt }) => this.#run(app, job, scheduledAt),

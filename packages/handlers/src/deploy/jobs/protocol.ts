@@ -6,7 +6,7 @@ const reportSchema = z.object({
   cron: z.string().max(200),
   timezone: z.string().max(100),
   isRunning: z.boolean(),
-  /** Set while the app is stopped, in which case the job has no runs. */
+  /** Set while the app is stopped, in which case the job has no next run. */
   isStopped: z.boolean().optional(),
   nextMs: z.int().optional(),
   lastRun: z
