@@ -199,7 +199,9 @@ export class Handlers {
           mismatch() === undefined,
       };
     });
+    const unchanged = [...runners].filter(([key]) => this.#runners.has(key));
     this.#runners = runners;
+    for (const [, { plugin }] of unchanged) void plugin?.reloaded();
     if (config.handlers.some(({ single }) => single)) this.#watchOwners();
     this.schedules.configure(
       this.#handlers.flatMap((handler, index) =>

@@ -30,6 +30,11 @@ export interface HandlerFunctions<Options = unknown> {
    */
   reconfigure?(context: HandlerContext<Options>, before: Options): MaybePromise<void>;
   /**
+   * Called when a reload leaves this handler's entry unchanged. Use it to look at files again. The
+   * reload doesn't wait for it, and a failure is logged.
+   */
+  onReload?(context: HandlerContext<Options>): MaybePromise<void>;
+  /**
    * Called when this node has been retired and drained. Use it to stop for good whatever would outlive
    * the agent. The plugin's signal is already aborted, and `stop` follows. It may take 15 minutes. If
    * it throws or is interrupted, it runs again at the agent's next start.

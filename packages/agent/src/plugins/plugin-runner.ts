@@ -266,6 +266,16 @@ export class PluginRunner {
     return true;
   }
 
+  /** Announces a reload that has left the plugin's entry unchanged. Never rejects. */
+  async reloaded(): Promise<void> {
+    if (!this.#isReady || this.#ending.signal.aborted) return;
+    try {
+      await this.#asPlugin(() => this.#functions.onReload?.(this.resources.context));
+    } catch (error) {
+      this.#host.log('ERR', `agent: Error reloading ${this.#label}: ${reasonOf(error)}`);
+    }
+  }
+
   #applyOptions(reconfigure: () => Promise<void>): void {
     const before = this.#setup;
     this.#reconfigureAgain = undefined;

@@ -13,7 +13,7 @@ import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import { platformsProblem } from './platforms.js';
 
 const eventFunctions = ['onMembers', 'onUser', 'onQuery', 'onSchedule'] as const;
-const functionNames = [...eventFunctions, 'reconfigure', 'onRetire', 'stop'] as const;
+const functionNames = [...eventFunctions, 'reconfigure', 'onReload', 'onRetire', 'stop'] as const;
 const definitionKeys = [
   'name',
   'options',

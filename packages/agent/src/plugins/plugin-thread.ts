@@ -177,6 +177,7 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
       plugin = await loadPlugin(config);
       return resultOf(async () => functions.reconfigure?.(context, options));
     },
+    reloaded: () => resultOf(async () => functions.onReload?.(context)),
     retire() {
       stopping.abort();
       return resultOf(async () => functions.onRetire?.());

@@ -85,6 +85,7 @@ export interface ThreadFunctions {
   /** Reads a pool. `abort` with the same id aborts its signal. */
   readPool(id: number, name: string, occasion: ReadOccasion): Promise<PoolReading>;
   reconfigure(config: PluginConfig): Promise<Result>;
+  reloaded(): Promise<Result>;
   retire(): Promise<Result>;
   stop(): Promise<Result>;
 }

@@ -153,6 +153,10 @@ export class PluginThreads {
     for (const thread of this.#threads) unwrapped(await thread.reconfigure(config));
   }
 
+  async reloaded(): Promise<void> {
+    for (const thread of this.#threads) unwrapped(await thread.reloaded());
+  }
+
   async retire(): Promise<string[]> {
     const results = await Promise.all([...this.#threads].map((thread) => thread.retire()));
     return [...new Set(results.map(unwrapped).filter(Array.isArray).flat())];

@@ -80,6 +80,7 @@ function definitionOf({ name }: PluginShape): HandlerDefinition {
         onQuery: onEvent,
         onSchedule: onEvent,
         reconfigure: () => threads.reconfigure(),
+        onReload: () => threads.reloaded(),
         onRetire: () => threads.retire(),
         stop: () => threads.stop(),
       };

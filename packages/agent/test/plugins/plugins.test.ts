@@ -371,6 +371,25 @@ describe('a plugin', () => {
   });
 
   test.each([
+    ['the thread of the agent', false],
+    ['a thread of its own', true],
+  ])('learns in %s of a reload that leaves its entry unchanged', async (_, thread) => {
+    const members = `
+      onUser() {},
+      onReload({ log }) {
+        log.info('reloaded');
+        throw new Error('no such file');
+      }`;
+    await configure('probe.mjs', members, { thread });
+    await handlers.started(600_000);
+
+    await use('probe.mjs', { thread });
+
+    await logged("ERR agent: Error reloading plugin 'probe': no such file");
+    expect(log.filter((line) => line.endsWith('reloaded'))).toHaveLength(1);
+  });
+
+  test.each([
     ['setup', () => new Promise<void>(() => {})],
     ['its stop function', () => ({ stop: () => new Promise<void>(() => {}) })],
   ])('does not delay shutdown for long when %s hangs', async (_, setup) => {

@@ -2,8 +2,10 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { TestHandler, testMember } from '@tserf/agent/testing';
+import { TestCluster, TestHandler, testMember } from '@tserf/agent/testing';
+import { invokeCommand } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { command } from '../../src/config-push/commands/index.js';
 import configPush from '../../src/config-push/index.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { uploadTo } from '../shared/files.js';
@@ -58,6 +60,23 @@ test('an agent that starts writes a missing file again, and leaves an edited one
   const read = (name: string) => readFileSync(join(root, name), 'utf8');
   await vi.waitFor(() => expect(read('missing.conf')).toBe('pushed'), limits);
   expect(read('edited.conf')).toBe('edited');
+}, 120_000);
+
+test('a reload that changes nothing writes a missing file again', async () => {
+  const options = { root, unsigned: true, files: [{ path: '/*.conf' }] };
+  await using cluster = await TestCluster.start(configPush, { nodes: [{ name: 'a', options }] });
+  const node = cluster.node('a');
+  writeFileSync(join(root, 'source'), 'pushed');
+  const args = [join(root, 'source'), '-path=/a.conf', '-to', 'name=a'];
+  expect(await invokeCommand(command, args, { env: node.env() })).toMatchObject({ code: 0 });
+  // The second time, no check is left over from the push, and the first repair may still be running.
+  for (let round = 0; round < 2; round += 1) {
+    rmSync(join(root, 'a.conf'));
+
+    await node.reconfigure(options);
+
+    await expect.poll(() => readFileSync(join(root, 'a.conf'), 'utf8'), limits).toBe('pushed');
+  }
 }, 120_000);
 
 test('files with the same name have their own checks, and only a service appears in the tags', async () => {

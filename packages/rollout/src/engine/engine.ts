@@ -138,6 +138,15 @@ export class Engine {
   }
 
   /**
+   * Called after a reload that has changed nothing. A running step may have caused it, and must not
+   * repeat itself that way if it fails.
+   */
+  reloaded(): void {
+    for (const executor of this.parts.executors.all)
+      void executor.taskSucceeds().then((isDone) => isDone && this.#reconciler.refresh([executor]));
+  }
+
+  /**
    * Describes anything that this plugin still has to install on this node before the service can
    * start for the first time. Never rejects.
    */

@@ -203,6 +203,11 @@ export class Executor {
     return this.#tasks.current !== undefined;
   }
 
+  /** Resolves to whether the running task succeeds, or to true if there is none. */
+  async taskSucceeds(): Promise<boolean> {
+    return this.#tasks.current?.finished ?? true;
+  }
+
   get isMigrating(): boolean {
     return this.#tasks.current?.attempt?.step === 'migrate';
   }

@@ -215,6 +215,7 @@ async function start(
       await functions.reconfigure?.(context);
       await engine.configured();
     },
+    onReload: () => engine.reloaded(),
     async onRetire() {
       await engine.stop();
       return functions.onRetire?.();
