@@ -423,12 +423,12 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds('rollback', app, '3');
   expect(await logs()).toBe('web | first\n');
   await succeeds(app, '2.1');
-  await succeeds(app, '3');
+  expect(await succeeds(app, '3')).toContain('The registry was not asked');
   expect(await logs()).toBe('web | first\n');
 
   expect(await succeeds('remove', app, '-yes')).toMatch('its data is kept in the Docker volumes');
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
-  await succeeds(app, '3');
+  expect(await succeeds(app, '3')).not.toContain('The registry was not asked');
   expect(await logs()).toBe('web | moved\n');
   await succeeds('remove', app, '-delete-data', '-yes');
 });

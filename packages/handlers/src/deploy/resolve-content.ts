@@ -4,6 +4,7 @@ import type { SerfMember } from '@tserf/core';
 import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { inspectionProtocol } from './app/inspection.js';
 import { nodesWithApp } from './app/processes.js';
+import { digestOf } from './app/release.js';
 import { lookUpTag } from './container/tag-lookups.js';
 
 const paramsSchema = z.object({
@@ -21,7 +22,7 @@ const paramsSchema = z.object({
  * image that a tag points to.
  */
 export async function resolveContent(
-  { resource: app, version, content, params }: ProposedUpdate,
+  { resource: app, version, content, params, remark }: ProposedUpdate,
   context: HandlerContext,
   rollouts: Rollouts,
 ): Promise<Content> {
@@ -38,7 +39,13 @@ export async function resolveContent(
     );
   if (Object.keys(content).length > 0) return content;
   const kept = await rollouts.find(app, version);
-  if (kept.content !== undefined) return kept.content;
+  if (kept.content !== undefined) {
+    if (digestOf({ version, content: kept.content }) !== undefined)
+      remark(
+        `The registry was not asked, because the nodes have kept ${app} ${version}. If that tag has moved, deploy a new tag, or pass the new digest with -checksum=sha256:HEX.`,
+      );
+    return kept.content;
+  }
   // A silent node of the app may have kept the version, and its tag may have moved since.
   const listed = new Set(nodesWithApp(await context.inventory(), app).map(({ name }) => name));
   const requireReplies = (unknown: Iterable<string>) => {

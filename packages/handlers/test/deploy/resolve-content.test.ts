@@ -33,8 +33,24 @@ test('-reinstall is refused for a version that a node runs, but has not confirme
   const rollouts = { find: async () => ({ silent: [] }) } as unknown as Rollouts;
   const update = { resource: 'shop', content: { manifest: 'a' }, params: { mustBeNew: true } };
   const resolve = (version: string) =>
-    resolveContent({ ...update, version, files: undefined }, context, rollouts);
+    resolveContent({ ...update, version, files: undefined, remark() {} }, context, rollouts);
 
   await expect(resolve('1')).rejects.toThrow('needs a new version');
   expect(await resolve('2')).toEqual(update.content);
+});
+
+test.for([
+  [
+    { digest: `sha256:${'a'.repeat(64)}` },
+    [expect.stringMatching(/registry was not asked.*-checksum/)],
+  ],
+  [{ manifest: 'a' }, []],
+])('the kept content %o has the remarks %o', async ([content, expected]) => {
+  const rollouts = { find: async () => ({ content, silent: [] }) } as unknown as Rollouts;
+  const remarks: string[] = [];
+  const update = { resource: 'shop', version: 'latest', content: {}, params: {}, files: undefined };
+  const remark = (text: string) => void remarks.push(text);
+
+  expect(await resolveContent({ ...update, remark }, {} as HandlerContext, rollouts)).toBe(content);
+  expect(remarks).toEqual(expected);
 });

@@ -117,7 +117,9 @@ export class Submitter {
     const sentBytes = files && (await upload(client, kind, files, progressBar(context.io.stderr)));
     const content = { ...update.content, ...(files && { manifest: files.manifest }) };
     const request = { resource, version, content, params };
-    const { content: offered, changes } = await client.call(kind.protocol.requests.stage, request);
+    const staged = await client.call(kind.protocol.requests.stage, request);
+    const { content: offered, changes, remarks = [] } = staged;
+    for (const remark of remarks) printLine(context.io.stderr, showText(remark));
     if (files !== undefined && !isQuiet)
       this.#report(uploadSummary(files, changes, sentBytes ?? 0));
     // The agent's offer is not trusted, so only content that the command can vouch for is signed.

@@ -27,6 +27,8 @@ export interface ProposedUpdate {
   /** The uploaded files, if any. */
   readonly files: Files | undefined;
   readonly params: Readonly<Record<string, unknown>>;
+  /** Tells the operator how the update was resolved, before it is signed. */
+  remark(text: string): void;
 }
 
 /**

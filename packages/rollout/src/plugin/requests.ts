@@ -60,7 +60,7 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
           content: turn.draft.subject?.content ?? {},
           params: {},
         };
-        await parts.functions.admit?.({ ...update, files: undefined });
+        await parts.functions.admit?.({ ...update, files: undefined, remark() {} });
       }
       return turn;
     },
@@ -95,14 +95,16 @@ export async function findContent(host: RolloutHost, resource: string, version: 
 async function stage({ kind, engine, content, functions }: Parts, request: StageRequest) {
   const manifest = manifestOf(request);
   const files = manifest === undefined ? undefined : content.files(manifest);
-  const update: ProposedUpdate = { ...request, files, params: request.params ?? {} };
+  const remarks: string[] = [];
+  const remark = (text: string) => void remarks.push(text);
+  const update: ProposedUpdate = { ...request, files, params: request.params ?? {}, remark };
   await functions.admit?.(update);
   const resolved = (await functions.resolveContent?.(update)) ?? request.content;
   const problem = await problemWith(kind.content, resolved);
   if (problem !== undefined) throw new TserfError('INVALID', `invalid content: ${problem}`);
   const newest = manifestOf(engine.parts.store.newest(request.resource));
   const changes = newest === undefined ? undefined : await files?.changesSince(newest);
-  return { content: resolved, changes: changes && countChanges(changes) };
+  return { content: resolved, changes: changes && countChanges(changes), remarks };
 }
 
 /**

@@ -288,7 +288,11 @@ export const rolloutRequests = {
   stage: {
     permission: 'plugin',
     input: stageSchema,
-    output: z.object({ content, changes: changeCountsSchema.optional() }),
+    output: z.object({
+      content,
+      changes: changeCountsSchema.optional(),
+      remarks: z.array(z.string()).optional(),
+    }),
   },
   /**
    * Returns the most recent history entries from all members, oldest first. Only entries that

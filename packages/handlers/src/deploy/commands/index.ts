@@ -127,10 +127,7 @@ export const command = defineRolloutCommand(kind, {
  */
 function signedImage(offered: Content, printNote: (note: string) => void): Content | undefined {
   const image = imageContentSchema.safeParse(offered).data;
-  if (image !== undefined)
-    printNote(
-      `Image ${image.digest} (nodes that already have this version will keep using its original image; see -checksum)`,
-    );
+  if (image !== undefined) printNote(`Image ${image.digest}`);
   return image?.isFromTag ? image : undefined;
 }
 
