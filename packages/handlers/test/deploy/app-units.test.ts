@@ -2,6 +2,7 @@
 // test/apps/systemd.
 
 import * as fs from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ControlError } from '@tserf/agent/experimental';
 import { replaceFile } from '@tserf/agent/plugin';
@@ -15,10 +16,15 @@ vi.mock('@tserf/agent/plugin', async (original) => {
   return { ...actual, replaceFile: vi.fn(actual.replaceFile) };
 });
 
+vi.mock('node:fs/promises', async (original) => {
+  const actual = await original<{ statfs: typeof statfs }>();
+  return { ...actual, statfs: vi.fn(actual.statfs) };
+});
+
 const { signal } = new AbortController();
 
-/** @param onRun Called before each job. It can throw to make the job fail. */
-async function open(onRun: (units: AppUnits) => void = () => {}) {
+/** @param onRun Called before each job. It can throw, or return the job's result. */
+async function open(onRun: (units: AppUnits) => string | undefined = () => undefined) {
   const verbs: string[] = [];
   const unitsDir = testDir();
   const users = new Map<string, string>();
@@ -29,8 +35,7 @@ async function open(onRun: (units: AppUnits) => void = () => {}) {
     userNames: async () => users,
     async request([, verb = '']) {
       verbs.push(verb);
-      if (verb === 'run') onRun(units);
-      return ['ok'];
+      return [(verb === 'run' && onRun(units)) || 'ok'];
     },
   });
   for (const dir of [units.controlDir, units.releasesDir]) fs.mkdirSync(dir, { recursive: true });
@@ -84,6 +89,21 @@ test('on a full disk, the reserve makes room for a rollback script', async () =>
 
   expect(fs.statSync(reserve).size).toBeLessThan(size);
   expect(fs.readFileSync(join(units.controlDir, 'run.web'), 'utf8')).toContain('exec ./shop');
+});
+
+test.for([
+  [{ bavail: 8 }, /\(exit status 1; the disk of \S+shop is full\)/],
+  [{ ffree: 0 }, /\(exit status 1; the disk of \S+shop has no inodes left\)/],
+  [{ files: 0, ffree: 0 }, /\(exit status 1\)/],
+  [{}, /\(exit status 1\)/],
+] as const)('a job that fails without output on a disk with %o says %s', async ([disk, text]) => {
+  const { units } = await open(() => 'Result=exit-code ExecMainStatus=1');
+  const stats = { bsize: 4_096, bavail: 5_000, files: 9_000, ffree: 5_000, ...disk };
+  vi.mocked(statfs).mockResolvedValueOnce(stats as fs.StatsFs);
+
+  const job = units.run('', { name: 'job', slot: buildSlot, version: '1', signal });
+
+  await expect(job).rejects.toThrow(text);
 });
 
 test('an app still exists after a deletion that was interrupted before it reached the data', async () => {

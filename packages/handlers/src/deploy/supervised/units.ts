@@ -91,6 +91,9 @@ const busyPresumedMs = 3_000;
 /** With less free space than this, the next deploy might not even start. */
 const nearlyFullBytes = 64 * 1_024 ** 2;
 
+/** A full disk still has what was just released from the reserve, and what a file system holds back. */
+const fullBytes = 1_024 ** 2;
+
 /**
  * The scripts that are running or waiting, by path. They outlive `AppUnits` instances, which are
  * replaced on reload.
@@ -301,6 +304,7 @@ export class AppUnits {
       const failure = failureOf(result, timeoutMs, (await countOomKills()) > oomKills);
       if (failure === undefined) return output;
       const advice =
+        (slot.kind === 'build' ? await this.#diskProblem() : undefined) ??
         options.remedy?.({ hasTimedOut: failure.hasTimedOut ?? false, output }) ??
         (label === undefined ? undefined : longOutputRemedy(this.#app, label, output));
       const text = advice === undefined ? failure.text : `${failure.text}; ${advice}`;
@@ -309,6 +313,16 @@ export class AppUnits {
       // The script contains secrets, but that of a job that goes on still marks its release.
       if (slot.kind !== 'job' || !signal.aborted) await this.deleteScript(fileOf(slot));
     }
+  }
+
+  /** A script's output is kept on the same disk, so it may be unable to say this itself. */
+  async #diskProblem(): Promise<string | undefined> {
+    const disk = await unlessMissing(statfs(this.#dir));
+    if (disk === undefined) return undefined;
+    if (disk.bavail * disk.bsize < fullBytes) return `the disk of ${this.#dir} is full`;
+    // Btrfs has no limit, and reports zero for both.
+    const lacksInodes = disk.files > 0 && disk.ffree === 0;
+    return lacksInodes ? `the disk of ${this.#dir} has no inodes left` : undefined;
   }
 
   /** A job's script exists until its result has been read. A reboot leaves no result. */
