@@ -150,6 +150,26 @@ test.for([
   expect(readFileSync(join(appDir, 'log'), 'utf8')).toBe(started);
 });
 
+test.for(['migrate', 'before'])(
+  'the next try does not get what a failed %s has left',
+  async (hook) => {
+    const resource = open({
+      [hook]: 'test ! -e half-done && touch half-done && test -e ../../fixed',
+    });
+    const attempt = async (spec: VersionSpec) => {
+      await resource.prepare(spec, context);
+      if (hook === 'migrate') await resource.migrate?.(spec, context);
+      await resource.activate(spec, context);
+    };
+    await expect(attempt({ ...specFor('1'), id: 'first' })).rejects.toThrow(`'${hook}' failed`);
+    writeFileSync(join(appDir, 'fixed'), '');
+
+    await attempt({ ...specFor('1'), id: 'second' });
+
+    expect(runs()).toBe('1');
+  },
+);
+
 test('the error for a failing hook shows its name and output, but not its command', async () => {
   const resource = open({ before: 'set -e\necho no database\nexit 3' });
 

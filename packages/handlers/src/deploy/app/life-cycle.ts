@@ -158,7 +158,10 @@ export class App implements Resource {
     const settings = await this.#state.desired(spec, step);
     const { migrate } = this.#settings.optionsOf(settings);
     if (migrate === undefined) throw new StepError('the app no longer has a migration configured');
-    await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
+    await this.#runIn(
+      settings,
+      this.#runtimeAt(settings.location).migrate(migrate, settings, step),
+    );
   }
 
   async activate(spec: AcceptedSpec, context: StepContext): Promise<void> {
@@ -496,10 +499,23 @@ export class App implements Resource {
     this.#context.preparations.delete(this.#context.name);
     const state = this.#list.find(settings)?.state;
     if (state === 'prepared' || !(await this.#state.isCurrent(settings)))
-      await this.#runtimeAt(settings.location).beforeSwitch?.(settings, step);
+      await this.#runIn(
+        settings,
+        this.#runtimeAt(settings.location).beforeSwitch?.(settings, step),
+      );
     if (state !== 'good') await this.#list.put(settings, 'tried');
     if (state !== 'prepared')
       await this.#touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
+  }
+
+  /** Awaits a command that may write to a release. If it fails, the next try installs a new one afresh. */
+  async #runIn(release: Release, command: Promise<void> | undefined): Promise<void> {
+    try {
+      await command;
+    } catch (error) {
+      if (this.#list.find(release)?.state === 'prepared') await this.#markFailed(release);
+      throw error;
+    }
   }
 
   /** False if the app has no health check. */
@@ -516,7 +532,7 @@ export class App implements Resource {
   #markFailed(release: Release): Promise<void> {
     return this.#list
       .put(release, 'tried')
-      .catch((error) => this.#warn('cannot record the rollback', error));
+      .catch((error) => this.#warn(`cannot record that ${release.version} has failed`, error));
   }
 
   /**
