@@ -82,7 +82,7 @@ test('no visitor sees a release that never passes its check, and no worker runs 
   const pages = await pagesDuring(async () => {
     await expect(release({ health_timeout: '8s' })).rejects.toThrow(/500 \(1 is still serving\)/);
     const exits = { run: { ...run, web: 'echo no data""base; false' }, health_timeout: '1h' };
-    await expect(release(exits)).rejects.toThrow(/keeps exiting.*'overlap: false'.*no database/s);
+    await expect(release(exits)).rejects.toThrow(/keeps exiting[^;]*no database/s);
   }, '1');
 
   expect(pages).toEqual(['1']);

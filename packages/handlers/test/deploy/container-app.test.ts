@@ -103,3 +103,10 @@ test('while Docker is down, only an app that has never run is known to have noth
 
   expect(await open().isEmpty()).toBeUndefined();
 });
+
+test('a container that keeps exiting is said to have exited', async () => {
+  const resource = open();
+  vi.mocked(runCommand).mockResolvedValue(`tserf:/shop 7 ${new Date().toISOString()} running\n`);
+
+  await expect(resource.health?.check(step.signal)).rejects.toThrow('the container has exited');
+});

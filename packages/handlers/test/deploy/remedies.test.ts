@@ -4,6 +4,8 @@ import {
   buildRemedy,
   dockerRemedy,
   type FailedStart,
+  installRemedy,
+  linkedBuildRemedy,
   longOutputRemedy,
   startRemedy,
 } from '../../src/deploy/app/remedies.js';
@@ -33,7 +35,9 @@ test.for<[string, Partial<FailedStart>]>([
   ['must stay in the foreground', { keepsExiting: true }],
   ['it listens on port 3000, but must listen on $PORT', { openPorts: [3_000] }],
   ["set 'overlap: false'", { ...exited('app.lock exists'), isSpare: true }],
-  ["set 'overlap: false'", { isSpare: true, openPorts: [23_500] }],
+  ["set 'overlap: false'", { ...exited('A server is already running.'), isSpare: true }],
+  ["set 'overlap: false'", { ...exited('IO error: could not acquire lock'), isSpare: true }],
+  ["set 'overlap: false'", { ...exited('Address already in use :::9100'), isSpare: true }],
 ])('a failed start gets the remedy "%s"', ([remedy, start]) => {
   expect(remedyFor(start)).toContain(remedy);
 });
@@ -41,6 +45,14 @@ test.for<[string, Partial<FailedStart>]>([
 test.for<[string, Partial<FailedStart>]>([
   ['is slow', {}],
   ['answers with an error', { isSpare: true, openPorts: [23_000, 23_500] }],
+  ['crashes beside its old release', { ...exited('TypeError: x is null'), isSpare: true }],
+  ['is slow beside its old release', { isSpare: true, openPorts: [23_500] }],
+  ['lacks a dependency', { ...exited('Could not find rack in Gemfile.lock'), isSpare: true }],
+  ['crashes while its worker listens', { ...exited('no database'), openPorts: [9_100] }],
+  ['finds $PORT taken', exited('EADDRINUSE: address already in use :::23000')],
+  ['has a worker whose port is taken', { ...exited('Address already in use'), port: undefined }],
+  ['may not create a socket file', exited('listen EACCES: permission denied /run/app.sock')],
+  ['writes outside its release', exited("EROFS: read-only file system, open '/var/log/app'")],
   ['went on without a program', exited('sh: 1: git: not found\nno database')],
 ])('an app that %s gets no remedy', ([, start]) => {
   expect(remedyFor(start)).toBeUndefined();
@@ -58,6 +70,20 @@ test.for([
 ] as const)('the failure of %j says what to do', async ([command, remedy, text]) => {
   await expect(runCommand(command, { signal, timeoutMs: 60_000, remedy })).rejects.toThrow(text);
 });
+
+test.for([
+  ["ENOENT: no such file or directory, open '.npmrc'", installRemedy, "only its 'inputs'"],
+  ['/bin/sh: 1: bin/setup: not found', installRemedy, "only its 'inputs'"],
+  ['404 Not Found - GET https://registry.example/left-pad', installRemedy, undefined],
+  ["EROFS: read-only file system, open 'node_modules/a/b'", linkedBuildRemedy, "of 'install'"],
+  ["mkdir: cannot create directory '/opt/a': Read-only file system", linkedBuildRemedy, undefined],
+  ['JavaScript heap out of memory', linkedBuildRemedy, undefined],
+] as const)(
+  'the output %j is blamed on the sandbox only if it says so',
+  ([output, remedy, text]) => {
+    expect(remedy({ hasTimedOut: false, output })).toEqual(text && expect.stringContaining(text));
+  },
+);
 
 test('a failure points to the logs only if it leaves out part of the output', () => {
   const usage = 'npm ERR! usage\n'.repeat(20);

@@ -100,7 +100,7 @@ test.each([
   ['Result=exit-code ExecMainStatus=137', true, 'out of memory'],
   ['Result=signal ExecMainStatus=9', true, 'out of memory'],
   ['Result=exit-code ExecMainStatus=137', false, 'exit status 137'],
-  ['Result=exit-code ExecMainStatus=1', true, 'exit status 1, possibly out of memory'],
+  ['Result=exit-code ExecMainStatus=1', true, 'exit status 1, while the node ran out of memory'],
   ['Result=success ExecMainStatus=0', false, 'stopped before it finished'],
   ['', false, 'stopped before it finished'],
 ])('the result %j, with an OOM kill: %s, is reported as %j', (line, hasOomKill, text) => {

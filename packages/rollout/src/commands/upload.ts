@@ -42,7 +42,7 @@ export async function upload(
     const chunks = chunksIn(batch, files.chunks);
     for (const index of batch) timesSent[index] = (timesSent[index] ?? 0) + 1;
     if (chunks === undefined || batch.some((index) => (timesSent[index] ?? 0) > repeatsLimit))
-      throw new CommandError('the agent keeps losing uploaded data (check its disk for errors)');
+      throw new CommandError('the agent keeps losing uploaded data');
     const content = Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256)));
     const bytes = await compress(content, brotliOptions);
     freeBytes(content);

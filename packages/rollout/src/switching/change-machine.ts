@@ -254,7 +254,7 @@ export interface Facts {
   readonly shouldBeStopped: boolean;
 }
 
-const markerRemedy = 'a hook that restarts the agent must first run: touch "$TSERF_RESTART_MARKER"';
+const crashFailure: Failure = { message: interruptedTwice, output: '' };
 
 export const haltCause: Failure = { message: 'the change was stopped', output: '' };
 export const abandonmentCause: Failure = { message: 'it lost touch with its rollout', output: '' };
@@ -278,7 +278,7 @@ export function nextChange(change: Change, event: ChangeEvent, facts: Facts): Ch
   if (diverted !== undefined) return diverted;
   switch (event.type) {
     case 'tick':
-      if (hasCrashedTooOften(change)) return afterFailure(change, crashFailure(change), facts);
+      if (hasCrashedTooOften(change)) return afterFailure(change, crashFailure, facts);
       return underMandate(change, mandate, facts);
     case 'done':
       return afterPhase(withConfirmation(change, facts), mandate, facts);
@@ -481,11 +481,6 @@ function afterRestart(
   if (change.phase !== 'watch' && change.phase !== 'linger') return interrupted;
   // After a reboot the service is starting, and has to prove itself again.
   return interrupted.mode === 'overlap' ? at(interrupted, 'check') : at(interrupted, 'recheck');
-}
-
-function crashFailure({ phase }: Position): Failure {
-  const message = phase === 'start' ? `${interruptedTwice}; ${markerRemedy}` : interruptedTwice;
-  return { message, output: '' };
 }
 
 /** Only the way back goes on without being recorded, so it starts over. */

@@ -8,7 +8,7 @@ import { runningCluster } from './world/cluster.js';
 test.for([
   ['shutDown', 1, '1 2 2', undefined],
   ['crash', 1, '1 2 2', undefined],
-  ['shutDown', 2, '1 2 2 1', /interrupted twice.*TSERF_RESTART_MARKER.*rolled back to 1/],
+  ['shutDown', 2, '1 2 2 1', /interrupted twice.*rolled back to 1/],
   ['crash', 2, '1 2 2 1', /interrupted twice.*rolled back to 1/],
   ['shutDown', 4, '1 2 2 1 1', /also failed: .*interrupted twice/],
 ] as const)('%s during %i commands in a row starts %s', async ([stop, times, starts, reason]) => {

@@ -1,5 +1,6 @@
-// Recognizes the common reasons why an app fails to build or start, and says what to do. The results
-// end up in alerts, so they quote nothing from the app's output but the name of a program.
+// Recognizes the common reasons why an app fails to build or start, and says what to do. Each
+// remedy needs evidence, because a wrong one is worse than none. The results end up in alerts, so they
+// quote nothing from the app's output but the name of a program.
 
 import { lastLines } from '@tserf/rollout';
 import { type CommandRemedy, timeoutRemedy } from '../../shared/command-remedies.js';
@@ -11,8 +12,14 @@ const missingProgram =
 /** The last line of `failureOutput`, unless the exit status was 0. */
 const exitLine = /\n?^Main process exited.*$/m;
 
-export const overlapRemedy =
-  "it started beside the running release: if it cannot run twice, as with a lock file or a second port, set 'overlap: false'";
+const portInUse = /address already in use/i;
+
+/** What programs print if another instance has their lock or their PID file. */
+const lockInUse =
+  /\balready (running|locked)\b|\bis locked\b|\b(acquire|obtain|hold)\b.{0,40}\block\b|\b(lock|pid) ?(file)?\b.{0,80}\b(exists|is held|temporarily unavailable)\b/i;
+
+/** An absolute path that doesn't belong to an app. */
+const outsidePath = /[\s'"‘]\/(?!var\/lib\/tserf-apps\/)/;
 
 /** A process that tserf runs, and that has not become healthy. */
 export interface FailedStart {
@@ -30,24 +37,49 @@ export function startRemedy(start: FailedStart): string | undefined {
   const { output, keepsExiting, isSpare, port, openPorts } = start;
   const missing = missingProgramRemedy(output.replace(exitLine, ''));
   if (missing !== undefined) return missing;
-  if (/read-only file system/i.test(output))
+  if (hasWrittenToRelease(output))
     return "if it writes to its release, which is read-only, list the directory in 'writable' or 'shared'";
-  if (/listen EACCES|\bbind\b.*permission denied/i.test(output))
+  if (/^(?!.*(unix|\.sock)).*(listen EACCES|\bbind\b.*permission denied)/im.test(output))
     return 'it may not use a port below 1024, so let it listen on $PORT';
-  const isDeaf = port !== undefined && !openPorts.includes(port);
-  if (isSpare) return keepsExiting || isDeaf ? overlapRemedy : undefined;
-  if (/address already in use/i.test(output))
+  const conflict = isSpare ? overlapRemedy(output) : undefined;
+  if (conflict !== undefined) return conflict;
+  if (port !== undefined && portInUse.test(output) && !output.includes(String(port)))
     return 'a port that it wants is taken, so let it listen on $PORT';
   if (keepsExiting && !exitLine.test(output))
     return "its exit status is 0, but the command in 'run' must stay in the foreground";
-  if (isDeaf && openPorts.length > 0)
+  // In these cases, the open ports belong to the running release or to a worker.
+  if (isSpare || exitLine.test(output)) return undefined;
+  if (port !== undefined && openPorts.length > 0 && !openPorts.includes(port))
     return `it listens on port ${openPorts[0]}, but must listen on $PORT`;
   return undefined;
 }
 
-/** For `install`, `build` and `migrate` in an app's sandbox. */
+/** For an instance that has failed beside the running release. */
+export function overlapRemedy(output: string): string | undefined {
+  if (!portInUse.test(output) && !lockInUse.test(output)) return undefined;
+  return "it found a port or a lock in use beside the running release: if it cannot run twice, set 'overlap: false'";
+}
+
+/** For `build` and `migrate` in an app's sandbox. */
 export const buildRemedy: CommandRemedy = (failure) =>
   timeoutRemedy(failure) ?? missingProgramRemedy(failure.output);
+
+/** For the `build` of an app that has `install`. */
+export const linkedBuildRemedy: CommandRemedy = (failure) =>
+  buildRemedy(failure) ??
+  (hasWrittenToRelease(failure.output)
+    ? "the result of 'install' is read-only, so change it in 'install'"
+    : undefined);
+
+export const installRemedy: CommandRemedy = (failure) => {
+  const inputsRemedy = "a file was not found, and 'install' sees only its 'inputs'";
+  const lacksFile = /\bENOENT\b|no such file or directory/i.test(failure.output);
+  return (
+    timeoutRemedy(failure) ??
+    missingProgramRemedy(failure.output, inputsRemedy) ??
+    (lacksFile ? inputsRemedy : undefined)
+  );
+};
 
 /** A failure shows only the end of the output, but npm and compilers print the cause before that. */
 export function longOutputRemedy(app: string, label: string, output: string): string | undefined {
@@ -62,13 +94,24 @@ export const dockerRemedy: CommandRemedy = (failure) => {
   return timeoutRemedy(failure);
 };
 
-/** Only the last line counts, because a script may go on without a program. */
-function missingProgramRemedy(output: string): string | undefined {
+function hasWrittenToRelease(output: string): boolean {
+  const lines = output.split('\n');
+  return lines.some((line) => /read-only file system/i.test(line) && !outsidePath.test(line));
+}
+
+/**
+ * Only the last line counts, because a script may go on without a program.
+ *
+ * @param ownRemedy Replaces the remedy for a program that is part of the release.
+ */
+function missingProgramRemedy(output: string, ownRemedy?: string): string | undefined {
   const [, command, interpreter] = missingProgram.exec(output.trimEnd()) ?? [];
   const program = command ?? interpreter;
   if (program === undefined) return undefined;
   if (/^[^/].*\//.test(program))
-    return `${program} or its interpreter was not found: check .tserfignore and 'build'`;
+    return (
+      ownRemedy ?? `${program} or its interpreter was not found: check .tserfignore and 'build'`
+    );
   const install = `${program} was not found: install it on this node, outside /home and /root`;
   if (program.startsWith('/') || command === undefined) return install;
   return `${install}, or if it is in the release, write its path, starting with ./`;

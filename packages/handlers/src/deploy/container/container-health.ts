@@ -47,13 +47,12 @@ export function containerHealth(
         throw new StepError(`the container is ${status}`);
       const provesItself = restarts === 0 && pathOn(health, port) !== undefined;
       if (uptimeMs < startedMs && !provesItself)
-        throw new StepError('the container has only just started');
+        throw new StepError(`the container ${restarts > 0 ? 'has exited' : 'is starting'}`);
       return service.check(signal);
     },
     keepsExiting: async (signal) =>
       (await stateOf(docker, container, signal)).restarts >= restartsLimit,
-    remedy: async ({ keepsExiting }) =>
-      keepsExiting && port !== activePort ? overlapRemedy : undefined,
+    remedy: async ({ output }) => (port === activePort ? undefined : overlapRemedy(output)),
   };
 }
 

@@ -145,7 +145,7 @@ export function withListener(health: ResourceHealth, { port }: Settings): Resour
     async check(signal) {
       const result = await health.check(signal);
       if (port !== undefined && (await listenersOn(port)).length === 0)
-        throw new StepError(`nothing listens on port ${port} (the app must use $PORT)`);
+        throw new StepError(`nothing listens on $PORT, which is ${port}`);
       return result;
     },
   };

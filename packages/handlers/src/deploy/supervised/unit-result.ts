@@ -27,7 +27,7 @@ export function failureOf(
   if (result === 'oom-kill' || (hasOomKill && isSigkill)) return killed('out of memory');
   switch (result) {
     case 'exit-code': {
-      const note = hasOomKill ? ', possibly out of memory' : '';
+      const note = hasOomKill ? ', while the node ran out of memory' : '';
       return { text: `exit status ${status}${note}`, wasKilled: false };
     }
     case 'signal':
