@@ -14,18 +14,20 @@ const { sh } = useAppServer([
 const current = `${shop}/control/current`;
 const skipped = "web-1: skipped 'install'";
 
-/** Each run leaves a unique ID. Files in its HOME make it fail or wait. */
+/** Each run leaves a unique ID. Files in its HOME make it fail, wait, or install something broken. */
 const install = {
   run: `echo sees $(find . ../next -type f 2>/dev/null | sort) "[$TOKEN] [$DEPLOY_VERSION$PORT]"
     mkdir -p deps/lib
     cat /proc/sys/kernel/random/uuid > deps/lib/id
     test ! -e ~/fail
+    test ! -e ~/broken || touch deps/lib/broken
     while [ -e ~/wait ]; do cp deps/lib/id ~/waiting; sleep 0.1; done`,
   inputs: ['lock', 'patches'],
 };
 
 function deploy(args: string, options = {}): Promise<string> {
-  const definition = { install, run: 'cat deps/lib/id; exec sleep infinity', ...options };
+  const run = 'cat deps/lib/id; test ! -e deps/lib/broken; exec sleep infinity';
+  const definition = { install, run, ...options };
   return sh(`echo '${JSON.stringify(definition)}' > app/tserf.yaml
     date +%N > app/code; tserf deploy ${args} ./app`);
 }
@@ -69,19 +71,16 @@ test('no later command can alter the result, though a build can add to its own r
   expect(await runningId()).toBe(id);
 });
 
-test('a failed run is deleted, and a good one outlasts a failed build', async () => {
+test('a failed run is deleted, and the result of one whose build has failed is not reused', async () => {
   const before = await results();
   await sh(`touch app/patches/two ${shop}/cache/fail`);
-  await expect(deploy('shop 5')).rejects.toThrow("'install', which sees only its 'inputs',");
+  await expect(deploy('shop 5')).rejects.toThrow("'install' failed (exit status 1)");
   expect(await results()).toEqual(before);
   await sh(`rm ${shop}/cache/fail`);
 
-  // The last good run was that of release 4, which had another command.
-  await expect(deploy('shop 5', { build: 'false' })).rejects.toThrow(
-    'because its command, patches changed',
-  );
+  await expect(deploy('shop 5', { build: 'false' })).rejects.toThrow('because patches changed');
 
-  expect(await deploy('shop 5')).toContain(skipped);
+  expect(await deploy('shop 5')).toContain('because patches changed');
 });
 
 test('a run that ends without its agent is not reused', async () => {
@@ -107,7 +106,23 @@ test('-reinstall runs it again, but a repair of that release does not', async ()
   expect(await runningId()).toBe(id);
 });
 
-test('only the last result is reused, since its run may have changed HOME', async () => {
+test('the result of a -reinstall that has failed or was rolled back is not reused', async () => {
+  const id = await runningId();
+  await sh(`touch ${shop}/cache/broken`);
+  await expect(deploy('shop -reinstall broken')).rejects.toThrow('keeps exiting');
+  await sh(`rm ${shop}/cache/broken`);
+
+  expect(await deploy('shop repaired')).toContain(skipped);
+  expect(await runningId()).toBe(id);
+
+  await deploy('shop -reinstall regretted');
+  await sh('tserf deploy rollback shop repaired');
+
+  expect(await deploy('shop next-try')).toContain(skipped);
+  expect(await runningId()).toBe(id);
+});
+
+test("only the running release's result is reused", async () => {
   await deploy('shop 7.1', { env: { CC: 'clang' } });
 
   expect(await deploy('shop 8')).toContain('because env.CC changed');
@@ -138,11 +153,23 @@ test('a lost file is reported by -verify, and repaired', async () => {
   expect(await runningId()).toMatch(/^[\da-f-]+$/);
 });
 
+test('the result of a repair that has failed is not reused', async () => {
+  const build = 'test ! -e deps/lib/broken';
+  await deploy('shop 11', { build });
+  await sh(`rm ${current}/deps/lib/id; touch ${shop}/cache/broken`);
+  await expect(sh('tserf deploy shop 11')).rejects.toThrow("'build' failed");
+  await sh(`rm ${shop}/cache/broken`);
+
+  await eventually(() => sh('tserf deploy shop 11'), soon);
+
+  await sh('tserf deploy status shop -verify');
+});
+
 test('a lost result is reported without -verify, and repaired', async () => {
   await sh(`rm -r ${shop}/releases/__install-*`);
 
   await expect(sh('tserf deploy status shop')).rejects.toThrow(/__install-\S+ is missing/);
-  await sh('tserf deploy shop 9; tserf deploy status shop -verify');
+  await sh('tserf deploy shop 11; tserf deploy status shop -verify');
 
   expect(await runningId()).toMatch(/^[\da-f-]+$/);
 });

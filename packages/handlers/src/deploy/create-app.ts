@@ -49,7 +49,7 @@ export function createApp(context: AppContext, entry: Layer, files: AppFiles): A
   function createRuntime(location: Location): Runtime {
     switch (location.runtime) {
       case 'systemd':
-        return new SystemdRuntime(runtimeContext);
+        return new SystemdRuntime(runtimeContext, list);
       case 'hooks':
         return new HooksRuntime(runtimeContext, location.dir, files.open);
       case 'container':

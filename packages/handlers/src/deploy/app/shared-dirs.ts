@@ -16,7 +16,7 @@ export function linkSharedScript(sharedDir: string, paths: readonly string[]): s
 export function describeKeptFiles(output: string): string | undefined {
   const paths = output.split('\n').flatMap((line) => /^kept (.+)/.exec(line)?.[1] ?? []);
   if (paths.length === 0) return undefined;
-  return `did not replace ${shortList(paths.sort(), 3)}, because files in 'shared' are never overwritten (take what a release must update out of 'shared')`;
+  return `did not replace ${shortList(paths.sort(), 3)}, because files in 'shared' are never overwritten (delete them there before a deploy, or take what a release must update out of 'shared')`;
 }
 
 /** Whether a path of a release is one of these directories, or inside one. */

@@ -5,7 +5,7 @@ import { type Files, StepError } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { missingInputText } from '../app/definition.js';
 import type { Install } from '../app/options.js';
-import { buildRemedy } from '../app/remedies.js';
+import { installRemedy } from '../app/remedies.js';
 import type { InstallStep, RuntimeContext } from '../app/runtime.js';
 import { defaultVariablesOf, type Settings } from '../app/settings.js';
 import {
@@ -22,9 +22,10 @@ import { type AppUnits, buildSlot, commandScript } from './units.js';
 
 export type BuildPurpose = 'install' | 'repair';
 
-const lastFile = 'last-install';
-
 const afterDamage: InstallPlan = { action: 'run', reason: 'its earlier result is damaged' };
+
+/** Resolves to the selected release, unless that has yet to prove itself. */
+type ProvenVersion = () => Promise<string | undefined>;
 
 /** A release's use of a result. */
 interface Use {
@@ -36,17 +37,20 @@ interface Use {
  * The results of an app's `install`. To root, each is just another release, so only the run that
  * creates it can write to it. Two kinds of files in `control` keep track of them:
  *
- * - `last-install` describes the one that new releases may reuse, once its run has succeeded.
+ * - `result.NAME` describes one that is complete and not known to be damaged. Other releases get it
+ *   only while the release that uses it is running, and has been healthy.
  * - `uses.VERSION.NAME` is empty. It is written before a release links to the result, and keeps that
  *   from being deleted.
  */
 export class Dependencies {
   readonly #context: RuntimeContext;
   readonly #units: AppUnits;
+  readonly #provenVersion: ProvenVersion;
 
-  constructor(context: RuntimeContext, units: AppUnits) {
+  constructor(context: RuntimeContext, units: AppUnits, provenVersion: ProvenVersion) {
     this.#context = context;
     this.#units = units;
+    this.#provenVersion = provenVersion;
   }
 
   /** Runs `install` for a release, unless an earlier result will do. Resolves to the result's name. */
@@ -62,35 +66,46 @@ export class Dependencies {
         ? await this.#planRepair(fingerprint, settings.version, step.signal)
         : await this.#planNew(fingerprint, step);
     if (plan.action === 'reuse') this.#report(`skipped 'install', because ${plan.reason}`, step);
+    const { version } = settings;
     const name =
       plan.action === 'run'
         ? await this.#create(fingerprint, plan.reason, settings, step)
         : plan.name;
-    await this.#units.writeScript(useFileOf({ name, version: settings.version }), '');
+    // A repaired release already counts as healthy, so it could not vouch for a new result.
+    if (plan.action === 'run' && purpose === 'install') {
+      const result: InstallResult = { name, version, fingerprint };
+      await this.#units.writeScript(recordFileOf(name), JSON.stringify(result));
+    }
+    await this.#units.writeScript(useFileOf({ name, version }), '');
     return name;
   }
 
   /** Describes a result that a release has lost. Unlike `verify`, this is cheap. */
   async loss(version: string): Promise<string | undefined> {
     const losses = await Promise.all(
-      (await this.#usedBy(version)).map((name) => this.#lossOf(name)),
+      (await this.usedBy(version)).map((name) => this.#lossOf(name)),
     );
     return losses.find(Boolean);
   }
 
   /** Describes the damage to a release's dependencies, which no later release then gets. */
   async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
-    for (const name of await this.#usedBy(version)) {
+    for (const name of await this.usedBy(version)) {
       const damage = await this.#verifyResult(name, signal);
       if (damage !== undefined) return damage;
     }
     return undefined;
   }
 
-  /** Records that a release no longer links to any result, or only to the `kept` one. */
-  async detach(version: string, kept?: string): Promise<void> {
-    for (const name of await this.#usedBy(version))
-      if (name !== kept) await this.#units.deleteScript(useFileOf({ name, version }));
+  /** Records that a release no longer links to any result, or only to the `kept` ones. */
+  async detach(version: string, kept: readonly string[] = []): Promise<void> {
+    for (const name of await this.usedBy(version))
+      if (!kept.includes(name)) await this.#units.deleteScript(useFileOf({ name, version }));
+  }
+
+  /** Returns the names of the results that a release may link to. */
+  async usedBy(version: string): Promise<string[]> {
+    return (await this.#uses()).flatMap((use) => (use.version === version ? use.name : []));
   }
 
   /** Deletes the results that no release uses. */
@@ -105,8 +120,6 @@ export class Dependencies {
 
   async #planNew(wanted: Fingerprint, { spec, signal }: InstallStep): Promise<InstallPlan> {
     if (spec.type !== 'update' || !spec.ignoresCache) return this.#planReuse(wanted, signal);
-    // The last result is outdated even if this run fails.
-    await this.#forgetLast();
     return { action: 'run', reason: 'the deploy has -reinstall' };
   }
 
@@ -116,7 +129,7 @@ export class Dependencies {
     version: string,
     signal: AbortSignal,
   ): Promise<InstallPlan> {
-    const used = await this.#usedBy(version);
+    const used = await this.usedBy(version);
     for (const name of used)
       if ((await this.#verifyResult(name, signal)) === undefined)
         return { action: 'reuse', name, reason: 'its result is intact' };
@@ -126,7 +139,7 @@ export class Dependencies {
   }
 
   async #planReuse(wanted: Fingerprint, signal: AbortSignal): Promise<InstallPlan> {
-    const plan = planInstall(wanted, await this.#last());
+    const plan = planInstall(wanted, await this.#provenResult());
     if (plan.action === 'run') return plan;
     const damage = (await this.#lossOf(plan.name)) ?? (await this.#jobs(plan.name).recheck(signal));
     return damage === undefined ? plan : afterDamage;
@@ -166,8 +179,6 @@ export class Dependencies {
       if (!step.signal.aborted) await this.#pruneOrWarn();
       throw error;
     }
-    const result: InstallResult = { name, version: settings.version, fingerprint };
-    await this.#units.writeScript(lastFile, JSON.stringify(result));
     return name;
   }
 
@@ -185,12 +196,12 @@ export class Dependencies {
     step.enter("running 'install'");
     await masking.masked(
       this.#units.run(commandScript(command, join(releasesDir, name), environment), {
-        name: "'install', which sees only its 'inputs',",
+        name: "'install'",
         label: 'install',
         slot: buildSlot,
         version: name,
         timeoutMs: optionsOf(settings).command_timeout,
-        remedy: buildRemedy,
+        remedy: installRemedy,
         signal: step.signal,
       }),
     );
@@ -209,18 +220,19 @@ export class Dependencies {
   }
 
   /** An unreadable record only costs another run. */
-  async #last(): Promise<InstallResult | undefined> {
-    const text = await unlessMissing(readFile(join(this.#units.controlDir, lastFile), 'utf8'));
-    return text === undefined ? undefined : readJson(installResultSchema, text);
+  async #provenResult(): Promise<InstallResult | undefined> {
+    const version = await this.#provenVersion();
+    for (const name of version === undefined ? [] : await this.usedBy(version)) {
+      const path = join(this.#units.controlDir, recordFileOf(name));
+      const text = await unlessMissing(readFile(path, 'utf8'));
+      if (text !== undefined) return readJson(installResultSchema, text);
+    }
+    return undefined;
   }
 
   /** Keeps a result from being reused, even after a power cut. */
   async #invalidate(name: string): Promise<void> {
-    if ((await this.#last())?.name === name) await this.#forgetLast();
-  }
-
-  async #forgetLast(): Promise<void> {
-    await this.#units.deleteScript(lastFile);
+    await this.#units.deleteScript(recordFileOf(name));
     await syncDir(this.#units.controlDir);
   }
 
@@ -233,10 +245,6 @@ export class Dependencies {
       const [, version, name] = /^uses\.(.+)\.([^.]+)$/.exec(file) ?? [];
       return version && name?.startsWith(resultPrefix) ? { name, version } : [];
     });
-  }
-
-  async #usedBy(version: string): Promise<string[]> {
-    return (await this.#uses()).flatMap((use) => (use.version === version ? use.name : []));
   }
 
   #jobs(name: string, options = this.#context.options): ReleaseJobs {
@@ -256,6 +264,10 @@ async function fingerprintOf(
     digests.push([path, digest]);
   }
   return { run, inputs: digests, env: Object.entries(env) };
+}
+
+function recordFileOf(name: string): string {
+  return `result.${name}`;
 }
 
 function useFileOf({ name, version }: Use): string {

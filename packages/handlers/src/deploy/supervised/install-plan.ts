@@ -34,16 +34,16 @@ export type InstallPlan =
 /** No version starts with an underscore, and a release that is set aside has only one. */
 export const resultPrefix = '__install-';
 
-/** Only the last result is reused, because a run may also change what it shares in `HOME`. */
-export function planInstall(wanted: Fingerprint, last: InstallResult | undefined): InstallPlan {
-  if (last === undefined) return { action: 'run', reason: 'the node has no result to reuse' };
-  const changes = changesBetween(last.fingerprint, wanted);
+/** @param proven The result that the running release has been healthy with. */
+export function planInstall(wanted: Fingerprint, proven: InstallResult | undefined): InstallPlan {
+  if (proven === undefined) return { action: 'run', reason: 'the node has no result to reuse' };
+  const changes = changesBetween(proven.fingerprint, wanted);
   return changes.length > 0
     ? { action: 'run', reason: `${shortList(changes, 3)} changed` }
     : {
         action: 'reuse',
-        name: last.name,
-        reason: `it ran with the same inputs for ${last.version}`,
+        name: proven.name,
+        reason: `it ran with the same inputs for ${proven.version}`,
       };
 }
 

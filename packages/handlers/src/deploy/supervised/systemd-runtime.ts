@@ -15,7 +15,8 @@ import { mainProcessOf, versionProblem, webProcess } from '../app/names.js';
 import { defaultDrainMs, type Job } from '../app/options.js';
 import type { ProcessUsage } from '../app/process-usage.js';
 import type { Current, Release } from '../app/release.js';
-import { buildRemedy } from '../app/remedies.js';
+import type { ReleaseList } from '../app/release-list.js';
+import { buildRemedy, linkedBuildRemedy } from '../app/remedies.js';
 import type {
   InstallStep,
   JobRun,
@@ -48,12 +49,17 @@ export class SystemdRuntime implements Runtime {
   readonly #health: ProcessHealth;
   readonly #dependencies: Dependencies;
 
-  constructor(context: RuntimeContext) {
+  constructor(context: RuntimeContext, list: Pick<ReleaseList, 'good'>) {
     this.#context = context;
     this.#units = new AppUnits(context.name);
     this.#processes = new AppProcesses(this.#units);
     this.#health = new ProcessHealth(context, this.#processes);
-    this.#dependencies = new Dependencies(context, this.#units);
+    this.#dependencies = new Dependencies(context, this.#units, async () => {
+      const current = await this.#processes.current();
+      return list.good.find(
+        ({ version, location }) => version === current && location.runtime === 'systemd',
+      )?.version;
+    });
   }
 
   async current(): Promise<Current | undefined> {
@@ -154,7 +160,13 @@ export class SystemdRuntime implements Runtime {
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
     const { version } = settings;
     if ((await this.#processes.current()) === version) await this.#processes.stop();
-    await this.#jobs(settings).replace(() => this.#build(settings, step, 'repair'));
+    const results = await this.#dependencies.usedBy(version);
+    await this.#jobs(settings).replace(() =>
+      this.#build(settings, step, 'repair').catch(async (error) => {
+        await this.#dependencies.detach(version, results).catch(reasonOf);
+        throw error;
+      }),
+    );
     this.#context.log.warn(`${this.#context.name} ${version}: rebuilt, because ${damage}`);
   }
 
@@ -341,13 +353,11 @@ export class SystemdRuntime implements Runtime {
     if (build !== undefined) {
       enter("running 'build'");
       const env = { HOME: this.#units.cacheDir, ...settings.env };
-      const name = install
-        ? "'build', which has read-only links to the result of 'install',"
-        : "'build'";
+      const remedy = install ? linkedBuildRemedy : buildRemedy;
       await this.#run(
         build,
         { ...settings, env },
-        { name, label: 'build', remedy: buildRemedy, slot: buildSlot, signal },
+        { name: "'build'", label: 'build', remedy, slot: buildSlot, signal },
       );
     }
     enter('syncing');
@@ -355,7 +365,7 @@ export class SystemdRuntime implements Runtime {
       await jobs.addAssets(current, assets, signal);
     if (settings.writable.length > 0) await jobs.link(settings, signal);
     await jobs.seal(signal);
-    await this.#dependencies.detach(settings.version, result);
+    await this.#dependencies.detach(settings.version, result ? [result] : []);
   }
 
   /** The node's entry may have gained directories since the release was installed. */
