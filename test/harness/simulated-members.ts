@@ -77,6 +77,8 @@ export class SimulatedMembers {
   exchanges: Exchange[] = [];
   readonly #agent: { readonly host: string; readonly port: number };
   readonly #members = new Map<string, MemberState>();
+  /** The members that have yet to get their copy of a query, by its ID. */
+  readonly #awaiting = new Map<number, readonly string[]>();
   readonly #servers: Server[] = [];
   readonly #sockets: UdpSocket[] = [];
   #hasJoined = false;
@@ -179,10 +181,21 @@ export class SimulatedMembers {
       socket.on('error', () => socket.destroy());
       socket.end(encodeStreamUser(reply)).resume();
     };
-    for (const name of names) {
-      const respond = this.#members.get(name)?.respond;
-      if (respond !== undefined) void answer(name, respond);
-    }
+    const name = this.#recipientOf(query.id, names);
+    const respond = this.#members.get(name)?.respond;
+    if (respond !== undefined) void answer(name, respond);
+  }
+
+  /**
+   * The agent sends a copy of a query to each member that it names. Members share their listeners,
+   * so they take the copies in turn.
+   */
+  #recipientOf(id: number, names: readonly string[]): string {
+    const [name = '', ...rest] =
+      this.#awaiting.get(id) ?? names.filter((each) => this.#members.has(each));
+    if (rest.length > 0) this.#awaiting.set(id, rest);
+    else this.#awaiting.delete(id);
+    return name;
   }
 
   #setTags(member: MemberState, tags: Tags): void {

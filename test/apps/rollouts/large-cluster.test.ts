@@ -26,6 +26,7 @@ test('a deploy reaches all members, and no message lists all of them', async () 
 
   expect(status.stdout).toContain(`in sync on ${size} of ${size} nodes`);
   expect(largestMessageBytes(deploy)).toBeLessThan(63 * size);
+  expect(status.exchanges.length).toBeLessThan(3 * size);
 }, 240_000);
 
 test('history transfers each entry once', async () => {
@@ -34,4 +35,5 @@ test('history transfers each entry once', async () => {
   const lines = history.stdout.trimEnd().split('\n').length;
   expect(lines).toBeGreaterThanOrEqual(cluster.historySize);
   expect(transferredEntries(history)).toBeLessThanOrEqual(lines);
+  expect(history.exchanges.length).toBeLessThan(4 * size);
 }, 240_000);
