@@ -42,8 +42,9 @@ export class Lagging {
 
 /** Whether a service runs with anything but the desired state that its node knows. */
 export function differs(service: Service): boolean {
-  const { machine, secrets } = service;
-  const hasSecrets = [secrets.stored, secrets.applied].every((each) => each === secrets.committed);
+  const { machine, secrets, active } = service;
+  const inUse = [secrets.stored, secrets.applied, active.secrets];
+  const hasSecrets = inUse.every((each) => each === secrets.committed);
   return !hasSecrets || machine.plugins.some((plugin) => lacks(service, plugin));
 }
 
