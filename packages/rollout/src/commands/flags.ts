@@ -12,7 +12,11 @@ import { type Plan, planSchema } from '../protocol/plan.js';
 
 /** Flags shared by all commands that change nodes. */
 export const paceFlags = {
-  batch: text('N', 'How many nodes to update at a time, as a number or a percentage.', '25%'),
+  batch: text(
+    'N',
+    'How many nodes to update at a time, as a number or a percentage. A node that goes down after its update is rolled back at once, in addition to these.',
+    '25%',
+  ),
   'allow-downtime': bool(
     'Allow updating a node even if it is the last one running the service.',
     false,

@@ -94,6 +94,24 @@ describe('an update', () => {
     ['counts them as failed, even if they recover', 'done, unhealthy', 'fail node-failed b'],
     ['reverts them first', 'done, unhealthy down, waiting', 'revert b', { maxFailures: 1 }],
     [
+      'reverts one that is down beside a full batch, because that costs no capacity',
+      'done, unhealthy down, applying changing, waiting',
+      'revert b',
+      { batch: 1, maxFailures: 1 },
+    ],
+    [
+      'does not take out one that still serves beside a full batch',
+      'done, unhealthy, applying changing, waiting',
+      'wait',
+      { batch: 1, maxFailures: 1 },
+    ],
+    [
+      'counts a node that is being reverted against the next batch',
+      'done canary, reverting changing, waiting, waiting',
+      'wait',
+      { batch: 1, maxFailures: 1 },
+    ],
+    [
       'neither blames nor trusts a node that was never up',
       'done canary down unfixed, waiting, waiting, waiting',
       'apply b',

@@ -75,6 +75,28 @@ describe('a node that goes down after its switch', () => {
     expect(nodes.map(({ state }) => state)).toEqual(['done', 'failed', 'done', 'done']);
   });
 
+  test('is restored without waiting for a slow batch', async () => {
+    const { world, clock, web, begin } = await clusterOf(4);
+    setWaits([web[2]], { drainMs: 10 * minute });
+    void begin('shop', '2', { plan: { maxFailures: 1 } });
+    await world.until(() => !web[2].service().isServing);
+
+    web[1].service().sicken('until restarted');
+    await clock.run(30 * second);
+
+    expect(web[1].service()).toMatchObject({ isServing: true, installed: { deploy: '1' } });
+  });
+
+  test('takes up a place in the next batch while it is being restored', async () => {
+    const { clock, web, versions } = await halfway(4, { maxFailures: 1 });
+    web[1].service().hangsOn = '1';
+
+    web[1].service().sicken('until restarted');
+    await clock.run(minute);
+
+    expect(versions()).toEqual(['2', '1', '2', '1']);
+  });
+
   test.for(['serving', 'drained'])(
     'prevents the commit, even if it is %s and fails at the last moment',
     async (state) => {

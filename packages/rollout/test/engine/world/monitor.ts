@@ -363,16 +363,30 @@ export class Monitor {
     const changing = [...this.#changes.values()].flat().filter(({ rollout }) => rollout === id);
     const out = changing.filter(({ hasPassed }) => !hasPassed);
     if (out.length < changing.length) this.#world.count('started while another is watched');
-    // Nodes that have failed by themselves go back in batches of their own.
-    const failed = out.filter(
-      (each) => this.#world.wiretap.lastOrder(each.service, plugin)?.step === 'revert',
-    );
-    const largest = Math.max(failed.length, out.length - failed.length);
+    // Reverting a node that is already down costs no capacity, so it needn't wait for a batch. It
+    // does count against every step that is ordered after it.
+    const repairs = out.filter((each) => this.#isRepair(each));
+    const steps = out.filter((each) => !repairs.includes(each));
+    const decidedMs = (each: Change) => this.#orderOf(each)?.decidedMs ?? 0;
+    const lastMs = Math.max(...steps.map(decidedMs));
+    const earlier = repairs.filter((each) => decidedMs(each) < lastMs);
+    const largest = Math.max(steps.length + earlier.length, repairs.length);
     if (largest > batchSize(plan, new Set([...targets, ...leased]).size))
       this.#world.violate(
         'more than a batch is out',
         out.map(({ service }) => `${service}`).join(),
       );
+  }
+
+  /** Whether a change reverts a node that wasn't serving, as far as the coordinator could know. */
+  #isRepair(change: Change): boolean {
+    const order = this.#orderOf(change);
+    if (order?.step !== 'revert') return false;
+    return !change.outage?.wasServing || change.service.disturbedMs >= order.decidedMs - blindMs;
+  }
+
+  #orderOf({ service, plugin }: Change): Order | undefined {
+    return this.#world.wiretap.lastOrder(service, plugin);
   }
 
   /**

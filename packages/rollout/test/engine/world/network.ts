@@ -40,6 +40,7 @@ export class Network {
 
   ask(query: Query): Promise<Answer<never>> {
     const { from, to, timeoutMs = replyLimitMs } = query;
+    this.#world.wiretap.sent(query);
     return new Promise((resolve) => {
       const timeout = this.#world.clock.after(timeoutMs, () => resolve({ failure: 'silent' }));
       if (this.drops(query)) return;

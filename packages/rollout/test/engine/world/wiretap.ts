@@ -22,6 +22,8 @@ export interface Order {
   readonly rollout: ObservedRollout;
   readonly step: StepName;
   readonly sentMs: number;
+  /** When it was first sent, even if that message was lost. */
+  readonly decidedMs: number;
   /** When the node acknowledged a request to stop the step. */
   haltedMs?: number;
 }
@@ -37,6 +39,7 @@ export class Wiretap {
   readonly #rollouts = new Map<string, ObservedRollout>();
   readonly #commits = new Set<string>();
   readonly #steps = new Set<string>();
+  readonly #firstSentMs = new Map<string, number>();
   /** The latest order for each service, by plugin. */
   readonly #orders = { deploy: new Map<Service, Order>(), files: new Map<Service, Order>() };
   /** By token. An agent that restarts has lost its leases. */
@@ -44,6 +47,12 @@ export class Wiretap {
   readonly #grantors = new Map<string, Set<Machine>>();
   /** When each agent last got a query from each machine. */
   readonly #heardMs = new WeakMap<Agent, Map<Machine, number>>();
+
+  /** Called for each query, including those that never arrive. */
+  sent(query: Query): void {
+    if (query.name === 'step' && !this.#firstSentMs.has(stepKeyOf(query)))
+      this.#firstSentMs.set(stepKeyOf(query), query.sentMs);
+  }
 
   /** Called when a query reaches an agent. The reply to a poll comes later. */
   received(agent: Agent, { from }: Query): void {
@@ -146,13 +155,14 @@ export class Wiretap {
     const step = input['step'] as StepName;
     const { id, resource } = rollout.spec;
     // A node also replies `started` to a step that it has run before.
-    const key = `${id} ${to.name} ${step}`;
+    const key = stepKeyOf(query);
     if (this.#steps.has(key)) return;
     this.#steps.add(key);
     to.world.tell(`${from.name} tells ${to.name} ${step} ${resource} (${id.slice(0, 6)})`);
     const service = serviceOf(query);
+    const decidedMs = this.#firstSentMs.get(key) ?? sentMs;
     if (service !== undefined && step !== 'prepare' && step !== 'migrate')
-      this.#orders[pluginOf(resource)].set(service, { rollout, step, sentMs });
+      this.#orders[pluginOf(resource)].set(service, { rollout, step, sentMs, decidedMs });
   }
 
   #noteHalt(query: Query): void {
@@ -166,4 +176,8 @@ export class Wiretap {
 /** The service of the app, the file or the secrets that a message is about. */
 export function serviceOf({ to, input }: Query): Service | undefined {
   return to.services.get(String(input['resource']).replace(/[./].*/, ''));
+}
+
+function stepKeyOf({ to, input }: Query): string {
+  return `${input['rollout']} ${to.name} ${input['step']}`;
 }
