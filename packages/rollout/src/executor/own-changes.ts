@@ -13,6 +13,8 @@ export class OwnChanges {
   readonly #workings: Workings;
   /** The ID of the last stop that this agent has carried out. */
   #stopId: string | undefined;
+  /** The same for the last one that it has tried to carry out. */
+  #attemptedId: string | undefined;
 
   constructor(workings: Workings) {
     this.#workings = workings;
@@ -88,6 +90,7 @@ export class OwnChanges {
     const wasRunning = !executor.condition.isEmpty;
     const isFresh = Math.abs(host.clockMs() - stop.atMs) < freshMs;
     const drains = stop.id === this.announcedId || isFresh || this.hasCarriedOut(stop);
+    this.#attemptedId = stop.id;
     const stopping = tasks.run({ attempt: executor.attempt(stop) }, async (change) => {
       await changer.stop(change, { drains }).catch(async (error) => {
         await verifier.record(stop, 'failed', stepError(error).message);
@@ -100,6 +103,11 @@ export class OwnChanges {
     });
     executor.condition.isEmptying = true;
     await stopping;
+  }
+
+  /** Whether a stop has come from its coordinator, and this node has yet to act on it. */
+  isJustAnnounced(stop: Spec | undefined): boolean {
+    return stop !== undefined && stop.id === this.announcedId && stop.id !== this.#attemptedId;
   }
 
   hasCarriedOut(stop: Spec | undefined): boolean {

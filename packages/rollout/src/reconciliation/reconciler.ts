@@ -228,10 +228,10 @@ export class Reconciler {
 
   /** Needs no lease and no escort, because the operator has asked for the downtime. */
   async #stop(executor: Executor): Promise<void> {
-    // A node that was away may also have missed the start that followed. Any other must not sync, or
-    // its peer could get the stop before the announcement.
-    const wasAnnounced = executor.stop?.id === executor.own.announcedId;
-    if (!executor.condition.isEmpty && !wasAnnounced) await this.#parts.antiEntropy.sync();
+    // The node may have missed the start that followed. Right after the announcement it must not
+    // sync, or its peer could get the stop before its own announcement.
+    const isJustAnnounced = executor.own.isJustAnnounced(executor.stop);
+    if (!executor.condition.isEmpty && !isJustAnnounced) await this.#parts.antiEntropy.sync();
     await executor.condition.update();
     const { stop } = executor;
     if (stop !== undefined && isIdle(executor)) await executor.own.stop(stop);

@@ -197,6 +197,34 @@ describe('a stop', () => {
     expect(web[1].service().started).toEqual(['1']);
   });
 
+  test.for(['succeeded', 'failed'])(
+    'that has %s is not repeated by a node that misses the commit of the start',
+    async (result) => {
+      const { world, clock, web, stop, start } = await cluster(3);
+      const app = web[0].service();
+      app.hasBrokenStop = result === 'failed';
+      await stop();
+      // Anti-entropy must not tell it before it would stop the app again.
+      const executor = web[0].engine().parts.executors.find('shop');
+      const isWaiting = () =>
+        executor?.admission?.isFinished === false ||
+        clock.nowMs < (executor?.failure?.retryAtMs ?? 0);
+      world.network.drops = ({ name, from, to }) =>
+        name.endsWith('commit')
+          ? to === web[0]
+          : name === 'specIds' && from === web[0] && isWaiting();
+      const stopAll = vi.spyOn(app, 'stopAll');
+
+      const starting = start();
+      app.hasBrokenStop = false;
+      await starting;
+      await clock.run(2 * minute);
+
+      expect(stopAll).not.toHaveBeenCalled();
+      expect(app.isServing).toBe(true);
+    },
+  );
+
   test('whose signer was removed still keeps a new node from starting the app', async () => {
     const { world, clock, web, ops, stop, start, versions, status } = await cluster(2);
     const bob = new TestOperator('bob');
