@@ -1,8 +1,10 @@
 import {
   describeOtherNodes,
+  isUnderStop,
   type LeaseHolder,
   lastNodeRemedy,
   mayBeInPool,
+  newestStop,
 } from '@tserf/agent/experimental';
 import { printable } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
@@ -82,12 +84,12 @@ function mayLeaveOut({ plan, resource }: RolloutSpec, host: RolloutHost): boolea
 }
 
 /** Converts the planner's failure decision into an error for the operator. */
-export function failureOf(
+export async function failureOf(
   { code, node: name, pool }: Failure,
   roster: Roster,
   spec: RolloutSpec,
-  { kind }: RolloutHost,
-): RolloutError {
+  host: RolloutHost,
+): Promise<RolloutError> {
   const version = versionOf(spec);
   // If the decision names no node, the change has not failed on any node, so report one of the
   // excluded nodes instead.
@@ -100,7 +102,7 @@ export function failureOf(
   if (code === 'rejected') {
     const refusing = roster.targets.filter(({ isRefusing }) => isRefusing);
     const count = refusing.length + roster.inState('failed', 'unhealthy', 'reverting').length;
-    const hasFlag = version !== undefined && ownerOf(kind, spec.resource) === undefined;
+    const hasFlag = version !== undefined && ownerOf(host.kind, spec.resource) === undefined;
     const remedy = hasFlag
       ? `repeat the command with -max-failures=${count}`
       : `run "tserf maintenance ${name}" first`;
@@ -115,6 +117,12 @@ export function failureOf(
     const reason = `no node is healthy ${when}${why === undefined ? '' : ` (${why})`}`;
     return new RolloutError('failed', code, reason);
   }
+  if (await shouldBeStopped(host, name, node?.service))
+    return new RolloutError(
+      'failed',
+      code,
+      `${node?.service} should be stopped, but still runs on ${name}. To see why, run "tserf status". Repeat this command once it has stopped`,
+    );
   const others = roster.all.flatMap((other) => {
     const availability = other.availability(node?.service);
     if (other === node || availability === undefined) return [];
@@ -150,6 +158,19 @@ export function failureOf(
     code,
     `${problem}${doubt}${obstacleNote(node)}. ${lastNodeRemedy(others)}`,
   );
+}
+
+/** A node whose stop has failed doesn't declare the stop, but the nodes that have stopped do. */
+async function shouldBeStopped(
+  host: RolloutHost,
+  node?: string,
+  service?: string,
+): Promise<boolean> {
+  const instances = (await host.inventory()).flatMap(({ name, services }) =>
+    services.filter((each) => each.name === service).map((each) => ({ ...each, node: name })),
+  );
+  const own = instances.find((each) => each.node === node);
+  return own !== undefined && isUnderStop(own, newestStop(instances));
 }
 
 /** Returns what one of the nodes that have the version reports to be wrong with its service. */

@@ -295,7 +295,7 @@ export class Rollout {
     const roster = this.#roster;
     const decision = decideUpdate(this.#limits, roster.all);
     const nowMs = this.#host.nowMs();
-    if (decision.type === 'fail') throw failureOf(decision, roster, this.spec, this.#host);
+    if (decision.type === 'fail') throw await failureOf(decision, roster, this.spec, this.#host);
     if (decision.type === 'pause') await this.#holdForPromotion();
     else if (this.#migration.precedes(decision.type))
       await this.#migration.advance(this.#state.sources);

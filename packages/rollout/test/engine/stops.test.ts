@@ -102,6 +102,18 @@ describe('a stop', () => {
     expect(warnings()).toEqual([]);
   });
 
+  test('that has failed on a node is named as the reason why changes are refused', async () => {
+    const { world, web, client, begin, stop } = await cluster(2);
+    web[0].service().hasBrokenStop = true;
+    await stop();
+
+    const secrets = await world.finish(client.follow(client.setSecrets('shop', 'new')));
+    const file = await world.finish(begin('shop.conf', 'a'));
+
+    const reason = expect.stringMatching(/^shop should be stopped, but still runs on web-1\./);
+    expect([secrets.end, file.end]).toMatchObject([{ reason }, { reason }]);
+  });
+
   test('applies again to an app that someone has started by hand', async () => {
     const { clock, web, stop, stopped } = await cluster(2);
     await stop();
