@@ -260,7 +260,7 @@ test('a rollout to all members reports those that are down', async () => {
 
   expect(result).toMatchObject({
     code: 0,
-    stderr: 'Not reached, and will be updated later if they have the plugin: b\n',
+    stderr: 'Could not reach b. If it has the plugin, it will catch up later.\n',
   });
 });
 

@@ -31,13 +31,13 @@ export class Warnings {
     if (message === before?.message) return;
     if (message === undefined) {
       this.#entries.delete(key);
-      this.#host.log.info(`the warning about ${name} has been resolved`);
+      this.#host.log.info(`this warning no longer applies: ${before?.message} [${name}]`);
     } else {
       // Check warnings are already bounded by the number of services.
       if (source === 'plugin' && before === undefined && this.#entries.size >= serviceLimit)
         throw new RangeError(`a plugin can have at most ${serviceLimit} warnings`);
       this.#entries.set(key, { name, message, sinceMs: before?.sinceMs ?? performance.now() });
-      if (before === undefined) this.#host.log.warn(`warning about ${name}: ${message}`);
+      if (before === undefined) this.#host.log.warn(`warning: ${message} [${name}]`);
     }
     this.#host.gauge('warning', this.#names().includes(name) ? 1 : undefined, { name });
   }

@@ -6,14 +6,28 @@ afterEach(() => void vi.useRealTimers());
 
 function open() {
   const gauges: Record<string, number | undefined> = {};
+  const lines: string[] = [];
+  const write = (line: string) => void lines.push(line);
   const warnings = new Warnings({
-    log: { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() },
+    log: { debug: write, info: write, warn: write, error: write },
     gauge(_, value, { name = '' }) {
       gauges[name] = value;
     },
   });
-  return { warnings, gauges };
+  return { warnings, gauges, lines };
 }
+
+test('the log says what was wrong, because the name of a warning need not be a noun', () => {
+  const { warnings, lines } = open();
+
+  warnings.set('plugin', 'behind', 'site is on v1 instead of v2');
+  warnings.set('plugin', 'behind', undefined);
+
+  expect(lines).toEqual([
+    'warning: site is on v1 instead of v2 [behind]',
+    'this warning no longer applies: site is on v1 instead of v2 [behind]',
+  ]);
+});
 
 test('updating the message of a warning does not reset its age', async () => {
   const { warnings } = open();

@@ -93,7 +93,7 @@ async function layersOf(source: HandlerSource, notice: (line: string) => void) {
       const ignored = [...keys].filter((key) => !USED_SETTINGS.has(key));
       if (ignored.length > 0)
         notice(`tserf dev ignores these settings of ${source.path}: ${ignored.join(', ')}`);
-      notice('only ~ is temporary: other paths and services are real');
+      notice('each agent has a temporary home (~); other paths and services are real');
       return layers.map(withUsedSettings);
     }
   }

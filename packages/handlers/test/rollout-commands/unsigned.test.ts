@@ -68,7 +68,7 @@ test('a deploy reports how many files changed, and does not allow downtime by de
 
   const { stderr } = await run([...shop, dir], agent);
 
-  expect(stderr).toMatch(/^1 of 1 file changed, 2 removed, 0 \w+ sent\n$/);
+  expect(stderr).toMatch(/^1 file changed, 2 removed, 0 \w+ sent\n$/);
   expect(agent.sent()).toHaveProperty('plan.allowDowntime', false);
 });
 
@@ -247,7 +247,7 @@ test('unreachable members are listed', async () => {
 
   expect(stdout).toContain('shop 1.2 succeeded on 1 of 2 nodes\n  web-2  skipped: it has failed\n');
   expect(stderr).toBe(
-    'Not reached, and will be updated later if they have the plugin: web-4 and 2 more\n',
+    'Could not reach web-4 and 2 more. Those that have the plugin will catch up later.\n',
   );
 });
 

@@ -217,9 +217,10 @@ export function resultText(progress: Progress): string {
  */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (!isInEffect(end?.result) || unknown.count === 0) return undefined;
-  const outlook =
-    action === 'restart' ? 'not restarted' : 'will be updated later if they have the plugin';
-  return `Not reached, and ${outlook}: ${showValue(sampleText(unknown))}`;
+  const names = showValue(sampleText(unknown));
+  if (action === 'restart') return `Could not reach ${names}, so nothing was restarted there.`;
+  const outlook = unknown.count === 1 ? 'If it has the plugin, it' : 'Those that have the plugin';
+  return `Could not reach ${names}. ${outlook} will catch up later.`;
 }
 
 /** Says what the nodes will run if a rollout ends without a commit. */

@@ -81,5 +81,8 @@ export function uploadSummary(
   const sent = `${showBytes(sentBytes)} sent`;
   if (changes === undefined) return `${files}, ${sent}`;
   const removed = changes.removed > 0 ? `, ${showCount(changes.removed)} removed` : '';
-  return `${showCount(changes.added + changes.changed)} of ${files} changed${removed}, ${sent}`;
+  const count = changes.added + changes.changed;
+  if (count === 0) return `No files changed${removed}, ${sent}`;
+  const share = count === fileCount ? files : `${showCount(count)} of ${files}`;
+  return `${share} changed${removed}, ${sent}`;
 }

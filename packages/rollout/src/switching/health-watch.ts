@@ -99,8 +99,8 @@ export class HealthWatch {
       const passedMs = this.#host.nowMs() - sinceMs;
       if (wasHealthy && passedMs >= forMs) return;
       onCheck?.(wasHealthy ? passedMs : undefined);
-      const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
-      this.#step.enter(problem ? `not healthy yet: ${problem.message}` : `healthy for ${seconds}`);
+      const watching = `healthy so far, watching for another ${Math.ceil((forMs - passedMs) / 1_000)} s`;
+      this.#step.enter(problem ? `not healthy yet: ${problem.message}` : watching);
       await this.#pause(wasHealthy ? Math.min(checkMs, Math.ceil(forMs - passedMs)) : checkMs);
     }
   }

@@ -23,4 +23,7 @@ test('the summary lists the changes if they are known', () => {
   expect(uploadSummary(files, { added: 1, changed: 1, removed: 4 }, 12_000)).toBe(
     '2 of 3 files changed, 4 removed, 12 kB sent',
   );
+  expect(uploadSummary(files, { added: 0, changed: 0, removed: 0 }, 0)).toBe(
+    'No files changed, 0 bytes sent',
+  );
 });

@@ -8,7 +8,7 @@ const appOf = (machine: Machine) =>
   machine.engine().parts.host.resource('shop') ?? expect.unreachable();
 
 /** Starts a rollout that stays in one phase on the first node for minutes. */
-async function stuckIn(phase: 'draining' | 'starting' | 'healthy for', size = 2) {
+async function stuckIn(phase: 'draining' | 'starting' | 'healthy so far', size = 2) {
   const cluster = await runningCluster(size);
   const { world, web, client, latest } = cluster;
   const app = appOf(web[0]);
@@ -29,8 +29,8 @@ async function stuckIn(phase: 'draining' | 'starting' | 'healthy for', size = 2)
 test.for([
   ['draining', 2, 'waiting', ['1']],
   ['starting', 2, 'undone', ['1', '2', '1']],
-  ['healthy for', 2, 'undone', ['1', '2', '1']],
-  ['healthy for', 1, 'undone', ['1', '2', '1']],
+  ['healthy so far', 2, 'undone', ['1', '2', '1']],
+  ['healthy so far', 1, 'undone', ['1', '2', '1']],
 ] as const)(
   'cancel ends the phase "%s" on one of %i nodes',
   async ([phase, size, state, started]) => {
@@ -45,7 +45,7 @@ test.for([
 );
 
 test('a canceled node goes back even if its agent restarts meanwhile', async () => {
-  const { world, web, send, end, latest, versions } = await stuckIn('healthy for');
+  const { world, web, send, end, latest, versions } = await stuckIn('healthy so far');
   await send('cancel');
   await world.until(() => latest()?.nodes[0]?.phase === 'rolling back: draining');
   world.network.drops = ({ name }) => name === 'halt';
@@ -66,7 +66,7 @@ test('cancel reports a node that could not go back', async () => {
 });
 
 test('cancel does not restart the last serving node until another one serves', async () => {
-  const { world, clock, web, send, versions } = await stuckIn('healthy for');
+  const { world, clock, web, send, versions } = await stuckIn('healthy so far');
   web[1].service().sicken('lasting');
   await clock.run(15 * second);
 

@@ -22,7 +22,7 @@ async function afterFailedUndo(size: number, resource = 'shop') {
   if (resource === 'shop.conf') await world.finish(begin(resource, '1'));
   const { executors } = web[0].engine(pluginOf(resource)).parts;
   const rollout = await world.finish(change('2'));
-  await world.until(() => executors.find(resource)?.phase?.startsWith('healthy for'));
+  await world.until(() => executors.find(resource)?.phase?.startsWith('healthy so far'));
   web[0].service().hasBrokenStart = true;
   await world.finish(client.operator.control('cancel', resource, rollout));
   expect(statesOf(await world.finish(client.follow(rollout)))['web-1']).toBe('undo-failed');

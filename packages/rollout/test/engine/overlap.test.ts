@@ -18,7 +18,7 @@ async function overlapping(size: number) {
     activate: () => app.spare?.isFit,
     move: () => executor()?.phase === 'moving the traffic',
     start: () => executor()?.phase === 'starting',
-    watch: () => executor()?.phase?.startsWith('healthy for'),
+    watch: () => executor()?.phase?.startsWith('healthy so far'),
   };
   return {
     ...cluster,

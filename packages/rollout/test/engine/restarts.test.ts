@@ -173,7 +173,7 @@ describe.for(['restart', 'repeated deploy'])('a %s that applies new settings', (
     const started = command === 'restart' ? client.restart('shop') : client.update('shop', '2');
     await world.finish(started);
     const canary = web[0].engine().parts.executors.find('shop');
-    await world.until(() => canary?.phase?.startsWith('healthy for'));
+    await world.until(() => canary?.phase?.startsWith('healthy so far'));
     await world.until(() => !canary?.isRunning);
 
     web[0].service().sicken('until restarted');

@@ -101,7 +101,7 @@ describe('a target that restarts', () => {
     world.network.drops = ({ name }) => name === 'digest';
     const rollout = begin('shop', '2');
     const last = web[2].engine().parts.executors.find('shop');
-    await world.until(() => last?.phase === 'healthy for 3 of 4 s');
+    await world.until(() => last?.phase === 'healthy so far, watching for another 1 s');
 
     for (const machine of web.slice(0, 2)) machine.crash(50);
     await world.finish(rollout);

@@ -57,7 +57,7 @@ test('a node that has lost data_dir warns, and deploys nothing until the secrets
   await lose('.');
 
   expect(await deploy('2')).toMatchObject(refusal('has run with secrets, which are lost'));
-  await waitFor(() => expect(node.log.join()).toContain('warning about lost-secrets'), timeoutMs);
+  await waitFor(() => expect(node.log.join()).toContain('[lost-secrets]'), timeoutMs);
   await setSecret('marlin');
   expect(await deploy('2')).toMatchObject({ code: 0 });
   expect(starts()).toEqual(['1:swordfish', '2:marlin']);

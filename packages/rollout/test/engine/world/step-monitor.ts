@@ -36,7 +36,8 @@ function checkHalt(query: Query): void {
   world.clock.after(second, () => {
     if (to.agent !== agent || world.wiretap.lastOrder(service, plugin) !== order) return;
     const executor = to.engine(plugin).parts.executors.find(String(input['resource']));
-    if (executor?.phase?.startsWith('healthy for')) world.violate('a halted step goes on', to.name);
+    if (executor?.phase?.startsWith('healthy so far'))
+      world.violate('a halted step goes on', to.name);
   });
 }
 
