@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { settlingLimitMs } from './checks/detection-times.ts';
 import { unsettled } from './checks/results.ts';
 import { violationsOf } from './checks/violations.ts';
 import { resultInHistory, runCommand, untilAllAlive } from './cli.ts';
@@ -8,7 +9,7 @@ import { Recorder } from './recorder.ts';
 import type { Site } from './site.ts';
 import { storyOf } from './story.ts';
 import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
-import { provingOutageMs, settledForMs, settlingLimitMs } from './timing.ts';
+import { provingOutageMs, settledForMs } from './timing.ts';
 
 /**
  * Operates a real site, records what visitors see, and judges tserf by that. It knows nothing about

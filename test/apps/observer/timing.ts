@@ -1,5 +1,5 @@
-// The site's timing, and the tolerances that follow from it. Nothing else in the checks is lenient
-// about time.
+// The timing of the site and of its faults.
+import { recoveryMs, statusDelayMs } from './checks/detection-times.ts';
 
 /** Shorter than the defaults, so that a run has more episodes. */
 export const appTiming = {
@@ -11,24 +11,6 @@ export const appTiming = {
 
 export const healthInterval = '500ms';
 
-/**
- * How long a node may fail without a rollout noticing. Three failed checks take 1.5 s. The rest is
- * for telling the coordinator, committing, and the command's exit, on a busy machine.
- */
-export const rolloutDetectionMs = 5_000;
-
-/**
- * How long a release may keep its visitors after its first error or a `cancel`, while the process
- * that it replaced is still running, or another server works. The balancer has to move as well.
- */
-export const returnMs = rolloutDetectionMs + 2_000;
-
-/** How long before a failure a request that it hits may have been sent. The app takes 400 ms. */
-export const inFlightMs = 1_000;
-
-/** If all requests fail for this long, it is an outage, and not bad luck with one of the servers. */
-export const shortestOutageMs = 2_000;
-
 /** A lease lasts 30 s from its last renewal, which may precede a fault by a few seconds. */
 export const withinLeaseMs = 22_000;
 export const beyondLeaseMs = 32_000;
@@ -36,30 +18,8 @@ export const beyondLeaseMs = 32_000;
 /** A starved agent gets this share of each second. */
 export const starvedCpuPercent = 3;
 
-/** How many times as long a starved agent takes, as measured with a deploy. */
-export const starvedSlowdown = 5;
-
-/**
- * How long visitors may get only errors before `tserf status` says so, on any node. The slowest
- * case is a dead agent, which gossip takes about 10 s to probe, suspect and declare failed.
- */
-export const statusDelayMs = 15_000;
-
-/**
- * How long nodes may take to catch up or go back on their own, once all faults are over. A lease
- * lasts 30 s, a node waits another 20 s for its coordinator, and a failed attempt is repeated after
- * 60 s. The nodes then change one at a time.
- */
-export const settlingLimitMs = 150_000;
-
 /** How long the site must look right to count as settled. Each server gets several requests. */
 export const settledForMs = 3_000;
-
-/**
- * How much earlier than visitors `tserf status` may see the end of an outage. The news has to reach
- * the balancer's agent, and the balancer then checks the server itself.
- */
-export const recoveryMs = 3_000;
 
 /** An outage of this length puts `tserf status` to the test on every agent. */
 export const provingOutageMs = statusDelayMs + recoveryMs + 6_000;

@@ -12,7 +12,13 @@ import {
   type Timeline,
   visitsTo,
 } from '../timeline.ts';
-import { inFlightMs, recoveryMs, returnMs, shortestOutageMs, statusDelayMs } from '../timing.ts';
+import {
+  inFlightMs,
+  recoveryMs,
+  returnMs,
+  shortestOutageMs,
+  statusDelayMs,
+} from './detection-times.ts';
 
 /**
  * No command makes a request fail, and neither does an agent that is stopped, killed or slow. What

@@ -28,7 +28,8 @@ import {
   type Visit,
   visitsTo,
 } from '../timeline.ts';
-import { rolloutDetectionMs, settledForMs } from '../timing.ts';
+import { settledForMs } from '../timing.ts';
+import { rolloutDetectionMs } from './detection-times.ts';
 
 /**
  * At exit 0, every live target answers with the requested version, and none has been failing. After

@@ -10,7 +10,12 @@ import {
   type Timeline,
   visitsTo,
 } from '../timeline.ts';
-import { recoveryMs, rolloutDetectionMs, starvedSlowdown, statusDelayMs } from '../timing.ts';
+import {
+  recoveryMs,
+  rolloutDetectionMs,
+  starvedSlowdown,
+  statusDelayMs,
+} from './detection-times.ts';
 
 /** When visitors get only errors, `tserf status` says so within `statusDelayMs`. */
 export function unreportedOutages(timeline: Timeline): string[] {
