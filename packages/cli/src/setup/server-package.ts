@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { CommandError, printLine } from '@tserf/command';
 import type { CommandEnvironment } from '@tserf/command/experimental';
@@ -28,7 +28,9 @@ export async function findPackage(
 }
 
 function givenPackage(kind: string, given: string): string {
-  if (given.endsWith(kind)) return given;
+  // A copy that was kept for going back may have a name such as tserf-x64-old.deb.
+  const [arch = '', format] = kind.split('.');
+  if (basename(given).includes(arch) && given.endsWith(`.${format}`)) return given;
   if (statSync(given, { throwIfNoEntry: false })?.isFile())
     throw new CommandError(`a server needs tserf-${kind}, but -package is ${given}`);
   return join(given, `tserf-${kind}`);

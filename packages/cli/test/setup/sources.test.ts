@@ -91,6 +91,12 @@ test("a clone's package is used until the code is newer", async () => {
   await expect(find()).rejects.toThrow(/cannot build tserf-x64.deb.*no nfpm/s);
 });
 
+test('a package may have been renamed', async () => {
+  const given = join(directory({ 'tserf-x64-old.deb': '' }), 'tserf-x64-old.deb');
+
+  expect(await findPackage('x64.deb', given, recordIo())).toMatchObject({ source: given });
+});
+
 test('a package for another system is refused', async () => {
   const given = join(directory({ 'tserf-x64.deb': '' }), 'tserf-x64.deb');
 
