@@ -5,6 +5,7 @@ import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.j
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { Spec, SpecOf } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
+import { hasTraffic } from '../switching/change-machine.js';
 import { failingCompanion } from '../switching/companions.js';
 import type { ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
@@ -122,7 +123,7 @@ export class Condition {
       isStopping: stop !== undefined && !this.isEmpty,
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
-      version: hasVersion ? this.#journal.actual?.version : undefined,
+      version: hasVersion ? this.#visitedVersion : undefined,
       port: this.isEmpty || this.#mayHaveLeft(resource.port) ? undefined : resource.port,
       checks:
         health?.watch === undefined ? [] : [withRestartRemedy(health, this.#host, this.#name)],
@@ -227,6 +228,12 @@ export class Condition {
     await this.#runCheck();
     const companion = await failingCompanion(this.#resource, this.#host.signal);
     return (this.#problem ?? companion ?? (await this.#rejection())) === undefined;
+  }
+
+  /** A change gives its version the visitors before it counts as installed. */
+  get #visitedVersion(): string | undefined {
+    const { actual, pending } = this.#journal;
+    return (pending && hasTraffic(pending) ? pending.spec : actual)?.version;
   }
 
   /** A stop is announced only while it is in effect, or about to be. */

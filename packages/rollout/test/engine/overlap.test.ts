@@ -58,6 +58,17 @@ describe('the only node', () => {
     expect(app.started).toEqual(['1', version]);
   });
 
+  test('names the version that has its visitors', async () => {
+    const { web, begin, reach } = await overlapping(1);
+    const declared = () => web[0].engine().parts.executors.find('shop')?.condition.service?.version;
+    void begin('shop', '2');
+
+    await reach('spare');
+    expect(declared()).toBe('1');
+    await reach('move');
+    expect(declared()).toBe('2');
+  });
+
   test('restarts the old version if its process has died in the meantime', async () => {
     const { world, begin, app, reach } = await overlapping(1);
     const rollout = begin('shop', 'bad-later');
