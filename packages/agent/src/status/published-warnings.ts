@@ -12,7 +12,10 @@ export interface PublishedWarnings {
   readonly atMs: number;
 }
 
-/** The minimum time between changes, since each is gossiped to all members. */
+/**
+ * The minimum time between changes, since each is gossiped to all members. A warning that is resolved
+ * doesn't wait, or the status would fail right after a repair.
+ */
 const pauseMs = { names: 5_000, messages: 30_000 };
 
 /** The name of the warning that stands for those that don't fit. */
@@ -29,7 +32,9 @@ export function publishedWarnings(
     .map(({ name, message }) => ({ name, message: shareable(message) }))
     .sort((one, other) => byCodePoint(one.name, other.name));
   if (isDeepStrictEqual(warnings, before.warnings)) return before;
-  const changed = isDeepStrictEqual(namesOf(warnings), names) ? 'messages' : 'names';
+  const hasNew = warnings.some(({ name }) => !names.includes(name));
+  if (!hasNew && warnings.length < names.length) return { warnings, atMs: nowMs };
+  const changed = hasNew ? 'names' : 'messages';
   return nowMs - before.atMs < pauseMs[changed] ? before : { warnings, atMs: nowMs };
 }
 

@@ -5,11 +5,13 @@ import { publishedWarnings } from '../../src/status/published-warnings.js';
 const none = { warnings: [], atMs: Number.NEGATIVE_INFINITY };
 const disk = (message: string) => ({ name: 'disk', message });
 
-test('a warning is resolved within seconds, but a changed message waits longer', () => {
+test('a warning is resolved at once, a new one waits a little, and a changed message longer', () => {
   const first = publishedWarnings(none, [disk('91 %')], 0);
 
-  expect(publishedWarnings(first, [], 4_000)).toBe(first);
-  expect(publishedWarnings(first, [], 5_000).warnings).toEqual([]);
+  const resolved = publishedWarnings(first, [], 1);
+  expect(resolved.warnings).toEqual([]);
+  expect(publishedWarnings(resolved, [disk('91 %')], 5_000)).toBe(resolved);
+  expect(publishedWarnings(resolved, [disk('91 %')], 5_001).warnings).toEqual([disk('91 %')]);
   expect(publishedWarnings(first, [disk('92 %')], 29_000)).toBe(first);
   expect(publishedWarnings(first, [disk('92 %')], 30_000).warnings).toEqual([disk('92 %')]);
 });

@@ -73,6 +73,7 @@ export class Engine {
     store.onChange = () => {
       this.#standby.wake();
       this.#reconciler.wake();
+      this.#warnings.wake();
     };
   }
 

@@ -32,10 +32,15 @@ export class ResourceWarnings {
     void this.#parts.host.supervise('warnings', () => this.#round(), { wait });
   }
 
+  /** Call this when the desired state has changed. */
+  wake(): void {
+    this.#wakeup.notify();
+  }
+
   /** Looks at everything again now, after the configuration has changed. */
   refresh(): void {
     this.#driftDueMs.clear();
-    this.#wakeup.notify();
+    this.wake();
   }
 
   async #round(): Promise<void> {
