@@ -43,7 +43,7 @@ interface Watched {
   readonly ending: AbortController;
   /** The number of scheduled checks since the last result. */
   inconclusive: number;
-  /** What the checks have found since a change began, until the service's state agrees with that. */
+  /** What the checks have found since a change began. It ends soon after the change. */
   interim?: CheckState | undefined;
   /** The first check of a service that is starting. */
   first?: Promise<void>;
@@ -292,8 +292,11 @@ export class Watcher {
     }
     const state = afterCheck(before, result, watched.service);
     this.states.set(name, state);
-    if (watched.interim !== undefined) this.#recordInterim(name, watched, result);
-    if (watched.interim?.isDown === state.isDown) watched.interim = undefined;
+    // An interim state only bridges the time until the service's own has followed the results.
+    const hasFailed = result.problem !== undefined;
+    const endsInterim =
+      watched.interim?.isDown === state.isDown || watched.interim?.isDown === !hasFailed;
+    if (endsInterim) watched.interim = undefined;
     const { gauge, log } = this.#host;
     gauge('service_up', Number(!state.isDown), { service: name });
     gauge('service_response_seconds', state.responseMs && state.responseMs / 1_000, {
@@ -310,7 +313,7 @@ export class Watcher {
     // Do this after updating the `down` tag, so that a service that never came up is always either
     // drained or down.
     this.#endStart(name);
-    if (wasInDoubt || state.isDown !== before.isDown) this.#host.changed?.();
+    if (wasInDoubt || endsInterim || state.isDown !== before.isDown) this.#host.changed?.();
   }
 
   #updateTag(): void {

@@ -27,8 +27,8 @@ export interface Placement {
 /** An instance may be unknown for this long while a plugin restarts and runs its first checks. */
 const unknownGraceMs = 30_000;
 
-/** A balancer may reject an instance for this long while it restarts without a drain. */
-const rejectedGraceMs = 30_000;
+/** An instance may fail, or be rejected, for this long while it restarts without a drain. */
+const restartGraceMs = 30_000;
 
 export function instanceOf(
   placement: Placement,
@@ -48,11 +48,12 @@ export function instanceOf(
   const offline = state === 'offline' ? node.absence : undefined;
   const sinceMs = offline?.sinceMs ?? instanceSinceMs(state, previous, facts);
   const mayBeRestarting =
-    state === 'rejected' && placement.pools.some(isRunning) && !hasRelapsed(previous, facts);
+    (state === 'down' && !isMarkedDown(node, service)) ||
+    (state === 'rejected' && placement.pools.some(isRunning) && !hasRelapsed(previous, facts));
   const isInGrace =
     state === 'starting' ||
     (state === 'unknown' && facts.nowMs - sinceMs < unknownGraceMs) ||
-    (mayBeRestarting && facts.nowMs - sinceMs < rejectedGraceMs) ||
+    (mayBeRestarting && facts.nowMs - sinceMs < restartGraceMs) ||
     (isPlanned(state, placement) && !isOverdue({ sinceMs }, facts));
   const own = { node: node.name, ...verdict };
   return { ...own, ...(version !== undefined && { version }), sinceMs, isInGrace };
@@ -82,7 +83,6 @@ export function isStopping(placement: Placement, stop: ServiceStop | undefined):
 function isPlanned(state: ServiceInstance['state'], { node, service }: Placement): boolean {
   // A node that only a pool leaves out, such as a worker, is not about to come back.
   if (state === 'drained') return isDrained(node.tags, service.name);
-  if (state === 'down') return !isMarkedDown(node, service);
   return state === 'offline' && node.absence?.cause === 'stopped';
 }
 
@@ -90,7 +90,7 @@ function isPlanned(state: ServiceInstance['state'], { node, service }: Placement
 function hasRelapsed(previous: ServiceInstance | undefined, { nowMs }: StatusFacts): boolean {
   if (previous?.state === 'rejected') return !previous.isInGrace;
   const hasServed = previous?.state === 'serving' || previous?.state === 'unchecked';
-  return hasServed && nowMs - previous.sinceMs < rejectedGraceMs;
+  return hasServed && nowMs - previous.sinceMs < restartGraceMs;
 }
 
 /**
@@ -157,8 +157,10 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
   // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
   // a service is drained, and has the names that don't fit.
-  if (isDown(node, service))
-    return isMarkedDown(node, service) ? { state: 'down' } : failingVerdict;
+  const lowered = poolVerdict(node.name, pools);
+  if (isDown(node, service) && isMarkedDown(node, service)) return { state: 'down' };
+  // A rejection has usually come first, and its grace period must not start over.
+  if (isDown(node, service)) return lowered?.state === 'rejected' ? lowered : failingVerdict;
   if (service.condition === 'empty')
     return { state: 'empty', ...(service.isBuilding && { isBuilding: true }) };
   if (isDrained(node.tags, service.name) && service.isBehind)
@@ -166,7 +168,6 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   if (isDrained(node.tags, service.name))
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
   if (isMarkedDown(node, service) && pools.length > 0) return repairedVerdict;
-  const lowered = poolVerdict(node.name, pools);
   if (lowered !== undefined) return lowered;
   if (isHung(node.tags)) return { state: 'unknown', reason: 'its agent hangs' };
   return checkVerdict(service);

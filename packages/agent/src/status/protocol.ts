@@ -57,8 +57,8 @@ const serviceInstanceSchema = z.object({
   sinceMs: time,
   /**
    * Whether the instance is not serving but is expected back: it is `starting`, or it has been
-   * `drained`, shut down, or `down` because of a change for less than the grace period, or `unknown` or `rejected` for less than
-   * 30 s.
+   * `drained` or shut down for less than the grace period, or `unknown`, `rejected` or, during a
+   * change, `down` for less than 30 s.
    */
   isInGrace: z.boolean(),
 });

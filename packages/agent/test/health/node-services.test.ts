@@ -229,6 +229,19 @@ describe('while a service is changing,', () => {
     expect([interim(), announced.at(-1)?.['down']]).toEqual([undefined, undefined]);
   });
 
+  test('a repair that does not last ends with the next failure', async () => {
+    const { deploy, shop, interim } = await changing(false);
+    shop.isHealthy = true;
+    await advance(5_000);
+    await deploy.declare(undrained('ready'));
+    expect(interim()).toBe('passing');
+
+    shop.isHealthy = false;
+    await advance(5_000);
+
+    expect(interim()).toBeUndefined();
+  });
+
   test('it is expected to fail if the change has drained it', async () => {
     const { deploy, shop, interim } = await changing(true);
 

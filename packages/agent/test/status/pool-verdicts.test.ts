@@ -214,9 +214,16 @@ describe('during a change', () => {
 
   test('an instance that fails is down, but gets a grace period', () => {
     const previous = changing('failing', {}, {});
-    const later = changing('failing', {}, {}, { previous, nowMs: 300_000 });
+    const later = changing('failing', {}, {}, { previous, nowMs: 30_000 });
 
     expect(previous.services).toMatchObject([{ state: 'outage', serving: 0, isInGrace: true }]);
+    expect(later.services).toMatchObject([{ state: 'outage', isInGrace: false }]);
+  });
+
+  test("an instance that fails doesn't renew the grace period of its rejection", () => {
+    const previous = changing('passing', {}, rejects('web-1'));
+    const later = changing('failing', {}, rejects('web-1'), { previous, nowMs: 30_000 });
+
     expect(later.services).toMatchObject([{ state: 'outage', isInGrace: false }]);
   });
 

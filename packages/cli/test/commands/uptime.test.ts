@@ -41,6 +41,18 @@ function agentKnowing(facts: Partial<StatusFacts>, ...answers: ReturnType<typeof
   });
 }
 
+test('a service that a running change has repaired is up', async () => {
+  const services = [{ name: 'redis', condition: 'ready', interim: 'passing' } as const];
+  const facts = {
+    members: [fakeMember({ name: 'a', tags: { down: 'redis' } })],
+    inventory: [{ node: 'a', services }],
+  };
+
+  const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', redis)));
+
+  expect([code, stdout]).toEqual([0, expect.stringMatching(/^a +redis +up /m)]);
+});
+
 test('services that are down come first, and set the exit code to 1', async () => {
   const nodes = [{ name: 'a' }, { name: 'b', tags: { down: 'shop,redis' } }];
   const agent = agentWith(nodes, answer('a', web), answer('b', web, redis));
