@@ -95,10 +95,10 @@ test("a release that fails only HAProxy's check fails at the canary", () =>
     fails(release('unwelcome-1'), /haproxy on balancer rejects it: Layer7.*rolled back/),
   ));
 
-test('a dead HAProxy and rejected servers are outages, and neither blocks a deploy', async () => {
+test('a dead HAProxy and rejected servers are outages, and neither blocks a repair', async () => {
   await fleet.haproxy.kill();
   await statusBecomes('outage', /haproxy on balancer is not running/);
-  await succeeds(release('unwelcome-2'));
+  await fails(release('unwelcome-2'), /incomplete.*haproxy on balancer is not running/);
 
   await startHaproxy();
   await statusBecomes('outage', /haproxy on balancer: Layer7/);
@@ -117,14 +117,15 @@ test("if the balancer's agent crashes, the last server in the pool is not restar
   await fleet.startBalancer();
 });
 
-test("if the balancer's agent shuts down, the deploy succeeds and the site stays up", async () => {
+test("if the balancer's agent shuts down, the deploy is incomplete, and the site stays up", async () => {
   const traffic = new Traffic(fleet.haproxy.port, { everyMs: 50 });
-  await succeeds(
+  await fails(
     releaseWithout('4', () => {
       const { process } = fleet.agent(balancer);
       process.signal('SIGINT');
       return process.exited;
     }),
+    /incomplete.*haproxy on balancer/,
   ).finally(() => traffic.stop());
 
   // Nothing drains the servers any more, so a request in progress may be cut off.

@@ -9,10 +9,10 @@ import type { SerfMember } from '@tserf/core';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import type { PoolContents, ServerUse } from '../shared/pool/pool-report.js';
+import { Reachability } from '../shared/pool/reachability.js';
 import type { Caddy } from './caddy.js';
 import { hasLocalListener, type LocalPorts, localHost } from './local-ports.js';
 import { Markers, serverLimit } from './markers.js';
-import { Reachability } from './reachability.js';
 
 /** The servers to which Caddy sends the requests for one service. */
 export class CaddyPool implements PoolTarget {
@@ -25,6 +25,7 @@ export class CaddyPool implements PoolTarget {
   readonly #caddy: Caddy;
   readonly #localPorts: LocalPorts;
   readonly #members: () => readonly SerfMember[];
+  /** Caddy can only check upstreams that are constant. */
   readonly #reachability = new Reachability();
   readonly #exclusively = createMutex();
   #given: readonly BackEnd[] = [];

@@ -224,3 +224,22 @@ test('an outage that becomes unknown is reported as such, and nothing suggests t
     'notes is up again: 3 of 3 serving\nresolved: warning for notes (health)',
   ]);
 });
+
+test('a site that may be down is reported, until its servers are in maintenance', async () => {
+  const cluster = await VirtualCluster.start((node) => (node === 'ops' ? 'ops' : undefined), {
+    ops: [],
+    'web-1': ['notes'],
+  });
+  cluster.node('web-1').pools = [running];
+  await minutes(2);
+
+  await cluster.kill('web-1');
+  await seconds(25);
+  expect(cluster.takeMessages()).toEqual([
+    expect.stringMatching(/^notes is in an unknown state.*is silent.*\nweb-1 failed/),
+  ]);
+
+  const untilMs = Date.now() + 3_600_000;
+  cluster.records = [{ type: 'maintenance', node: 'web-1', by: 'ada', atMs: Date.now(), untilMs }];
+  expect(await nextMessages(cluster)).toEqual([expect.stringContaining('notes (health)')]);
+});

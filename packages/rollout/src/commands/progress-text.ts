@@ -308,7 +308,7 @@ function outlookOf(progress: Progress): readonly string[] {
     ];
   if (end?.code === 'traffic-unconfirmed')
     return [
-      'No load balancer has confirmed that visitors get it. Nothing was undone: bring the load balancer back, and then see "tserf status".',
+      'No load balancer has confirmed that visitors get it. Nothing was undone: see "tserf status".',
     ];
   if (action === 'restart')
     return end?.result === 'interrupted'

@@ -183,7 +183,8 @@ function verdictOf(
     return { state: removal, reason: `${pool} took it out and then went silent: ${remedy}` };
   }
   if (server === undefined) {
-    const trouble = view.state === 'down' ? 'is not running' : 'is silent';
+    const unknown = view.reason === undefined ? 'is silent' : `cannot be read (${view.reason})`;
+    const trouble = view.state === 'down' ? 'is not running' : unknown;
     const reason = `${pool} ${trouble}, so it is unknown whether visitors can reach this node`;
     return { state: 'unknown', reason: accepting.length > 0 ? undefined : reason };
   }

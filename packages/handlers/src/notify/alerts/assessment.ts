@@ -133,8 +133,7 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
     ),
   );
   return (subject) => {
-    if (subject.type === 'outage')
-      return outageOutcomes[services.get(subject.service)?.state ?? 'undeployed'];
+    if (subject.type === 'outage') return outageOutcome(services.get(subject.service));
     if (subject.type === 'service-warning')
       return serviceWarningOutcome(services.get(subject.service), subject.warning);
     if (subject.type === 'service') {
@@ -157,11 +156,22 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
   };
 }
 
+function outageOutcome(service: ServiceSummary | undefined): Outcome | undefined {
+  if (service === undefined) return 'removed';
+  return isAllInMaintenance(service) ? 'maintenance' : outageOutcomes[service.state];
+}
+
+/** Nobody needs an alert about such a service, even if its state is unknown. */
+function isAllInMaintenance({ nodes }: ServiceSummary): boolean {
+  return nodes.every(({ state }) => state === 'maintenance');
+}
+
 function serviceWarningOutcome(
   service: ServiceSummary | undefined,
   warning: string,
 ): Outcome | undefined {
   if (service === undefined) return 'removed';
+  if (warning === 'health' && isAllInMaintenance(service)) return 'maintenance';
   // An outage hides a warning without resolving it, as when the last balancer dies too.
   if (service.state === 'outage' || service.state === 'unknown') return undefined;
   // The warning may return with a node that is restarting.

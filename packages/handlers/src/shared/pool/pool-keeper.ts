@@ -15,7 +15,7 @@ import {
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { BackEndTable } from './back-end-table.js';
-import type { BackEnd, BackEndOptions } from './back-ends.js';
+import { addressOf, type BackEnd, type BackEndOptions } from './back-ends.js';
 import { RoutingWatch } from './drain.js';
 import { needsInventory, poolMembers, stoppedMembers } from './pool-members.js';
 import {
@@ -26,6 +26,7 @@ import {
   serviceBehind,
   serviceProblem,
 } from './pool-report.js';
+import { Reachability } from './reachability.js';
 import { TemporaryDrains } from './temporary-drains.js';
 
 /** A service or file that receives a pool's servers. */
@@ -120,6 +121,7 @@ function keepTarget(
   const { options, signal, log } = context;
   const table = new BackEndTable(options, target);
   const temporary = new TemporaryDrains(context);
+  const absentServers = new Reachability();
   /** Undefined until the first update has finished. */
   let lastUpdate: { readonly backEnds: readonly BackEnd[]; readonly failure?: string } | undefined;
 
@@ -204,10 +206,26 @@ function keepTarget(
         owners,
         failure: lastUpdate.failure,
       };
-      return { service, state: 'up', servers: poolServers(contents, facts) };
+      const servers = await withoutDead(poolServers(contents, facts), members);
+      return { service, state: 'up', servers };
     } catch (error) {
       return { service, state: 'unknown', reason: lastUpdate?.failure ?? (error as Error).message };
     }
+  }
+
+  /** A pool keeps its last servers. Without their agents, only a connection tells if they are dead. */
+  async function withoutDead(servers: readonly PoolServer[], members: readonly SerfMember[]) {
+    const absent = new Set(members.flatMap(({ name, status }) => (status === 'alive' ? [] : name)));
+    const isKept = ({ node, state }: PoolServer) => state === 'used' && absent.has(node);
+    await absentServers.check(
+      servers.filter(isKept).flatMap(({ address }) => address ?? []),
+      signal,
+    );
+    return servers.map((server): PoolServer => {
+      const reason =
+        isKept(server) && server.address && absentServers.problemOf(addressOf(server.address));
+      return reason ? { ...server, state: 'rejected', reason } : server;
+    });
   }
 
   const updates = schedule(context, target, update);

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { defineHandler, z } from '@tserf/agent/plugin';
 import { TestHandler, type TestInventoryNode, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -90,6 +92,34 @@ test('a pool names its service from the start, even if its balancer hangs', asyn
 
   expect(await pools).toMatchObject({ target: { service: 'shop', state: 'unknown' } });
 });
+
+test('a server without an agent stays used only while it accepts connections', async () => {
+  vi.useRealTimers();
+  const app = createServer().listen(0, '127.0.0.1');
+  await once(app, 'listening');
+  const { port } = app.address() as AddressInfo;
+  const servers = new Map([[`127.0.0.1:${port}`, { state: 'used' } as const]]);
+  const unchecked = defineHandler({
+    name: 'pool',
+    options: z.strictObject(backEndOptions),
+    setup: (context) =>
+      keepPool(context, [{ ...target, read: async () => ({ state: 'up', servers }) }]),
+  });
+  await using handler = await TestHandler.start(unchecked, {
+    options: { select: { role: 'web' }, port },
+  });
+  const web = { ...member(1), address: '127.0.0.1' };
+  const pool = () =>
+    expect.poll(async () => (await handler.pools())['target'], { timeout: 20_000 });
+  await handler.join(web);
+  await pool().toMatchObject({ servers: [{ state: 'used' }] });
+
+  await handler.fail(web.name);
+  await pool().toMatchObject({ servers: [{ state: 'used' }] });
+  app.close();
+
+  await pool().toMatchObject({ servers: [{ state: 'rejected' }] });
+}, 60_000);
 
 test('a failure is retried periodically until the plugin stops', async () => {
   failure = 'no connection';

@@ -1,10 +1,12 @@
 import { after, connectTcp, reasonOf, within, withSignal } from '@tserf/agent/experimental';
-import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
+import { addressOf, type BackEnd } from './back-ends.js';
 
 const connectLimitMs = 2_000;
 
 /** How long a server that drops packets may delay an update of its pool. */
 const waitMs = 200;
+
+type Address = Pick<BackEnd, 'host' | 'port'>;
 
 interface Probe {
   isRunning: boolean;
@@ -12,12 +14,12 @@ interface Probe {
   result?: { readonly problem?: string };
 }
 
-/** Finds out which servers accept connections. Caddy can only check upstreams that are constant. */
+/** Finds out which servers accept connections, for balancers that don't check that themselves. */
 export class Reachability {
   #probes: ReadonlyMap<string, Probe> = new Map();
 
   /** Tries these servers again, and forgets all others. Slow attempts go on in the background. */
-  async check(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<void> {
+  async check(backEnds: readonly Address[], signal: AbortSignal): Promise<void> {
     const probes = new Map<string, Probe>();
     const attempts = backEnds.map((backEnd) => {
       const address = addressOf(backEnd);
@@ -29,7 +31,7 @@ export class Reachability {
     await within(waitMs, Promise.all(attempts), undefined);
   }
 
-  isReachable(backEnd: BackEnd): boolean {
+  isReachable(backEnd: Address): boolean {
     const result = this.#probes.get(addressOf(backEnd))?.result;
     return result !== undefined && result.problem === undefined;
   }
@@ -39,7 +41,7 @@ export class Reachability {
   }
 }
 
-async function attempt(probe: Probe, backEnd: BackEnd, stopping: AbortSignal): Promise<void> {
+async function attempt(probe: Probe, backEnd: Address, stopping: AbortSignal): Promise<void> {
   probe.isRunning = true;
   const timeout = new AbortController();
   // After a stall, timers run before I/O, so the connection may have been accepted long ago.

@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Reachability } from '../../src/caddy/reachability.js';
-import type { BackEnd } from '../../src/shared/pool/back-ends.js';
+import type { BackEnd } from '../../../src/shared/pool/back-ends.js';
+import { Reachability } from '../../../src/shared/pool/reachability.js';
 
 // Under Vitest, loading the client on demand would take several turns of the event loop.
-vi.mock('../../../agent/src/http-client/client.js', async (original) => ({
+vi.mock('../../../../agent/src/http-client/client.js', async (original) => ({
   ...(await original<object>()),
-  connectTcp: (await import('../../../agent/src/http-client/tcp.js')).connectTcp,
+  connectTcp: (await import('../../../../agent/src/http-client/tcp.js')).connectTcp,
 }));
 
 test('a server that has accepted the connection is reachable, however long the agent was stalled', async () => {
