@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { TestCluster, TestHandler, testMember } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -77,6 +78,34 @@ test('a reload that changes nothing writes a missing file again', async () => {
 
     await expect.poll(() => readFileSync(join(root, 'a.conf'), 'utf8'), limits).toBe('pushed');
   }
+}, 120_000);
+
+test('a failing hook that reloads the agent is not run again for that', async () => {
+  const runs = join(root, 'runs');
+  const broken = join(root, 'broken');
+  const countRuns = () => readFileSync(runs, 'utf8').length;
+  const reload = `echo >> ${runs}; test ! -e ${broken}`;
+  const options = { root, unsigned: true, files: [{ path: '/*.conf', reload }] };
+  await using cluster = await TestCluster.start(configPush, { nodes: [{ name: 'a', options }] });
+  const node = cluster.node('a');
+  writeFileSync(join(root, 'source'), 'pushed');
+  for (const path of ['/a.conf', '/b.conf']) {
+    const args = [join(root, 'source'), `-path=${path}`, '-to', 'name=a'];
+    expect(await invokeCommand(command, args, { env: node.env() })).toMatchObject({ code: 0 });
+  }
+  for (const name of ['a.conf', 'b.conf']) rmSync(join(root, name));
+  writeFileSync(broken, '');
+  writeFileSync(runs, '');
+
+  await node.reconfigure(options);
+  await expect.poll(countRuns, limits).toBeGreaterThan(0);
+  // Each run of the hook is followed by a reload.
+  for (let reloads = 0; reloads < countRuns() && reloads < 30; reloads += 1) {
+    await node.reconfigure(options);
+    await sleep(200);
+  }
+
+  expect(countRuns()).toBeLessThan(10);
 }, 120_000);
 
 test('files with the same name have their own checks, and only a service appears in the tags', async () => {

@@ -139,12 +139,12 @@ export class Engine {
   }
 
   /**
-   * Called after a reload that has changed nothing. A running step may have caused it, and must not
-   * repeat itself that way if it fails.
+   * Called after a reload that has changed nothing. The hook of any resource may have caused it, and
+   * must not run again that way if it fails.
    */
-  reloaded(): void {
-    for (const executor of this.parts.executors.all)
-      void executor.taskSucceeds().then((isDone) => isDone && this.#reconciler.refresh([executor]));
+  async reloaded(): Promise<void> {
+    const results = await Promise.all(this.parts.executors.all.map((each) => each.taskSucceeds()));
+    if (results.every(Boolean) && !this.#reconciler.hasJustFailed) this.#reconciler.refresh();
   }
 
   /**

@@ -38,6 +38,9 @@ const prefetchRetryMs = 60_000;
 /** Maximum number of resources that converge concurrently. */
 const parallelLimit = 16;
 
+/** How long the agent may take to reload after a signal. */
+const reloadLagMs = 3_000;
+
 /** This node's progress toward one spec. */
 interface SpecProgress {
   readonly specId: string;
@@ -68,6 +71,7 @@ export class Reconciler {
   readonly #active = new Set<Executor>();
   /** Executors whose current spec might now produce a different result. */
   readonly #maybeStale = new Set<Executor>();
+  #refreshFailedMs = Number.NEGATIVE_INFINITY;
   /** When all resources were last inspected. Undefined before the first round. */
   #inspectedMs: number | undefined;
   #wasInMaintenance = false;
@@ -128,6 +132,11 @@ export class Reconciler {
     for (const progress of this.#progress.values())
       Object.assign(progress, { waits: 0, notBeforeMs: 0, refreshFailures: 0, refreshAtMs: 0 });
     this.wake();
+  }
+
+  /** Whether a refresh has failed so recently that its hook may be what has reloaded the agent. */
+  get hasJustFailed(): boolean {
+    return this.#host.nowMs() - this.#refreshFailedMs < reloadLagMs;
   }
 
   /** Reapplies the current specs of stale resources. */
@@ -305,6 +314,7 @@ export class Reconciler {
         return;
       }
       if (error === undefined) progress.refreshFailures = 0;
+      else this.#refreshFailedMs = this.#host.nowMs();
       if (error === undefined || isLocal || this.#host.signal.aborted) return;
       progress.refreshAtMs = this.#host.nowMs() + backoffMsAfter(progress.refreshFailures);
       progress.refreshFailures += 1;
