@@ -71,6 +71,14 @@ test('no later command can alter the result, though a build can add to its own r
   expect(await runningId()).toBe(id);
 });
 
+test("a failure blames 'inputs' only for a file that the release has", async () => {
+  const reading = (file: string) =>
+    deploy('shop reads', { install: { ...install, run: `cat ${file}` } }).catch(String);
+
+  expect(await reading('locked')).toContain("locked is in the release, but 'install' sees only");
+  expect(await reading('libpq-fe.h')).toMatch(/'install' failed \(exit status 1\)/);
+});
+
 test('a failed run is deleted, and the result of one whose build has failed is not reused', async () => {
   const before = await results();
   await sh(`touch app/patches/two ${shop}/cache/fail`);

@@ -7,6 +7,7 @@ import {
   installRemedy,
   linkedBuildRemedy,
   longOutputRemedy,
+  missingPathsIn,
   startRemedy,
 } from '../../src/deploy/app/remedies.js';
 import { hookRemedy } from '../../src/shared/command-remedies.js';
@@ -72,8 +73,8 @@ test.for([
 });
 
 test.for([
-  ["ENOENT: no such file or directory, open '.npmrc'", installRemedy, "only its 'inputs'"],
-  ['/bin/sh: 1: bin/setup: not found', installRemedy, "only its 'inputs'"],
+  ['libpq-fe.h: No such file or directory', installRemedy, undefined],
+  ['/bin/sh: 1: bin/setup: not found', installRemedy, undefined],
   ['404 Not Found - GET https://registry.example/left-pad', installRemedy, undefined],
   ["EROFS: read-only file system, open 'node_modules/a/b'", linkedBuildRemedy, "of 'install'"],
   ["mkdir: cannot create directory '/opt/a': Read-only file system", linkedBuildRemedy, undefined],
@@ -84,6 +85,14 @@ test.for([
     expect(remedy({ hasTimedOut: false, output })).toEqual(text && expect.stringContaining(text));
   },
 );
+
+test.for([
+  ["ENOENT: no such file or directory, open '/app/.npmrc'", '.npmrc'],
+  ['/bin/sh: 1: ./bin/setup: not found', 'bin/setup'],
+] as const)('the output %j may be about the file %s', ([output, path]) => {
+  expect(missingPathsIn(`reading README.md\n${output}`, '/app')).toContain(path);
+  expect(missingPathsIn(`reading README.md\n${output}`, '/app')).not.toContain('README.md');
+});
 
 test('a failure points to the logs only if it leaves out part of the output', () => {
   const usage = 'npm ERR! usage\n'.repeat(20);

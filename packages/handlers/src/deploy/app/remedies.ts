@@ -12,6 +12,8 @@ const missingProgram =
 /** The last line of `failureOutput`, unless the exit status was 0. */
 const exitLine = /\n?^Main process exited.*$/m;
 
+const missingFile = /\bENOENT\b|no such file or directory|: not found$/i;
+
 const portInUse = /address already in use/i;
 
 /** What programs print if another instance has their lock or their PID file. */
@@ -71,15 +73,18 @@ export const linkedBuildRemedy: CommandRemedy = (failure) =>
     ? "the result of 'install' is read-only, so change it in 'install'"
     : undefined);
 
+/** A program of the release may only be missing from 'inputs', which `missingPathsIn` finds out. */
 export const installRemedy: CommandRemedy = (failure) => {
-  const inputsRemedy = "a file was not found, and 'install' sees only its 'inputs'";
-  const lacksFile = /\bENOENT\b|no such file or directory/i.test(failure.output);
-  return (
-    timeoutRemedy(failure) ??
-    missingProgramRemedy(failure.output, inputsRemedy) ??
-    (lacksFile ? inputsRemedy : undefined)
-  );
+  const [, program = ''] = missingProgram.exec(failure.output.trimEnd()) ?? [];
+  return isOwnProgram(program) ? timeoutRemedy(failure) : buildRemedy(failure);
 };
+
+/** Returns the words that may name a file in `dir`, from the last lines that say that one is missing. */
+export function missingPathsIn(output: string, dir: string): string[] {
+  const lines = output.split('\n').filter((line) => missingFile.test(line));
+  const words = lines.slice(-3).flatMap((line) => line.split(/[\s'"‘’`:,]+/).slice(0, 50));
+  return words.map((word) => word.replace(`${dir}/`, '').replace(/^\.\//, '')).filter(Boolean);
+}
 
 /** A failure shows only the end of the output, but npm and compilers print the cause before that. */
 export function longOutputRemedy(app: string, label: string, output: string): string | undefined {
@@ -99,19 +104,17 @@ function hasWrittenToRelease(output: string): boolean {
   return lines.some((line) => /read-only file system/i.test(line) && !outsidePath.test(line));
 }
 
-/**
- * Only the last line counts, because a script may go on without a program.
- *
- * @param ownRemedy Replaces the remedy for a program that is part of the release.
- */
-function missingProgramRemedy(output: string, ownRemedy?: string): string | undefined {
+function isOwnProgram(program: string): boolean {
+  return /^[^/].*\//.test(program);
+}
+
+/** Only the last line counts, because a script may go on without a program. */
+function missingProgramRemedy(output: string): string | undefined {
   const [, command, interpreter] = missingProgram.exec(output.trimEnd()) ?? [];
   const program = command ?? interpreter;
   if (program === undefined) return undefined;
-  if (/^[^/].*\//.test(program))
-    return (
-      ownRemedy ?? `${program} or its interpreter was not found: check .tserfignore and 'build'`
-    );
+  if (isOwnProgram(program))
+    return `${program} or its interpreter was not found: check .tserfignore and 'build'`;
   const install = `${program} was not found: install it on this node, outside /home and /root`;
   if (program.startsWith('/') || command === undefined) return install;
   return `${install}, or if it is in the release, write its path, starting with ./`;

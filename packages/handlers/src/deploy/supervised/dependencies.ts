@@ -5,9 +5,10 @@ import { type Files, StepError } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { missingInputText } from '../app/definition.js';
 import type { Install } from '../app/options.js';
-import { installRemedy } from '../app/remedies.js';
+import { installRemedy, missingPathsIn } from '../app/remedies.js';
 import type { InstallStep, RuntimeContext } from '../app/runtime.js';
 import { defaultVariablesOf, type Settings } from '../app/settings.js';
+import { isWithin } from '../app/shared-dirs.js';
 import {
   type Fingerprint,
   type InstallPlan,
@@ -177,7 +178,7 @@ export class Dependencies {
       await jobs.seal(step.signal);
     } catch (error) {
       if (!step.signal.aborted) await this.#pruneOrWarn();
-      throw error;
+      throw await withOmittedInput(error, join(this.#units.releasesDir, name), inputs, step);
     }
     return name;
   }
@@ -264,6 +265,23 @@ async function fingerprintOf(
     digests.push([path, digest]);
   }
   return { run, inputs: digests, env: Object.entries(env) };
+}
+
+/** Names a file that `install` has missed, if the release has it, but not among the inputs. */
+async function withOmittedInput(
+  error: unknown,
+  dir: string,
+  inputs: readonly string[],
+  step: InstallStep,
+): Promise<unknown> {
+  if (!(error instanceof StepError) || step.signal.aborted) return error;
+  const files = await step.fetchFiles();
+  for (const path of missingPathsIn(error.output, dir)) {
+    if (isWithin(path, inputs) || (await files.digestOf(path)) === undefined) continue;
+    const message = `${error.message}; ${path} is in the release, but 'install' sees only its 'inputs'`;
+    return new StepError(message, error.output, { cause: error });
+  }
+  return error;
 }
 
 function recordFileOf(name: string): string {
