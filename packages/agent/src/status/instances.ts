@@ -59,7 +59,7 @@ export function instanceOf(
   return { ...own, ...(version !== undefined && { version }), sinceMs, isInGrace };
 }
 
-/** Returns those that would serve visitors if they got any, as far as anybody knows. */
+/** Returns the instances that would serve visitors if they got any, as far as anybody knows. */
 export function idleInstances(placements: readonly Placement[]): IdleInstance[] {
   return placements.flatMap((placement) => {
     const { node, service } = placement;
@@ -155,9 +155,9 @@ function instanceState({ node, service, pools }: Placement): Verdict {
   if (node.isUnreached && service.condition !== 'empty')
     return { state: 'unknown', reason: 'this agent has not reached the node yet' };
   if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
-  // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
-  // a service is drained, and has the names that don't fit.
   const lowered = poolVerdict(node.name, pools);
+  // Load balancers act on the tags. The inventory explains why a service is drained, has the names
+  // that don't fit, and says what the checks find during a change.
   if (isDown(node, service) && isMarkedDown(node, service)) return { state: 'down' };
   // A rejection has usually come first, and its grace period must not start over.
   if (isDown(node, service)) return lowered?.state === 'rejected' ? lowered : failingVerdict;

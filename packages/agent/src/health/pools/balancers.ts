@@ -156,7 +156,7 @@ export class Balancers {
     const own = views.filter((view) => view.service === service);
     const isOut = isWithdrawn(this.#tags, service);
     noteRemovals(memory, own, isOut);
-    if (own.some(isConfirming)) memory.confirmedMs = askedMs;
+    if (own.some(isConfirming)) memory.confirmedMs = Math.max(askedMs, memory.confirmedMs ?? 0);
     const isOutside = (view: PoolView) =>
       view.state === 'up' ? view.server === undefined : memory.outside?.has(titleOf(view));
     memory.outside = new Set(own.filter(isOutside).map(titleOf));
