@@ -244,7 +244,10 @@ export class ServiceTracker implements Services {
       const checked = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
       const state = this.#watcher.isStarting(name) ? 'starting' : checked;
       const lastHour = this.#history.lastHour(name);
-      return { name, state, isFlapping, reason, responseMs, ...summary, lastHour };
+      const details = { name, isFlapping, reason, responseMs, ...summary, lastHour };
+      const interim = this.#watcher.interimHealthOf(name);
+      if (interim === undefined) return { ...details, state };
+      return { ...details, state: interim === 'failing' ? 'down' : 'up', forMs: undefined };
     });
 
   readonly declare: Services['declare'] = async (services) => {

@@ -175,10 +175,10 @@ export class Watcher {
     return isDown ? 'failing' : 'passing';
   }
 
-  /** Checks a service that may just have been repaired, so that the status needn't wait for it. */
+  /** Checks a service that has been down and has another instance now, so that the status needn't wait. */
   async recheck(name: string): Promise<void> {
     const watched = this.#watched.get(name);
-    if (!watched || !(watched.interim ?? this.stateOf(name))?.isDown) return;
+    if (!watched || !(watched.interim?.isDown || this.stateOf(name)?.isDown)) return;
     const result = await this.checkNow(name);
     if (result !== undefined) this.#recordInterim(name, watched, result);
   }
@@ -264,10 +264,13 @@ export class Watcher {
   }
 
   #recordInterim(name: string, watched: Watched, result: CheckResult): void {
-    if (result.problem !== undefined && this.#host.isRestarting?.(name)) return;
+    const hasFailed = result.problem !== undefined;
     const before = this.interimHealthOf(name);
     const state = watched.interim ?? this.states.get(name) ?? newService;
-    watched.interim = afterInterimCheck(state, result, watched.service);
+    // One pass was enough to count as repaired, so one failure is enough to take that back.
+    if (hasFailed && before === 'passing') watched.interim = undefined;
+    else if (!hasFailed || !this.#host.isRestarting?.(name))
+      watched.interim = afterInterimCheck(state, result, watched.service);
     if (this.interimHealthOf(name) !== before) this.#host.changed?.();
   }
 

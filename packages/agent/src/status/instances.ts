@@ -165,9 +165,10 @@ function instanceState({ node, service, pools }: Placement): Verdict {
     return { state: 'empty', ...(service.isBuilding && { isBuilding: true }) };
   if (isDrained(node.tags, service.name) && service.isBehind)
     return { state: 'drained', reason: 'it has not caught up with the desired state' };
+  if (isMarkedDown(node, service) && (pools.length > 0 || isDrained(node.tags, service.name)))
+    return repairedVerdict;
   if (isDrained(node.tags, service.name))
     return { state: service.condition === 'starting' ? 'starting' : 'drained' };
-  if (isMarkedDown(node, service) && pools.length > 0) return repairedVerdict;
   if (lowered !== undefined) return lowered;
   if (isHung(node.tags)) return { state: 'unknown', reason: 'its agent hangs' };
   return checkVerdict(service);

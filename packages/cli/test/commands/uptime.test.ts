@@ -41,16 +41,15 @@ function agentKnowing(facts: Partial<StatusFacts>, ...answers: ReturnType<typeof
   });
 }
 
-test('a service that a running change has repaired is up', async () => {
-  const services = [{ name: 'redis', condition: 'ready', interim: 'passing' } as const];
+test('a node that says that a service is down is believed before its tag arrives', async () => {
   const facts = {
-    members: [fakeMember({ name: 'a', tags: { down: 'redis' } })],
-    inventory: [{ node: 'a', services }],
+    members: [fakeMember({ name: 'a' })],
+    inventory: [{ node: 'a', services: [{ name: 'redis', condition: 'ready' } as const] }],
   };
 
   const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', redis)));
 
-  expect([code, stdout]).toEqual([0, expect.stringMatching(/^a +redis +up /m)]);
+  expect([code, stdout]).toEqual([1, expect.stringMatching(/^a +redis +down /m)]);
 });
 
 test('services that are down come first, and set the exit code to 1', async () => {

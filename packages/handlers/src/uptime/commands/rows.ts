@@ -109,10 +109,7 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
   return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
     (row) => {
       const { state, reason } = instances.get(row.service ?? '') ?? {};
-      // A repair shows in the status before it does in the node's own state.
-      if (row.state === 'down' && state === 'serving')
-        return { ...row, state: 'up', forMs: undefined };
-      if (row.state === 'down' && state !== 'starting') return row;
+      if (row.state === 'down') return row;
       if (state === 'down')
         return { ...row, state, reason: reason ?? 'the node lists it in its "down" tag' };
       if (state === 'rejected' || state === 'unknown')
