@@ -200,14 +200,9 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
     ...availabilityOf(facts),
     ...(isBehind(facts.declarations) && { isBehind: true }),
     ...(facts.pools && { pools: facts.pools }),
-    ...(isUnconfirmed(facts) && { isUnconfirmed: true }),
+    // A drained node needs no confirmation, even if its pools are silent.
+    ...(facts.routing?.lacksConfirmation && !facts.isAnnouncedDrained && { isUnconfirmed: true }),
   };
-}
-
-/** A node that is drained, or in no pool on purpose, needs no confirmation. */
-function isUnconfirmed({ routing, pools = [], isAnnouncedDrained }: ServiceFacts): boolean {
-  if (routing === undefined || pools.length === 0 || isAnnouncedDrained) return false;
-  return !routing.wasConfirmed && routing.state !== 'excluded';
 }
 
 export function isBehind(declarations: ServiceFacts['declarations']): boolean {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Tags } from '@tserf/core';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { NodeServices } from '../../src/health/node-services.js';
+import { Balancers } from '../../src/health/pools/balancers.js';
 import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
 import { nodeLeases } from '../../src/leases/node-leases.js';
@@ -19,7 +20,7 @@ afterEach(() => void vi.useRealTimers());
 const advance = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
 /** Sets up a node's real tags and services, without a cluster. */
-async function openNode(operatorTags: Tags = {}) {
+async function openNode(operatorTags: Tags = {}, balancers?: Balancers) {
   const log: string[] = [];
   const announced: Tags[] = [];
   const settings = { tags: operatorTags, tagsFile: undefined, protocol: 5 };
@@ -28,6 +29,7 @@ async function openNode(operatorTags: Tags = {}) {
   const changed = vi.fn();
   const node = new NodeServices({
     changed,
+    ...(balancers && { balancers }),
     setTag: (owner, name, value) => tags.setForPlugin(owner, name, value, send),
     flushTags: () => tags.flush(send),
     log: (level, text) => void log.push(`${level} ${text}`),
@@ -187,16 +189,42 @@ describe('the drain tag', () => {
   });
 });
 
+test("a load balancer's confirmation lasts only until the next switch", async () => {
+  const pool = { name: 'proxy', service: 'shop', state: 'up' } as const;
+  let isSilent = false;
+  const balancers = new Balancers({
+    node: 'a',
+    log() {},
+    async *ask() {},
+    askOwnPools: async () => (isSilent ? [] : [{ ...pool, server: { node: 'a', state: 'used' } }]),
+    balancers: () => [
+      { name: 'a', isAlive: true, pools: [{ ...pool, unused: [], isTruncated: false }] },
+    ],
+  });
+  const { node, plugin } = await openNode({}, balancers);
+  const deploy = plugin();
+  await deploy.declare(undrained('changing'));
+  await node.routing('shop');
+  await advance(1_000);
+
+  isSilent = true;
+  await deploy.declare([{ name: 'shop', condition: 'changing', isDrained: false, port: 4001 }]);
+  await deploy.declare([{ name: 'shop', condition: 'ready', isDrained: false, port: 4001 }]);
+
+  expect(await node.probe('shop')).toMatchObject({ isUnconfirmed: true });
+});
+
 describe('while a service is changing,', () => {
   async function changing(isHealthy: boolean) {
     const opened = await openNode();
     const deploy = opened.plugin();
     const shop = { isHealthy };
     await deploy.declare(undrained('ready'));
-    opened.plugin().watch('shop', () => shop.isHealthy);
+    const checks = opened.plugin();
+    checks.watch('shop', () => shop.isHealthy);
     await advance(30_000);
     await deploy.declare(undrained('changing'));
-    return { ...opened, deploy, shop, interim: () => opened.node.list()[0]?.interim };
+    return { ...opened, deploy, checks, shop, interim: () => opened.node.list()[0]?.interim };
   }
 
   test('its failures reach the status, but not the tag', async () => {
@@ -215,12 +243,12 @@ describe('while a service is changing,', () => {
   });
 
   test('a repair reaches the status with the switch, and the tag only afterwards', async () => {
-    const { deploy, shop, announced, interim } = await changing(false);
+    const { deploy, checks, shop, announced, interim } = await changing(false);
 
     shop.isHealthy = true;
     await deploy.declare([{ name: 'shop', condition: 'changing', isDrained: false, port: 4001 }]);
     await advance(0);
-    expect(interim()).toBe('passing');
+    expect([interim(), checks.list()[0]?.state]).toEqual(['passing', 'up']);
     await advance(60_000);
     expect(announced.at(-1)).toMatchObject({ down: 'shop' });
 
@@ -238,6 +266,31 @@ describe('while a service is changing,', () => {
 
     shop.isHealthy = false;
     await advance(5_000);
+
+    expect(interim()).toBeUndefined();
+  });
+
+  test('a repair ends with a failure while it is drained, too', async () => {
+    const { deploy, shop, interim } = await changing(false);
+    await deploy.declare([drained('shop', 'changing')]);
+    shop.isHealthy = true;
+    await advance(5_000);
+    expect(interim()).toBe('passing');
+
+    shop.isHealthy = false;
+    await advance(5_000);
+
+    expect(interim()).toBeUndefined();
+  });
+
+  test('a repair that is undone ends with the change', async () => {
+    const { deploy, shop, interim } = await changing(false);
+    shop.isHealthy = true;
+    await advance(5_000);
+
+    shop.isHealthy = false;
+    await deploy.declare(undrained('ready'));
+    await advance(0);
 
     expect(interim()).toBeUndefined();
   });

@@ -1,7 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Asker } from '@tserf/client';
 import type { LogLevel, Tags } from '@tserf/core';
 import { after, byCodePoint, errorText, type Timer, within } from '@tserf/core/internal';
-import { portsTag } from '../../node/tags/ports-tag.js';
+import { downTag } from '../../node/tags/down-tag.js';
+import { drainTag } from '../../node/tags/drain-tag.js';
+import { portsTag, publishedPorts } from '../../node/tags/ports-tag.js';
 import { isLoopbackOnly } from './loopback.js';
 import {
   mayRoute,
@@ -13,6 +16,7 @@ import {
 } from './pool.js';
 import {
   isConfirming,
+  isExcluding,
   isWithdrawn,
   type ObservedRouting,
   type PoolView,
@@ -70,8 +74,10 @@ interface Memory {
   /** When the service last changed, and when the last query began that a pool has confirmed. */
   changedMs: number;
   confirmedMs?: number;
+  /** Whether any pool may be meant to send this node requests, going by the last answers. */
+  isWanted?: boolean;
   /** The titles of the pools whose last answer was that they don't select this node. */
-  outside?: ReadonlySet<string>;
+  outside?: ReadonlySet<string> | undefined;
   followUp?: Timer;
   isRefreshing?: boolean;
 }
@@ -92,6 +98,9 @@ export class Balancers {
   tagsAnnounced(tags: Tags, services: readonly string[]): void {
     const before = this.#tags;
     this.#tags = tags;
+    for (const [service, memory] of this.#memories)
+      if (!isDeepStrictEqual(selectionFacts(tags, service), selectionFacts(before, service)))
+        memory.outside = undefined;
     for (const service of services) {
       if (isWithdrawn(tags, service) === isWithdrawn(before, service)) continue;
       const memory = this.#memoryOf(service);
@@ -112,7 +121,8 @@ export class Balancers {
    * out, it also asks again in the background, so that a caller who polls finds out.
    */
   recent(service: string): ObservedRouting | undefined {
-    const { latest, turnedMs = 0, changedMs = 0, confirmedMs } = this.#memories.get(service) ?? {};
+    const memory = this.#memories.get(service);
+    const { latest, turnedMs = 0 } = memory ?? {};
     const nowMs = performance.now();
     const ageMs = nowMs - (latest?.atMs ?? Number.NEGATIVE_INFINITY);
     const wasLeftOut = latest !== undefined && isLeftOut(latest.routing);
@@ -124,7 +134,7 @@ export class Balancers {
       isUnused: latest.routing.isUnused && ageMs <= reuseMs,
       forMs: nowMs - latest.sinceMs,
       sinceReturnMs: nowMs - turnedMs,
-      wasConfirmed: confirmedMs !== undefined && confirmedMs >= changedMs,
+      lacksConfirmation: memory !== undefined && lacksConfirmation(memory),
     };
   }
 
@@ -159,6 +169,7 @@ export class Balancers {
     if (own.some(isConfirming)) memory.confirmedMs = Math.max(askedMs, memory.confirmedMs ?? 0);
     const isOutside = (view: PoolView) =>
       view.state === 'up' ? view.server === undefined : memory.outside?.has(titleOf(view));
+    memory.isWanted = own.some((view) => !isOutside(view) && !isExcluding(view, isOut));
     memory.outside = new Set(own.filter(isOutside).map(titleOf));
     const routing = routingOf(
       service,
@@ -267,6 +278,16 @@ function viewsOf(
   return [...answers, ...silent]
     .filter((pool) => mayRoute(pool, service))
     .map((pool) => ({ ...pool, balancer, service: hasSay ? pool.service : undefined }));
+}
+
+/** Returns what a pool may select this node by. A rollout changes the rest. */
+function selectionFacts(tags: Tags, service: string) {
+  const { [drainTag]: _drain, [downTag]: _down, [portsTag]: _ports, ...others } = tags;
+  return { others, hasPort: publishedPorts(tags).has(service) };
+}
+
+function lacksConfirmation({ isWanted = false, confirmedMs, changedMs }: Memory): boolean {
+  return isWanted && (confirmedMs === undefined || confirmedMs < changedMs);
 }
 
 function isLeftOut({ state }: Routing): boolean {

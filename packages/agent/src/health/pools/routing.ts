@@ -34,8 +34,8 @@ export type ObservedRouting = Routing & {
   readonly forMs: number;
   /** Time since this node's tags last withdrew the service. Infinity if they never did. */
   readonly sinceReturnMs: number;
-  /** Whether a pool has said that it uses the node, at any time since the service last changed. */
-  readonly wasConfirmed: boolean;
+  /** Whether a pool should use the node, and none has said that it does since the service last changed. */
+  readonly lacksConfirmation: boolean;
 };
 
 type RoutingVerdict =
@@ -98,6 +98,11 @@ export function routingOf(service: string, tags: Tags, all: readonly PoolView[])
 /** Whether one of a service's own pools says that it sends the node requests that can arrive. */
 export function isConfirming({ server, isLoopbackOnly }: PoolView): boolean {
   return server?.state === 'used' && !isLoopbackOnly;
+}
+
+/** Whether a pool says that it leaves the node out on purpose. */
+export function isExcluding({ server }: PoolView, isWithdrawn: boolean): boolean {
+  return server?.state === 'excluded' || (server?.state === 'removed' && isWithdrawn);
 }
 
 /** Whether a member's tags ask pools to leave out a service, or any service if none is named. */

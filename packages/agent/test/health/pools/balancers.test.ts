@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Balancers } from '../../../src/health/pools/balancers.js';
 import { isLoopbackOnly } from '../../../src/health/pools/loopback.js';
 import type { PoolServer, PublishedPool } from '../../../src/health/pools/pool.js';
-import { routingOf } from '../../../src/health/pools/routing.js';
+import { isConfirming, routingOf } from '../../../src/health/pools/routing.js';
 import { serviceReport } from '../../../src/health/service-report.js';
 
 /** What one balancer says. `dns` has no service, and `other` doesn't select this node. */
@@ -63,7 +63,7 @@ async function availability(afterMs = 0) {
   return (await report(afterMs)).availability;
 }
 
-async function report(afterMs = 0) {
+async function report(afterMs = 0, isAnnouncedDrained = false) {
   await vi.advanceTimersByTimeAsync(afterMs);
   await balancers.ask('shop');
   return serviceReport({
@@ -72,7 +72,7 @@ async function report(afterMs = 0) {
     health: 'up',
     reason: undefined,
     announcedDownBy: undefined,
-    isAnnouncedDrained: false,
+    isAnnouncedDrained,
     isDrainedByAgent: false,
     declarations: [],
     sinceReturnMs: 60_000,
@@ -148,6 +148,7 @@ test.each<[Said[], boolean]>([
   [['silent', 'dns'], true],
   [['silent', used], false],
   [[excluded], false],
+  [[excluded, 'silent'], true],
   [['other'], false],
   [['dns'], false],
 ])('with the answers %j, whether a node lacks a confirmation is %s', async (answers, isLacking) => {
@@ -165,14 +166,36 @@ test('silence takes back no confirmation, but a change does', async () => {
   expect((await report(1_000)).isUnconfirmed).toBe(true);
 });
 
-test('a node stays outside a pool that has gone silent', async () => {
-  said = ['other'];
-  await report();
-
+test('a drained node needs no confirmation', async () => {
   said = ['silent'];
-  const { pools, isUnconfirmed } = await report();
+  expect((await report(0, true)).isUnconfirmed).toBeUndefined();
+});
 
-  expect([pools, isUnconfirmed]).toEqual([[], undefined]);
+test.each([
+  [{ role: 'spare', ports: 'shop:4001,blog:5000', drain: 'blog' }, true],
+  [{ role: 'web', ports: 'shop:4000' }, false],
+  [{ role: 'spare' }, false],
+])(
+  'with the tags %j, whether a node stays outside a silent pool is %s',
+  async (tags, isOutside) => {
+    balancers.tagsAnnounced({ role: 'spare', ports: 'shop:4000' }, ['shop']);
+    said = ['other'];
+    await report();
+
+    said = ['silent'];
+    balancers.tagsAnnounced(tags, ['shop']);
+    const { pools, isUnconfirmed = false } = await report();
+
+    expect([pools, isUnconfirmed]).toEqual(isOutside ? [[], false] : [['proxy on lb-0'], true]);
+  },
+);
+
+test('a pool that cannot reach the node confirms nothing', () => {
+  const view = { ...poolOf(used), balancer: 'lb-0' };
+  expect([isConfirming(view), isConfirming({ ...view, isLoopbackOnly: true })]).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test.each<[Said[], boolean]>([

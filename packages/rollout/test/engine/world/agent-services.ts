@@ -143,6 +143,8 @@ export class AgentServices {
     const { state } = entry;
     const routing = this.#agent.machine.routing(name);
     entry.wasConfirmed ||= condition === 'ready' && routing.state === 'used';
+    const pools = this.#agent.machine.pools ?? (entry.service.pool && ['proxy on lb']);
+    const isWanted = Boolean(pools?.length) && routing.state !== 'excluded';
     return serviceReport({
       name,
       condition,
@@ -154,10 +156,10 @@ export class AgentServices {
       declarations: [...entry.declared.values()],
       sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       fresh: this.#recent(entry) ?? { status: 'none' },
-      pools: this.#agent.machine.pools ?? (entry.service.pool && ['proxy on lb']),
+      pools,
       routing: {
         ...routing,
-        wasConfirmed: entry.wasConfirmed,
+        lacksConfirmation: isWanted && !entry.wasConfirmed,
         forMs: this.#agent.clock.nowMs - entry.returnedMs,
         sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
       },
