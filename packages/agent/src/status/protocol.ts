@@ -78,7 +78,7 @@ const serviceSummarySchema = z.object({
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
   state: openEnum(serviceStates, 'unknown'),
-  /** Why the state is `unknown`, if the instances don't explain that. */
+  /** Set if no instance serves, but the state is `unknown` because the pools don't confirm that. */
   reason: z.string().optional(),
   /** When this agent first saw this state. */
   sinceMs: time,

@@ -8,8 +8,6 @@ export interface ServiceView {
   readonly pools: readonly PlacedPool[];
   /** Worst first. */
   readonly instances: readonly ServiceInstance[];
-  /** Set if the service would have an outage that is due for an alert, but for this doubt. */
-  readonly possibleOutage: string | undefined;
 }
 
 /** Returns a message that reads well after `SERVICE: `, or undefined if nothing is wrong. */
@@ -30,8 +28,7 @@ export function serviceWarnings(service: ServiceView): ServiceSummary['warnings'
   });
 }
 
-function unknownHealth({ instances, possibleOutage }: ServiceView): string | undefined {
-  if (possibleOutage !== undefined) return `no node is known to serve it, and ${possibleOutage}`;
+function unknownHealth({ instances }: ServiceView): string | undefined {
   const unknown = instances.filter(({ state, isInGrace }) => state === 'unknown' && !isInGrace);
   if (unknown.length === 0) return undefined;
   const nodes = unknown.map(({ node }) => node);

@@ -236,10 +236,46 @@ test('a site that may be down is reported, until its servers are in maintenance'
   await cluster.kill('web-1');
   await seconds(25);
   expect(cluster.takeMessages()).toEqual([
-    expect.stringMatching(/^notes is in an unknown state.*is silent.*\nweb-1 failed/),
+    expect.stringMatching(/^notes may be down: .*is silent.*\nweb-1 failed/),
   ]);
 
   const untilMs = Date.now() + 3_600_000;
   cluster.records = [{ type: 'maintenance', node: 'web-1', by: 'ada', atMs: Date.now(), untilMs }];
-  expect(await nextMessages(cluster)).toEqual([expect.stringContaining('notes (health)')]);
+  expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes is in maintenance/)]);
+  expect(cluster.incidents).toEqual(['trigger outage notes', 'resolve outage notes']);
+});
+
+test('a warning about an unreadable balancer does not swallow a possible outage', async () => {
+  const cluster = await start('lb-1');
+  cluster.node('lb-1').pools = [{ ...running, state: 'unknown', reason: 'cannot read it' }];
+  expect(await nextMessages(cluster)).toEqual([expect.stringContaining('in an unknown state')]);
+
+  for (const node of webServers) cluster.setTags(node, { drain: 'notes' });
+
+  expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes may be down/)]);
+});
+
+test('a failure during a change is reported only after 30 seconds', async () => {
+  const cluster = await start('lb-1');
+  await minutes(2);
+  cluster.node('web-2').services = [{ name: 'notes', condition: 'ready', interim: 'failing' }];
+
+  await seconds(29);
+  expect(cluster.takeMessages()).toEqual([]);
+  await seconds(20);
+  expect(cluster.takeMessages()).toEqual([expect.stringContaining('down on web-2')]);
+});
+
+test('a repair that works only while it is drained is no recovery', async () => {
+  const cluster = await start('lb-1');
+  cluster.setTags('web-2', { down: 'notes' });
+  expect(await nextMessages(cluster)).toHaveLength(1);
+
+  cluster.setTags('web-2', { down: 'notes', drain: 'notes' });
+  cluster.node('web-2').services = [{ name: 'notes', condition: 'ready', interim: 'passing' }];
+  await seconds(60);
+  cluster.setTags('web-2', { down: 'notes' });
+  cluster.node('web-2').services = [{ name: 'notes', condition: 'ready' }];
+
+  expect(await nextMessages(cluster)).toEqual([]);
 });

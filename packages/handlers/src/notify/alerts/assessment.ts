@@ -66,23 +66,31 @@ export function isInMaintenance({ nodes }: ClusterStatus, node: string): boolean
   return nodes.some(({ name, state }) => name === node && state === 'maintenance');
 }
 
-function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSummary): Problem[] {
+/** Whether a service has an outage, or would have one if its load balancers confirmed it. */
+function mayHaveOutage({ state, reason }: ServiceSummary): boolean {
+  return state === 'outage' || reason !== undefined;
+}
+
+function serviceProblems(summary: ServiceSummary): Problem[] {
+  const { name: service, isInGrace, nodes } = summary;
   const problems = nodes
     .filter(isFailing)
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
   // Don't report a drain during the grace period, since a rollout may briefly drain a service's
   // only node. A longer drain counts as an ordinary outage.
   const isBroken = nodes.some((each) => isFailing(each) || each.state === 'offline');
-  if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
+  if (!mayHaveOutage(summary) || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
 }
 
-function unknownSubjects({ name: service, state, nodes }: ServiceSummary): Subject[] {
+function unknownSubjects(summary: ServiceSummary): Subject[] {
+  const { name: service, state, nodes } = summary;
   const instances = nodes
     .filter(({ state }) => state === 'unknown')
     .map(({ node }): Subject => ({ type: 'service', service, node }));
-  return state === 'unknown' ? [{ type: 'outage', service }, ...instances] : instances;
+  if (state !== 'unknown' || mayHaveOutage(summary)) return instances;
+  return [{ type: 'outage', service }, ...instances];
 }
 
 function serviceWarnings({ name: service, state, warnings }: ServiceSummary): Problem[] {

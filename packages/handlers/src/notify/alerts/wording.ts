@@ -37,6 +37,9 @@ export function alertLines(
 
   const outageLines = outages.map((outage) => {
     const { service } = outage.subject;
+    const doubt = status.services.find(({ name }) => name === service)?.reason;
+    if (doubt !== undefined)
+      return `${plainName(service)} may be down: no node is known to serve it${because([outage])}${flapping([outage])}`;
     const why = because(downInstances(status, service).map((subject) => ({ subject })));
     return `${plainName(service)} is down: ${serving(status, service)}${why}${flapping([outage])}`;
   });

@@ -47,7 +47,8 @@ export async function askReasons(
   for (const { name: node, warnings } of status.nodes)
     for (const { name, message } of warnings)
       add({ type: 'warning', warning: name, node }, message);
-  for (const { name: service, nodes, warnings } of status.services) {
+  for (const { name: service, reason: doubt, nodes, warnings } of status.services) {
+    add({ type: 'outage', service }, doubt);
     for (const { node, reason } of nodes) add({ type: 'service', service, node }, reason);
     for (const { name, message } of warnings)
       add({ type: 'service-warning', warning: name, service }, message);
