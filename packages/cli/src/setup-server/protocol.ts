@@ -21,7 +21,7 @@ export const selfManagedDropIn = '/etc/systemd/system/tserf.service.d/self-manag
 
 /** This shows before any change if possible, and otherwise once the packages are installed. */
 export const noDockerGroupText =
-  "it has no group docker, which an app with 'image' needs (install Docker, as with -install=docker.io, or move the app to the hosts/ directory of the servers that run it)";
+  "it has no group docker, which an app with 'image' needs (install Docker, as with -install=docker.io, or limit the app to the servers that run it, with 'where' or hosts/)";
 
 /** A path below /etc/tserf. No part starts with a dot. */
 export const fileNamePattern = /^[\w@][\w@.+-]*(\/[\w@][\w@.+-]*)*$/;

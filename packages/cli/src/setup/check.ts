@@ -99,7 +99,7 @@ async function inspectServers(
       servers.push({
         address,
         facts,
-        configuration: source && (await configurationFor(host, source)),
+        configuration: source && (await configurationFor(host, facts.hostname, source)),
       });
     } catch (error) {
       problems.push(`${address}: ${failureText(error)}`);

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { checkConfigFiles, readSettings } from '@tserf/agent';
 import { z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
-import { byCodePoint, errorText } from '@tserf/core/internal';
+import type { SerfMember } from '@tserf/core';
+import { byCodePoint, errorText, memberSelector } from '@tserf/core/internal';
 import {
   type ConfigFile,
   fileNamePattern,
@@ -29,8 +30,8 @@ export interface Configuration {
   readonly notes: readonly string[];
   readonly addresses: AgentAddresses;
   readonly caddyEntries: readonly CaddyEntry[];
-  /** Whether it has an app with `image`. `conditional` if `where` limits all of them to some nodes. */
-  readonly containers: 'yes' | 'conditional' | 'no';
+  /** Whether it has an app with `image` whose `where` matches the server's name and configured tags. */
+  readonly hasContainers: boolean;
 }
 
 /** An entry of `handlers` for the caddy plugin. */
@@ -105,10 +106,12 @@ export async function readSourceFiles(dir: string): Promise<SourceFile[]> {
  * Selects a server's files, and checks them as far as this machine can.
  *
  * @param host From the server's address. Its hostname would let a server claim another's secrets.
+ * @param hostname The node's name, unless the files set one.
  * @throws {CommandError} If they are invalid.
  */
 export async function configurationFor(
   host: string,
+  hostname: string,
   source: readonly SourceFile[],
 ): Promise<Configuration> {
   const selected = [undefined, host].flatMap((each) => source.filter((file) => file.host === each));
@@ -126,9 +129,11 @@ export async function configurationFor(
     throw new CommandError(
       `remove '${reserved}' from the configuration: setup manages the cluster's name, key and operators`,
     );
+  const { node_name, role, tags } = settings;
+  const node = { name: node_name || hostname, tags: { ...tags, ...(role && { role }) } };
   return {
     files: files.map(({ name, base64, isExecutable }) => ({ name, base64, isExecutable })),
-    nodeName: settings.node_name || undefined,
+    nodeName: node_name || undefined,
     notes: reports.flatMap((report) => report.notes),
     addresses: agentAddressesSchema.parse(settings),
     caddyEntries: (settings.handlers ?? [])
@@ -136,12 +141,12 @@ export async function configurationFor(
       .map((entry) => {
         const { sites, reload } = caddyOptionsSchema.parse(entry.with ?? {});
         return {
-          isConditional: isConditional(entry),
+          isConditional: Object.keys(entry.where ?? {}).length > 0,
           isUserManaged: reload !== undefined,
           hasHttps: Object.keys(sites).some((site) => !site.startsWith('http://')),
         };
       }),
-    containers: containersOf(settings.handlers ?? []),
+    hasContainers: await hasContainers(node, settings.handlers ?? []),
   };
 }
 
@@ -150,19 +155,16 @@ export function digestOf({ base64, isExecutable }: ConfigFile): string {
   return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
 }
 
-function containersOf(entries: readonly HandlerEntry[]): Configuration['containers'] {
-  const withImages = entries
-    .filter(({ use }) => use === deployPlugin)
-    .filter((entry) => {
-      const { apps } = deployOptionsSchema.parse(entry.with ?? {});
-      return Object.values(apps).some((app) => app?.image !== undefined);
-    });
-  if (withImages.length === 0) return 'no';
-  return withImages.every(isConditional) ? 'conditional' : 'yes';
-}
-
-function isConditional({ where }: HandlerEntry): boolean {
-  return Object.keys(where ?? {}).length > 0;
+async function hasContainers(
+  node: Pick<SerfMember, 'name' | 'tags'>,
+  entries: readonly HandlerEntry[],
+): Promise<boolean> {
+  for (const entry of entries.filter(({ use }) => use === deployPlugin)) {
+    const { apps } = deployOptionsSchema.parse(entry.with ?? {});
+    const hasImage = Object.values(apps).some((app) => app?.image !== undefined);
+    if (hasImage && (await memberSelector(entry.where ?? {}))(node)) return true;
+  }
+  return false;
 }
 
 async function* walk(

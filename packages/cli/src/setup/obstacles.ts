@@ -1,7 +1,7 @@
 // Finds what would get in the way of a server's plan. Everything here is pure.
 import { noDockerGroupText } from '../setup-server/protocol.js';
-import type { Unit } from './facts.js';
-import { mayHaveDocker, type ServerPlan } from './plan.js';
+import type { Facts, Unit } from './facts.js';
+import type { ServerPlan } from './plan.js';
 import { type AgentAddresses, agentPorts, type PortNeed, portProblems } from './ports.js';
 
 /** @param bind The value of `-bind`. */
@@ -59,4 +59,9 @@ function caddyPorts({ server: { facts, configuration }, usesCaddy }: ServerPlan)
   if (entries.length === 0 && facts.units.caddy.isActive) return [];
   const mayUseHttps = entries.length === 0 || entries.some(({ hasHttps }) => hasHttps);
   return [need('http_port', httpPort), ...(mayUseHttps ? [need('https_port', httpsPort)] : [])];
+}
+
+/** Whether a server has the group docker, or may get it from a package that it is about to install. */
+function mayHaveDocker({ dockerGroup, missingPackages }: Facts): boolean {
+  return dockerGroup !== 'absent' || missingPackages.some((name) => /docker|moby/.test(name));
 }

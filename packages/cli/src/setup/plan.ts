@@ -122,7 +122,9 @@ export function planServers(
         facts.selfManaged === 'partly' || (options.isSelfManaged && facts.selfManaged === 'no'),
       usesCaddy: drivesCaddy || (!isUserManaged && options.systemPackages.includes('caddy')),
       restoresCaddyDropIn: drivesCaddy && facts.caddy.isDropInDeleted,
-      joinsDockerGroup: needsDocker(server) && facts.dockerGroup !== 'joined',
+      // Files on the server don't count. The agent may be able to write them, and so make itself root.
+      joinsDockerGroup:
+        server.configuration?.hasContainers === true && facts.dockerGroup !== 'joined',
       needsPeer: !isFirst,
     };
   });
@@ -163,11 +165,6 @@ export function packageKind({ arch, format }: Facts): string | undefined {
   return format && `${arch}.${format}`;
 }
 
-/** Whether a server has the group docker, or may get it from a package that it is about to install. */
-export function mayHaveDocker({ dockerGroup, missingPackages }: Facts): boolean {
-  return dockerGroup !== 'absent' || missingPackages.some((name) => /docker|moby/.test(name));
-}
-
 /** Whether installing the package of `version` would downgrade a server. */
 export function isNewerThan(version: string, facts: Facts): boolean {
   return facts.version !== undefined && semver.gt(facts.version, version);
@@ -197,15 +194,6 @@ function hasCaddyEntry({ facts, configuration }: Server): boolean {
     configuration === undefined ||
     (!facts.files.has(name) && configuration.files.every((file) => file.name !== name));
   return facts.caddy.hasSites && (entries.length > 0 || facts.caddy.configFiles.some(isKept));
-}
-
-/**
- * Only the operator's files count. The agent may be able to write those on the server, and could then
- * make itself root. An entry with `where` is taken to be for the servers that have Docker.
- */
-function needsDocker({ facts, configuration }: Server): boolean {
-  const containers = configuration?.containers;
-  return containers === 'yes' || (containers === 'conditional' && mayHaveDocker(facts));
 }
 
 function membershipProblem(

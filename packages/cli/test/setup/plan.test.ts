@@ -49,7 +49,7 @@ function fresh(host: string, said: Said = {}, files = [shop]): Server {
       notes: [],
       addresses: {},
       caddyEntries: [],
-      containers: 'no',
+      hasContainers: false,
     },
   };
 }
@@ -192,8 +192,7 @@ describe('what else is on a server', () => {
   });
   const withEntry = (server: Server, entry: Partial<CaddyEntry> = {}) =>
     configured(server, { caddyEntries: [{ ...https, ...entry }] });
-  const withImage = (server: Server, containers: Configuration['containers'] = 'yes') =>
-    configured(server, { containers });
+  const withImage = (server: Server) => configured(server, { hasContainers: true });
   const unconfigured = (server: Server): Server => ({ ...server, configuration: undefined });
   const plansOf = (server: Server, systemPackages: string[] = []) =>
     planServers([server], connected, {
@@ -226,8 +225,6 @@ describe('what else is on a server', () => {
   test.each<[boolean, Server]>([
     [true, withImage(member('a', docker))],
     [true, withImage(fresh('b', { missing: 'docker.io' }))],
-    [true, withImage(member('a', docker), 'conditional')],
-    [false, withImage(member('a'), 'conditional')],
     [false, withImage(member('a', { 'docker-group': 'joined' }))],
     [false, member('a', docker)],
     [false, fresh('b', { missing: 'docker.io' })],

@@ -55,7 +55,7 @@ test('a configured name wins over the hostname', () => {
       notes: [],
       addresses: {},
       caddyEntries: [],
-      containers: 'no',
+      hasContainers: false,
     },
   });
 

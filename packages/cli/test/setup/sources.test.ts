@@ -18,7 +18,7 @@ function directory(files: Readonly<Record<string, string>>): string {
 }
 
 const configure = async (files: Record<string, string>) =>
-  configurationFor('a', await readSourceFiles(directory(files)));
+  configurationFor('a', 'web-1', await readSourceFiles(directory(files)));
 
 test("a server gets the shared files and its own, but no other server's and no hidden ones", async () => {
   const { files, nodeName } = await configure({
@@ -63,17 +63,20 @@ test("a site that serves files from outside an app's sandbox gets a note", async
 });
 
 test.each([
-  ['yes', 'with: { apps: { blog: {}, shop: { image: shop } } }'],
-  ['conditional', 'where: { role: web }, with: { apps: { shop: { image: shop } } }'],
-  ['no', 'with: { apps: { image: { env: { image: shop } } } }'],
-])('whether there are containers is "%s" for %s', async (expected, entry) => {
-  const { containers } = await configure({
+  [true, 'with: { apps: { blog: {}, shop: { image: shop } } }'],
+  [true, 'where: { role: web, name: web-.* }, with: { apps: { shop: { image: shop } } }'],
+  [false, 'where: { role: db }, with: { apps: { shop: { image: shop } } }'],
+  [false, 'where: { zone: east }, with: { apps: { shop: { image: shop } } }'],
+  [false, 'with: { apps: { image: { env: { image: shop } } } }'],
+])('whether there are containers is %s for %s', async (expected, entry) => {
+  const { hasContainers } = await configure({
+    'hosts/a/a.yaml': 'tags: { role: web }',
     'apps.yaml': `handlers: [{ use: "@tserf/handlers/deploy", ${entry} }]`,
     'hosts/b/b.yaml':
       'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { b: { image: b } } } }]',
   });
 
-  expect(containers).toBe(expected);
+  expect(hasContainers).toBe(expected);
 });
 
 test("a clone's package is used until the code is newer", async () => {
