@@ -32,12 +32,20 @@ test.for<[string, Partial<FailedStart>]>([
   ['check .tserfignore', exited('/bin/sh: 1: bin/start: not found')],
   ["'writable' or 'shared'", exited("EROFS: read-only file system, open 'app.db'")],
   ['below 1024', exited('Error: listen EACCES: permission denied 0.0.0.0:80')],
+  ['below 1024', exited('listen tcp :443: bind: permission denied')],
+  ['below 1024', exited('Permission denied - bind(2) for "0.0.0.0" port 80')],
   ['is taken, so let it listen on $PORT', { output: 'BindException: Address already in use' }],
   ['must stay in the foreground', { keepsExiting: true }],
   ['it listens on port 3000, but must listen on $PORT', { openPorts: [3_000] }],
   ["set 'overlap: false'", { ...exited('app.lock exists'), isSpare: true }],
-  ["set 'overlap: false'", { ...exited('A server is already running.'), isSpare: true }],
-  ["set 'overlap: false'", { ...exited('IO error: could not acquire lock'), isSpare: true }],
+  [
+    "set 'overlap: false'",
+    { ...exited('A server is already running. Check tmp/server.pid.'), isSpare: true },
+  ],
+  [
+    "set 'overlap: false'",
+    { ...exited('lock db/LOCK: Resource temporarily unavailable'), isSpare: true },
+  ],
   ["set 'overlap: false'", { ...exited('Address already in use :::9100'), isSpare: true }],
 ])('a failed start gets the remedy "%s"', ([remedy, start]) => {
   expect(remedyFor(start)).toContain(remedy);
@@ -53,6 +61,9 @@ test.for<[string, Partial<FailedStart>]>([
   ['finds $PORT taken', exited('EADDRINUSE: address already in use :::23000')],
   ['has a worker whose port is taken', { ...exited('Address already in use'), port: undefined }],
   ['may not create a socket file', exited('listen EACCES: permission denied /run/app.sock')],
+  ['may not use a high port', exited('12:00:01 listen EACCES: permission denied 0.0.0.0:8080')],
+  ['has a locked account', { ...exited('The account is locked.'), isSpare: true }],
+  ['had a busy task', { ...exited('sync already running\nTypeError: x is null'), isSpare: true }],
   ['writes outside its release', exited("EROFS: read-only file system, open '/var/log/app'")],
   ['went on without a program', exited('sh: 1: git: not found\nno database')],
 ])('an app that %s gets no remedy', ([, start]) => {

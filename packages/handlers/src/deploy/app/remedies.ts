@@ -16,9 +16,12 @@ const missingFile = /\bENOENT\b|no such file or directory|: not found$/i;
 
 const portInUse = /address already in use/i;
 
-/** What programs print if another instance has their lock or their PID file. */
-const lockInUse =
-  /\balready (running|locked)\b|\bis locked\b|\b(acquire|obtain|hold)\b.{0,40}\block\b|\b(lock|pid) ?(file)?\b.{0,80}\b(exists|is held|temporarily unavailable)\b/i;
+/** A line names a lock file or a PID file, and says that another process has it. */
+const lockFile = /\b(lock|pid) ?file\b|[./](lock|pid)\b/i;
+const taken =
+  /\balready\b|\bexists\b|\bis (held|locked)\b|\btemporarily unavailable\b|\bacquire\b/i;
+
+const listenDenied = /listen EACCES|\bbind\b.*permission denied|permission denied.*\bbind\b/i;
 
 /** An absolute path that doesn't belong to an app. */
 const outsidePath = /[\s'"‘]\/(?!var\/lib\/tserf-apps\/)/;
@@ -41,7 +44,7 @@ export function startRemedy(start: FailedStart): string | undefined {
   if (missing !== undefined) return missing;
   if (hasWrittenToRelease(output))
     return "if it writes to its release, which is read-only, list the directory in 'writable' or 'shared'";
-  if (/^(?!.*(unix|\.sock)).*(listen EACCES|\bbind\b.*permission denied)/im.test(output))
+  if (output.split('\n').some(isPrivilegedPortError))
     return 'it may not use a port below 1024, so let it listen on $PORT';
   const conflict = isSpare ? overlapRemedy(output) : undefined;
   if (conflict !== undefined) return conflict;
@@ -58,7 +61,9 @@ export function startRemedy(start: FailedStart): string | undefined {
 
 /** For an instance that has failed beside the running release. */
 export function overlapRemedy(output: string): string | undefined {
-  if (!portInUse.test(output) && !lockInUse.test(output)) return undefined;
+  const isConflict = (line: string) =>
+    portInUse.test(line) || (lockFile.test(line) && taken.test(line));
+  if (!output.split('\n').some(isConflict)) return undefined;
   return "it found a port or a lock in use beside the running release: if it cannot run twice, set 'overlap: false'";
 }
 
@@ -98,6 +103,12 @@ export const dockerRemedy: CommandRemedy = (failure) => {
     return "add the agent's user to the group docker, which is equivalent to root, and restart the agent";
   return timeoutRemedy(failure);
 };
+
+function isPrivilegedPortError(line: string): boolean {
+  if (!listenDenied.test(line)) return false;
+  const ports = [...line.matchAll(/(?:[ \]:]:|\.\d+:|\bport )(\d+)\b/g)];
+  return ports.some(([, port]) => Number(port) < 1_024);
+}
 
 function hasWrittenToRelease(output: string): boolean {
   const lines = output.split('\n');

@@ -52,7 +52,7 @@ async function attempt(probe: Probe, backEnd: Address, stopping: AbortSignal): P
       (await connectTcp(backEnd, { signal })).destroy();
       return {};
     } catch (error) {
-      const reason = signal.aborted ? 'no response (check the firewall)' : reasonOf(error);
+      const reason = signal.aborted ? 'no response' : reasonOf(error);
       return { problem: `cannot connect to ${addressOf(backEnd)}: ${reason}` };
     }
   });
