@@ -140,8 +140,8 @@ export class Reconciler {
   }
 
   /** Reapplies the current specs of stale resources. */
-  refresh(executors: readonly Executor[] = this.#parts.executors.all): void {
-    for (const executor of executors) this.#maybeStale.add(executor);
+  refresh(): void {
+    for (const executor of this.#parts.executors.all) this.#maybeStale.add(executor);
     this.wake();
   }
 
