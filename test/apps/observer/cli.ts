@@ -11,6 +11,9 @@ const commandLimitMs = 300_000;
 const verdicts: Readonly<Record<string, StatusSample['verdict']>> = {
   outage: 'down',
   maintenance: 'down',
+  stopped: 'down',
+  undeployed: 'down',
+  starting: 'unknown',
   unknown: 'unknown',
 };
 

@@ -117,6 +117,11 @@ export const caddyScripts: Scripts = {
     { disturbance: { type: 'stop-agent', nodes: ['web-3'], forMs: 10_000 } },
     { command: { type: 'end-maintenance', node: 'web-3' } },
   ],
+  'the balancer dies during its maintenance': [
+    { command: { type: 'maintenance', node: 'web-3' } },
+    { disturbance: { type: 'kill-balancer', nodes: ['web-3'], forMs: provingOutageMs } },
+    { command: { type: 'end-maintenance', node: 'web-3' } },
+  ],
   'an agent stops while a release boots': [
     {
       command: { type: 'deploy', version: 'v5', hookMs: 3_000 },

@@ -31,11 +31,12 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
     .map((node) => summarizeNode(node, facts))
     .sort(worstFirst(nodeStates, ({ name }) => name));
   const previous = new Map(facts.previous?.services.map((service) => [service.name, service]));
-  const services = [...placementsOf(all)]
+  const pools = poolsOf(all);
+  const services = [...placementsOf(all, pools)]
     .map(([name, placements]) => summarizeService(name, placements, previous.get(name), facts))
     .sort(worstFirst(serviceStates, ({ name }) => name));
   const { isSettled = true, hasJoined = true } = facts;
-  const headline = headlineOf(services, nodes);
+  const headline = headlineOf(services, nodes, (service) => pools.has(service));
   // An agent may be unable to join because all the others are down, which must not hide the outage.
   const canTell = isSettled && (hasJoined || headline.level === 'critical');
   return {
@@ -105,8 +106,10 @@ function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
 }
 
 /** Groups nodes by service name. */
-function placementsOf(nodes: readonly Node[]): Map<string, Placement[]> {
-  const pools = poolsOf(nodes);
+function placementsOf(
+  nodes: readonly Node[],
+  pools: ReadonlyMap<string | undefined, PlacedPool[]>,
+): Map<string, Placement[]> {
   const byService = new Map<string, Placement[]>();
   for (const node of nodes)
     for (const service of node.services) {
@@ -186,11 +189,7 @@ function summarizeService(
     total: nodes.length,
     ...(stop && { stop }),
     versions: versionsOf(nodes),
-    warnings: serviceWarnings({
-      instances: nodes,
-      pools,
-      possibleOutage: isInGrace ? undefined : doubt,
-    }),
+    warnings: serviceWarnings({ instances: nodes, pools }),
     ...(sites.length > 0 && { sites }),
     nodes,
   };

@@ -9,6 +9,7 @@ export const unjoinedHeadline: ClusterStatus['headline'] = {
 export function headlineOf(
   services: readonly ServiceSummary[],
   nodes: readonly NodeSummary[],
+  hasPool: (service: string) => boolean,
 ): ClusterStatus['headline'] {
   const servicesThatAre = (state: ServiceSummary['state']) =>
     services.filter((service) => service.state === state);
@@ -24,6 +25,14 @@ export function headlineOf(
       'services',
       'is in an unknown state',
       'are in an unknown state',
+    ],
+    [
+      'warning',
+      // Maintenance stops nothing, so a service without a pool, such as a worker, may well be running.
+      servicesThatAre('maintenance').filter(({ name }) => hasPool(name)),
+      'services',
+      'is down for maintenance',
+      'are down for maintenance',
     ],
     ['warning', servicesThatAre('starting'), 'services', 'is starting', 'are starting'],
     ['warning', servicesThatAre('degraded'), 'services', 'is degraded', 'are degraded'],
@@ -43,14 +52,6 @@ export function headlineOf(
       'services',
       'was stopped, but still runs',
       'were stopped, but still run',
-    ],
-    [
-      'notice',
-      // Maintenance stops nothing, so a service without visitors, such as a worker, may well be running.
-      servicesThatAre('maintenance').filter(({ sites }) => sites !== undefined),
-      'services',
-      'is down for maintenance',
-      'are down for maintenance',
     ],
     ['notice', nodesThatAre('maintenance'), 'nodes', 'is in maintenance', 'are in maintenance'],
     [

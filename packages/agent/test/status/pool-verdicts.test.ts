@@ -183,16 +183,15 @@ test.each<[string, Pool, string | undefined]>([
 
   const reason = doubt && expect.stringContaining(doubt);
   expect([shop?.state, shop?.reason]).toEqual([doubt ? 'unknown' : 'outage', reason]);
-  expect(shop?.warnings).toEqual(doubt ? [{ name: 'health', message: reason }] : []);
 });
 
-test('a possible outage raises its warning when an outage would be due for an alert', () => {
+test('a possible outage has the grace period that an outage would have', () => {
   const members = membersWith({ status: 'left' }, 'left');
   const previous = statusOf([{}], { members });
   const later = statusOf([{}], { members, previous, nowMs: 300_000 });
 
-  expect(previous.services).toMatchObject([{ state: 'unknown', warnings: [] }]);
-  expect(later.services).toMatchObject([{ state: 'unknown', warnings: [{ name: 'health' }] }]);
+  expect(previous.services).toMatchObject([{ state: 'unknown', isInGrace: true }]);
+  expect(later.services).toMatchObject([{ state: 'unknown', isInGrace: false }]);
 });
 
 test('servers that all fail their checks are an outage, even if the balancer is silent', () => {
@@ -284,14 +283,21 @@ test('a last server that restarts in maintenance is starting', () => {
   expect(services).toMatchObject([{ state: 'starting', serving: 0 }]);
 });
 
-test('only a service with a site is said to be down for maintenance', () => {
-  const records = webs.map(
+test.each<[string, string[], Pool[], string, string]>([
+  ['servers have no pool', webs, [], 'notice', 'web-1 and web-2 are in maintenance.'],
+  [
+    'servers have left their pool',
+    webs,
+    [{ kept: [] }],
+    'warning',
+    'shop is down for maintenance.',
+  ],
+  ['only balancer is dead', ['lb-0'], [dead], 'warning', 'shop is down for maintenance.'],
+  ['only balancer works', ['lb-0'], [{}], 'notice', 'lb-0 is in maintenance.'],
+])('a service whose %s during their maintenance', (_, nodes, pools, level, text) => {
+  const records = nodes.map(
     (node) => ({ type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: 1 }) as const,
   );
-  const headlineWith = (pools: readonly Pool[]) => statusOf(pools, { records }).headline.text;
 
-  expect(headlineWith([])).toBe('web-1 and web-2 are in maintenance.');
-  expect(headlineWith([{ kept: [], sites: [{ url: 'http://shop.test', state: 'up' }] }])).toBe(
-    'shop is down for maintenance.',
-  );
+  expect(statusOf(pools, { records }).headline).toEqual({ level, text });
 });

@@ -19,7 +19,7 @@ export const command = defineAgentCommand({
   usage: 'status [options]',
   description: [
     'Shows the health of the cluster: each service with its version and the number of nodes serving it, the nodes that need attention, and any running rollouts. For details on each node, run "tserf uptime".',
-    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded, starting or in an unknown state, a node has failed or shut down, there is a warning, or the agent is unreachable or has not joined. Maintenance and services without a health check do not affect the exit code.',
+    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded, starting, down for maintenance or in an unknown state, a node has failed or shut down, there is a warning, or the agent is unreachable or has not joined. Nodes in maintenance and services without a health check do not affect the exit code by themselves.',
   ],
   flags: {
     watch: bool(

@@ -246,17 +246,9 @@ describe('unreportedOutages', () => {
     expect(judge({ ...outage, status: { 5: rollingOut } })).toHaveLength(1);
   });
 
-  test('accepts exit code 0 only while all servers are in maintenance, and none counts as serving', () => {
-    const excused = { ...outage, status: { 5: { exitCode: 0, serving: 0 } } };
-    const end: Sketch = { command: { type: 'end-maintenance', node: 'b' } };
-    const all = [maintain('a'), { ...maintain('b'), ...excused }];
-    expect(judge(...all, {})).toEqual([]);
-    expect(judge(...all, { ...end, status: { 30: { exitCode: 2, serving: 0 } } })).toEqual([]);
-
-    expect(judge(...all, end, {})).toHaveLength(1);
-    expect(judge(...all, { status: { 0: up } })).toHaveLength(1);
-    expect(judge(maintain('a'), excused)).toHaveLength(1);
-    expect(judge(maintain('a'), excused, maintain('b'))).toHaveLength(1);
+  test('accepts no exit code 0, even while all servers are in maintenance', () => {
+    const quiet = { ...outage, status: { 5: { exitCode: 0, serving: 0 } } };
+    expect(judge(maintain('a'), { ...maintain('b'), ...quiet })).toHaveLength(1);
   });
 
   test('ignores a site that answers some requests', () => {

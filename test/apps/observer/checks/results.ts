@@ -61,7 +61,10 @@ export function needlessFailures(timeline: Timeline): string[] {
 const refusedGuess = /is neither the previous version|nothing to roll back|-to is required/;
 
 function mayFail(command: Command, output: Output, model: Model): boolean {
-  if ('node' in command || !isSound({ ...model, isStopped: false })) return true;
+  if (!isSound({ ...model, isStopped: false })) return true;
+  if (command.type === 'end-maintenance') return false;
+  if (command.type === 'maintenance')
+    return !command.allowsDowntime && isLastServer(model, command.node);
   // Any change is refused if it needs the last node of several.
   if (model.inMaintenance.length > 1) return true;
   if (command.type === 'start') return !isTrusted(model);
@@ -74,6 +77,10 @@ function mayFail(command: Command, output: Output, model: Model): boolean {
   );
   const isAmbiguous = output.result === undefined && refusedGuess.test(output.message);
   return isAmbiguous || isRevoked || !isGood(model, version);
+}
+
+function isLastServer({ versions, inMaintenance }: Model, node: string): boolean {
+  return [...versions.keys()].every((other) => other === node || inMaintenance.includes(other));
 }
 
 /** Describes how the site differs from the model just before `endMs`. */

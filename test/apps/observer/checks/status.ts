@@ -1,5 +1,5 @@
 // Compares what `tserf status` said with what visitors saw.
-import { modelOf, withModels } from '../model.ts';
+import { withModels } from '../model.ts';
 import {
   entrance,
   outagesIn,
@@ -17,10 +17,10 @@ import {
   statusDelayMs,
 } from './detection-times.ts';
 
-/** When visitors get only errors, `tserf status` says so within `statusDelayMs`. */
+/** When visitors get only errors, `tserf status` fails within `statusDelayMs`, and counts no node as serving. */
 export function unreportedOutages(timeline: Timeline): string[] {
   return longOutages(timeline).flatMap(({ startMs, samples }) => {
-    const wrong = samples.find((sample) => !admitsOutage(sample, timeline));
+    const wrong = samples.find(({ serving, exitCode }) => serving > 0 || exitCode === 0);
     if (wrong === undefined) return [];
     const { via, headline, serving, exitCode } = wrong;
     return `after ${seconds(wrong.startMs - startMs)} of errors, status on ${via} said "${headline}" (${serving} serving, exit ${exitCode})`;
@@ -63,24 +63,6 @@ export function longOutages(timeline: Timeline): { startMs: number; samples: Sta
     );
     return samples.length > 0 ? { startMs, samples } : [];
   });
-}
-
-/**
- * `status` must count no node as serving, and fail. Maintenance doesn't affect the exit code, so the
- * count is enough while it covers all servers.
- */
-function admitsOutage(sample: StatusSample, timeline: Timeline): boolean {
-  return sample.serving === 0 && (sample.exitCode !== 0 || areAllInMaintenance(timeline, sample));
-}
-
-/** A maintenance includes the episodes that start and end it. */
-function areAllInMaintenance(timeline: Timeline, span: Span): boolean {
-  const { servers, episodes } = timeline;
-  const finished = episodes.filter(({ endMs }) => endMs < span.startMs);
-  const started = episodes.filter(({ startMs }) => startMs <= span.endMs);
-  return [finished, started].some(
-    (played) => modelOf(timeline, played.length).inMaintenance.length === servers.length,
-  );
 }
 
 function slowdownDuring({ episodes }: Timeline, span: Span): number {
