@@ -56,6 +56,7 @@ export async function readStatus(agent: SiteAgent): Promise<StatusSample | undef
   if (code !== 0 && !stdout.startsWith('{')) return undefined;
   const { headline, services, rollouts } = JSON.parse(stdout);
   const shop = services.find(({ name }: { name: string }) => name === 'shop');
+  const isStillRunning = shop?.nodes.some(({ state }: { state: string }) => state === 'stopping');
   return {
     startMs,
     endMs: Date.now(),
@@ -63,7 +64,7 @@ export async function readStatus(agent: SiteAgent): Promise<StatusSample | undef
     exitCode: code,
     headline: headline.text,
     serving: shop?.serving ?? 0,
-    verdict: verdicts[shop?.state] ?? 'up',
+    verdict: isStillRunning ? 'up' : (verdicts[shop?.state] ?? 'up'),
     isRollingOut: rollouts.length > 0,
   };
 }
