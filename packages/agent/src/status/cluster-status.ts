@@ -4,7 +4,14 @@ import { instanceStates, serviceStates } from '../health/vocabulary.js';
 import { isHung } from '../node/tags/unfit-tag.js';
 import { isOverdue, type StatusFacts, sinceOf } from './facts.js';
 import { headlineOf, unjoinedHeadline } from './headline.js';
-import { hasRelease, idleInstances, instanceOf, isStopping, type Placement } from './instances.js';
+import {
+  hasRelease,
+  idleInstances,
+  instanceOf,
+  isStopping,
+  offeredFailingNodes,
+  type Placement,
+} from './instances.js';
 import { nodeStates } from './node-states.js';
 import { type Node, nodesOf } from './nodes.js';
 import { doubtAboutOutage, isUnselected, type PlacedPool } from './pool-verdicts.js';
@@ -173,7 +180,9 @@ function summarizeService(
   const pools = placements[0]?.pools ?? [];
   const apparent = stop === undefined ? serviceState(nodes, pools) : 'stopped';
   const looksDown = apparent === 'outage' || apparent === 'maintenance';
-  const doubt = looksDown ? doubtAboutOutage(idleInstances(placements), pools) : undefined;
+  const doubt = looksDown
+    ? doubtAboutOutage(idleInstances(placements), offeredFailingNodes(placements), pools)
+    : undefined;
   const state = doubt === undefined ? apparent : 'unknown';
   // A doubt neither delays an alert, nor raises one about maintenance.
   const isInGrace =

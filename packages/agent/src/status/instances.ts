@@ -1,5 +1,6 @@
 // The state of one service on one node.
 
+import { isWithdrawn } from '../health/pools/routing.js';
 import type { LocalService, ServiceStop } from '../health/service-report.js';
 import type { Doubt } from '../health/vocabulary.js';
 import { downServices } from '../node/tags/down-tag.js';
@@ -65,6 +66,14 @@ export function idleInstances(placements: readonly Placement[]): IdleInstance[] 
     const { node, service } = placement;
     if (!hasRelease(placement) || isDown(node, service)) return [];
     return { node: node.name, isChecked: node.absence === undefined && !isHung(node.tags) };
+  });
+}
+
+/** Returns the live nodes whose checks fail, but whose tags don't take them out of their pools yet. */
+export function offeredFailingNodes(placements: readonly Placement[]): string[] {
+  return placements.flatMap(({ node, service }) => {
+    const isOffered = node.absence === undefined && !isWithdrawn(node.tags, service.name);
+    return isOffered && service.interim === 'failing' ? node.name : [];
   });
 }
 

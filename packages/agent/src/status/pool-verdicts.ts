@@ -50,17 +50,22 @@ export interface IdleInstance {
 /**
  * Says why visitors may be served although no instance is known to serve them, if they may. An app
  * outlives its agent, and only a pool can tell whether it has let go of a server.
+ *
+ * @param offered The nodes that are down during a change, while their tags say that they serve.
  */
 export function doubtAboutOutage(
   idle: readonly IdleInstance[],
+  offered: readonly string[],
   all: readonly PlacedPool[],
 ): string | undefined {
   if (idle.length === 0) return undefined;
   const pools = withSay(all);
   const running = pools.filter(isRunning);
+  // A pool that has those nodes needs no idle one.
+  const mayUseIdle = ({ kept }: PlacedPool) => kept !== undefined || offered.length === 0;
   const doubts =
     running.length > 0
-      ? running.flatMap((pool) => remainingUseOf(pool, idle) ?? [])
+      ? running.filter(mayUseIdle).flatMap((pool) => remainingUseOf(pool, idle) ?? [])
       : pools.filter((pool) => !isDown(pool)).map(faultOf);
   return doubts.length > 0 ? shortList(doubts, 2) : undefined;
 }

@@ -226,6 +226,22 @@ describe('during a change', () => {
     expect(later.services).toMatchObject([{ state: 'outage', isInGrace: false }]);
   });
 
+  test('the failure of the only node that is not drained is an outage', () => {
+    const service = { name: 'shop', condition: 'ready' } as const;
+    const { services } = statusOf([], {
+      members: [
+        { name: 'web-1', status: 'alive', tags: {} },
+        { name: 'web-2', status: 'alive', tags: { drain: 'true' } },
+      ],
+      inventory: [
+        { node: 'web-1', services: [{ ...service, interim: 'failing' }], pools: [healthy] },
+        { node: 'web-2', services: [service] },
+      ],
+    });
+
+    expect(services).toMatchObject([{ state: 'outage' }]);
+  });
+
   test('a repaired instance serves only if its pool keeps it', () => {
     const tags = { down: 'shop' };
 
