@@ -32,7 +32,9 @@ function givenPackage(kind: string, given: string): string {
   const [arch = '', format] = kind.split('.');
   if (basename(given).includes(arch) && given.endsWith(`.${format}`)) return given;
   if (statSync(given, { throwIfNoEntry: false })?.isFile())
-    throw new CommandError(`a server needs tserf-${kind}, but -package is ${given}`);
+    throw new CommandError(
+      `a server needs a package named like tserf-${kind}, but -package is ${given}`,
+    );
   return join(given, `tserf-${kind}`);
 }
 

@@ -104,7 +104,7 @@ test('a package for another system is refused', async () => {
   const given = join(directory({ 'tserf-x64.deb': '' }), 'tserf-x64.deb');
 
   await expect(findPackage('arm64.deb', given, recordIo())).rejects.toThrow(
-    'needs tserf-arm64.deb',
+    'named like tserf-arm64.deb',
   );
 });
 
