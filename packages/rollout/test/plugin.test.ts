@@ -10,7 +10,12 @@ import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { command as history } from '../src/commands/history.js';
 import { defineRolloutCommand, FileSet } from '../src/commands.js';
-import { defineRolloutKind, defineRolloutPlugin, sha256Schema } from '../src/index.js';
+import {
+  defineRolloutKind,
+  defineRolloutPlugin,
+  type Rollouts,
+  sha256Schema,
+} from '../src/index.js';
 import { RolloutKey } from '../src/protocol/rollout-key.js';
 import { Operator, readProgress, readStatus, requestsOf } from '../src/protocol.js';
 
@@ -319,6 +324,25 @@ test('a resource is not checked while its service has no release, and its rollou
   const result = await invokeCommand(defineRolloutCommand(plainKind), ['file', '1'], { env });
 
   expect(result.stdout).toContain('file 1 succeeded on 1 node');
+});
+
+test('a desired version is found with its own content, whatever a node has retained', async () => {
+  let find: Rollouts['find'] | undefined;
+  const outdated = defineRolloutPlugin({
+    kind: plainKind,
+    setup(_, rollouts) {
+      find = rollouts.find;
+      return { resource: () => ({ activate() {}, restore() {}, find: () => ({ color: 'red' }) }) };
+    },
+  });
+  const options = { unsigned: true };
+  await using cluster = await TestCluster.start(outdated, { nodes: ['a'], options });
+  const blue = defineRolloutCommand(plainKind, { update: () => ({ content: { color: 'blue' } }) });
+
+  await invokeCommand(blue, ['top', '2'], { env: cluster.node('a').env() });
+
+  expect((await find?.('top', '2'))?.content).toEqual({ color: 'blue' });
+  expect((await find?.('top', '1'))?.content).toEqual({ color: 'red' });
 });
 
 test('the other members learn which service a background service belongs to', async () => {

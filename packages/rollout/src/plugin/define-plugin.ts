@@ -188,7 +188,7 @@ async function start(
     specs: () => engine.specs,
     desired: (resource) =>
       store.desiredFor(context.self, resource) ?? store.forgetFor(context.self, resource),
-    find: (resource, version) => findContent(host, resource, version),
+    find: (resource, version) => findContent(engine, resource, version),
     status: () => readStatus(engine.requests.status),
     standing: (resource) => engine.standing(resource),
     refresh: () => engine.refresh(),

@@ -57,7 +57,7 @@ export interface Rollouts {
    */
   desired(resource: string): VersionSpec | SpecOf<'forget'> | undefined;
   /**
-   * Queries all members for the content of a version, in case any of them has retained it. See
+   * Returns the content of a desired version, or else asks all members if they have retained it. See
    * {@link Resource.find}. If there is no `content`, one of the `silent` members may still have it.
    */
   find(

@@ -3,7 +3,7 @@ import { type CallFunctions, type HandlerContext, TserfError } from '@tserf/agen
 import type { ContentStore } from '../content/content-store.js';
 import type { Engine } from '../engine/engine.js';
 import { collectHistory } from '../history/collect-history.js';
-import { askAll, type RolloutHost } from '../host/host.js';
+import { askAll } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
@@ -79,8 +79,12 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
   };
 }
 
-/** Returns a version's content, if any member has retained it. */
-export async function findContent(host: RolloutHost, resource: string, version: string) {
+/** Returns a version's content, if it is desired or any member has retained it. */
+export async function findContent({ parts }: Engine, resource: string, version: string) {
+  const { host, store } = parts;
+  // A node retains a version only some time after the commit, and may have an older one of that name.
+  const desired = store.of(resource).findLast((spec) => spec.version === version);
+  if (desired !== undefined) return { content: desired.content, silent: [] };
   const { replies, unknown, mismatch } = await askAll(
     host,
     'find',
