@@ -17,6 +17,8 @@ export interface Model {
   readonly sent: readonly Delivery[];
   /** The deploys that were committed since the last revocation. */
   readonly trusted: readonly Delivery[];
+  /** The versions that the present key has signed, whatever the result of their deploy. */
+  readonly signed: readonly string[];
   readonly isStopped: boolean;
   readonly inMaintenance: readonly string[];
   readonly secret: string;
@@ -39,6 +41,7 @@ export function modelOf(
     releases: new Map(),
     sent: [],
     trusted: [],
+    signed: [],
     isStopped: false,
     inMaintenance: [],
     secret: firstSecret,
@@ -48,7 +51,7 @@ export function modelOf(
 }
 
 export function modelAfter(before: Model, { command, output, revokesKey }: PlayedEpisode): Model {
-  const model = revokesKey ? { ...before, trusted: [] } : before;
+  const model = revokesKey ? { ...before, trusted: [], signed: [] } : before;
   if (command === undefined || output === undefined) return model;
   const isStopped = model.isStopped && !(isStart(command) && isCommitted(output));
   return afterCommand({ ...model, isStopped }, command, output);
@@ -83,7 +86,8 @@ function afterCommand(model: Model, command: Command, output: Output): Model {
     const kept = command.type === 'rollback' ? given.slice(0, -2) : given;
     versions.set(node, [...kept, command.version]);
   }
-  return { ...model, versions, releases, sent, trusted };
+  const signed = command.type === 'deploy' ? [...model.signed, command.version] : model.signed;
+  return { ...model, versions, releases, sent, trusted, signed };
 }
 
 /** A rollout or a stop can take effect and still exit with 1, if some nodes have yet to catch up. */

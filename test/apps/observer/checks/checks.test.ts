@@ -77,6 +77,9 @@ describe('untrustedVersions', () => {
     ]);
     expect(judge(stop, revoked, started)).toEqual(['a has started v0']);
     expect(judge(again, stop, started)).toEqual([]);
+    expect(judge({ ...again, exitCode: 1 }, { command: v1, ...bothOn('v1') }, rollback)).toEqual(
+      [],
+    );
   });
 });
 

@@ -22,18 +22,18 @@ export function brokenStops(timeline: Timeline): string[] {
   });
 }
 
-/** A version whose key was revoked may go on running, but no node starts it anew. */
+/** A version that only a revoked key has signed may go on running, but no node starts it anew. */
 export function untrustedVersions(timeline: Timeline): string[] {
   return withModels(timeline).flatMap(({ episode, before, after }) => {
-    const deployed = episode.command?.type === 'deploy' ? episode.command.version : undefined;
-    const trusted = [deployed, ...after.trusted.map(({ version }) => version)];
     return timeline.servers.flatMap((node) => {
       const versions = visitsTo(timeline, node, episode).flatMap(
         ({ answer, failedIn }) => (answer ?? failedIn)?.version ?? [],
       );
       // A node may lag behind the model, or be failing when the episode begins.
       const running = before.isStopped ? [] : [versions[0], desiredOn(before, node)];
-      const wrong = versions.find((each) => !trusted.includes(each) && !running.includes(each));
+      const wrong = versions.find(
+        (each) => !after.signed.includes(each) && !running.includes(each),
+      );
       return wrong === undefined ? [] : `${node} has started ${wrong}`;
     });
   });
