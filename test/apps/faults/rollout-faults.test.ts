@@ -129,7 +129,12 @@ test.concurrent('nodes converge without losing requests after a partition with a
   await site.deploy('web-1', 'older', '-to=role=web', '-batch=1');
   // This needs -allow-downtime, because web-3 is the last server on its side of the partition and
   // cannot know that HAProxy is using the others.
-  await site.deploy('web-3', 'newer', '-to=role=web', '-allow-downtime');
+  const newer = ['shop', 'newer', site.writeRelease('newer'), '-to=role=web', '-allow-downtime'];
+  // No balancer is on that side, so none can confirm that visitors reach the new version.
+  expect(await site.run('web-3', 'deploy', ...newer)).toMatchObject({
+    code: 1,
+    result: { result: 'incomplete', code: 'traffic_unconfirmed' },
+  });
   expect(await site.answers(...webs)).toEqual(['older hello', 'older hello', 'newer hello']);
   part(false);
 
