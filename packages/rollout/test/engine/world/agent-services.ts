@@ -109,9 +109,10 @@ export class AgentServices {
       // A node may decide to change just before it has to return.
       if (isOnStandby(before) && !declared?.isDrained && declared?.standing)
         entry.service.disturb();
-      // The change has offered its version, although the `down` tag takes a few more checks to go.
+      // The change has offered its version, although the `down` tag takes a few more checks to go,
+      // or maintenance keeps the node drained.
       const isOffered = before?.isDrained && declared?.isDrained === false && !isOnStandby(before);
-      if (isOffered && entry.state?.isDown && entry.service.isHealthy)
+      if (isOffered && (entry.state?.isDown || this.#isDrained(entry)) && entry.service.isHealthy)
         this.#agent.machine.world.switches.gotTraffic(entry.service, entry.service.active);
       if (declared?.condition === 'changing' && declared.isDrained)
         monitor.takingOut(entry.service, plugin);

@@ -122,7 +122,9 @@ export class Monitor {
 
   storedSecrets(service: Service, version: string | undefined): void {
     this.#world.tell(`${service} stores the secrets ${version}`);
-    if (service.installed.deploy === undefined || service.isStopped) this.#unchecked.add(version);
+    // Secrets don't restart an app that is about to be stopped.
+    if (service.installed.deploy === undefined || service.isStopped || shouldBeStopped(service))
+      this.#unchecked.add(version);
   }
 
   hasFetched(service: Service, { id }: Spec): boolean {
