@@ -20,6 +20,7 @@ export { readKeyringFile } from '@tserf/core/internal';
 export { newToken } from './auth/access.js';
 export { isPermission, unknownPermission } from './auth/permissions.js';
 export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
+export type { SettingPath } from './config/setting.js';
 export { type FindOptions, findAddresses } from './discovery/providers/find-addresses.js';
 export { handlerConfig } from './handlers/handler-config.js';
 export type { HandlerEntry } from './handlers/handler-schema.js';
@@ -40,6 +41,7 @@ export {
 } from './main/config/resolve-config.js';
 export { defaultNodeName } from './main/config/saved-name.js';
 export { type ShowOptions, showConfig } from './main/config/show-config.js';
+export { requireLiterals } from './main/config/unresolved.js';
 export type { TextSink } from './main/console/console.js';
 export { type RunOptions, runAgent } from './main/run-agent.js';
 export type { Agent } from './main/services.js';

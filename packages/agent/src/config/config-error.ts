@@ -37,6 +37,8 @@ export type ConfigErrorCode =
    * A file has a syntax error, an unknown key or a value of the wrong type, or must not be used.
    */
   | 'BAD_FILE'
+  /** The variable or file that a value refers to is missing, empty or unreadable. */
+  | 'UNRESOLVED_REFERENCE'
   /** A setting has an invalid value. */
   | 'BAD_VALUE'
   /** An address or a network interface cannot be used. */

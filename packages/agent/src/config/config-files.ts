@@ -7,7 +7,7 @@ import { ConfigError } from './config-error.js';
 import type { Layer } from './origin.js';
 import { placeText } from './origin.js';
 import type { SettingPath } from './setting.js';
-import { type Position, type Problem, SourceSyntaxError } from './source-tree.js';
+import { type Position, type Problem, SourceSyntaxError, type SourceValue } from './source-tree.js';
 
 /** Larger than any real configuration, but small enough to read quickly at startup. */
 const sizeLimitBytes = 4 * 1024 * 1024;
@@ -23,20 +23,25 @@ export const temporaryPrefix = /^\.tmp-[^.]+\./;
 const npmFiles = ['package.json', 'package-lock.json'];
 
 /** Describes the contents of an application's configuration files. */
-export interface ConfigFormat<Settings> {
-  /** The decoder throws a `SourceSyntaxError` for text that is not valid YAML or JSON. */
-  loadDecoder(): Promise<
-    (text: string, language: { readonly isYaml: boolean }) => Decoded<Settings>
-  >;
+export interface ConfigFormat<Settings extends object> {
+  /** Rejects with a `SourceSyntaxError` for text that is not valid YAML or JSON. */
+  decode(
+    text: string,
+    file: { readonly path: string; readonly isYaml: boolean },
+  ): Promise<Decoded<Settings>>;
   /** Returns the paths that these settings refer to, such as a keyring file. */
-  filesNamedBy(settings: Settings): string[];
+  filesNamedBy(layer: Layer<Settings>): string[];
 }
 
 export interface Decoded<Settings> {
   /** The settings that passed type validation. */
   readonly settings: Settings;
-  /** Returns the position of a value, or of its nearest ancestor. */
-  readonly placeOf: (path: SettingPath) => Position;
+  readonly root: SourceValue;
+  /** Returns a value and its position. A missing value has the position of its nearest ancestor. */
+  readonly find: (path: SettingPath) => {
+    readonly at: Position;
+    readonly source: SourceValue | undefined;
+  };
   readonly problems: readonly Problem[];
 }
 
@@ -62,7 +67,7 @@ export interface ReadFile<Settings extends object> {
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
   format: ConfigFormat<Settings>,
-  fromFlags?: Settings,
+  fromFlags?: Layer<Settings>,
 ): Promise<ReadFile<Settings>[]> {
   const files: (ReadFile<Settings> & { readonly identity: string | undefined })[] = [];
   for (const path of paths) {
@@ -77,7 +82,7 @@ export async function readConfigFiles<Settings extends object>(
       files.push({ file, identity, ...(read instanceof ConfigError ? { error: read } : read) });
     }
   }
-  const ofFiles = files.flatMap(({ layer }) => (layer ? [layer.settings] : []));
+  const ofFiles = files.flatMap(({ layer }) => layer ?? []);
   const others: string[] = [];
   // Resolve the paths one at a time, because on a hung disk each concurrent call would tie up a
   // thread.
@@ -125,13 +130,13 @@ async function readConfigFile<Settings extends object>(
 ): Promise<Pick<ReadFile<Settings>, 'layer' | 'error'>> {
   const text = await textOf(path);
   const isYaml = /\.ya?ml$/.test(path);
-  const decode = await format.loadDecoder();
   try {
-    const { settings, placeOf, problems } = decode(text, { isYaml });
+    const { settings, root, find, problems } = await format.decode(text, { path, isYaml });
     return {
       layer: {
         settings,
-        origin: (at) => ({ type: 'file', file: path, at: placeOf(at), path: at }),
+        file: { path, root },
+        origin: (inner) => ({ type: 'file', file: path, path: inner, ...find(inner) }),
       },
       error: problems.length === 0 ? undefined : badFile(path, problems),
     };

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { namingReferences } from './hide-values.js';
 import { aboutKey, expectation, kindOf, typeText } from './issue-text.js';
 import type { Setting } from './setting.js';
 import { locate, type Problem, type SourceValue } from './source-tree.js';
@@ -33,7 +34,7 @@ export function describeIssue(issue: Issue, context: IssueContext, above: Path =
     if (meant !== undefined) return meant.flatMap((inner) => describeIssue(inner, context, path));
   }
   const { at, found } = locate(path, context.root);
-  return [{ at, text: wording(issue, path, found, context) }];
+  return [{ at, text: namingReferences(wording(issue, path, found, context), found) }];
 }
 
 function unknownKey(path: Path, context: IssueContext): Problem {

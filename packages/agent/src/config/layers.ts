@@ -1,13 +1,19 @@
 import { ConfigError } from './config-error.js';
+import { hideValues, namingReferences } from './hide-values.js';
 import { type Layer, type Origin, originText } from './origin.js';
+import { referencesIn } from './references.js';
 import type { SettingPath } from './setting.js';
+import type { Reference, SourceValue } from './source-tree.js';
 
 /** Appends the setting's location to the error message if the setting comes from a file. */
 export function located(error: ConfigError, layers: readonly Layer[]): ConfigError {
   const { code, cause, path } = error;
   const { origin, message, other } = placed(error, layers);
-  if (origin?.type !== 'file') return error;
-  return new ConfigError(code, `${message} in ${originText(origin)}${other}`, { cause, path });
+  if (origin?.type !== 'file' && message === error.message) return error;
+  const place = origin?.type === 'file' ? ` in ${originText(origin)}${other}` : '';
+  // The cause may quote the value of a reference.
+  const options = referencesOf(layers).length === 0 ? { cause, path } : { path };
+  return new ConfigError(code, `${message}${place}`, options);
 }
 
 /** Adds the setting's location to any ConfigError that `work` throws. */
@@ -28,9 +34,13 @@ export function diagnosticOf(error: ConfigError, layers: readonly Layer[]): stri
 function placed({ message, path, otherPath }: ConfigError, layers: readonly Layer[]) {
   const origin = path && originOf(layers, path);
   const otherOrigin = otherPath && originOf(layers, otherPath);
+  const own =
+    path && origin?.type === 'file'
+      ? namingReferences(renumbered(message, path, origin.path), origin.source)
+      : message;
   return {
     origin,
-    message: path && origin?.type === 'file' ? renumbered(message, path, origin.path) : message,
+    message: hideValues(own, referencesOf(layers)),
     other: otherOrigin === undefined ? '' : `; conflicts with ${originText(otherOrigin)}`,
   };
 }
@@ -67,6 +77,17 @@ export function originOf(layers: readonly Layer[], path: SettingPath): Origin | 
     return itemOrigin(layers, path);
   }
   return layers.findLast(({ settings }) => sets(settings, path))?.origin(path);
+}
+
+/** Returns a merged value as its file has it, or undefined if it comes from no file. */
+export function sourceOf(layers: readonly Layer[], path: SettingPath): SourceValue | undefined {
+  const origin = originOf(layers, path);
+  return origin?.type === 'file' ? origin.source : undefined;
+}
+
+/** Lists the references in all files, including those that a later source overrides. */
+export function referencesOf(layers: readonly Layer[]): Reference[] {
+  return layers.flatMap(({ file }) => referencesIn(file?.root));
 }
 
 function itemOrigin(layers: readonly Layer[], [key, index, ...rest]: SettingPath) {

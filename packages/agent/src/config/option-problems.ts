@@ -8,6 +8,8 @@ import { valueAt } from './layers.js';
 interface OptionProblem {
   readonly message: string;
   readonly path: readonly string[];
+  /** Set for an unknown key or a wrong type, as opposed to an invalid value. */
+  readonly code?: 'BAD_FILE';
 }
 
 /** Words the issues that a schema has found in `given` for the author of a file. */
@@ -18,18 +20,18 @@ export function optionProblems(
 ): OptionProblem[] {
   const others = issues
     .filter((issue) => !isUnknownKey(issue))
-    .map((issue) => ({ message: textOf(issue, given), path: pathOf(issue) }));
+    .map((issue) => ({ ...wordingOf(issue, given), path: pathOf(issue) }));
   const absentIn = (path: readonly string[]) =>
     keysAt(schema, path).filter((key) => valueAt(given, [...path, key]) === undefined);
   const misspelled: string[][] = [];
   // Zod reports unknown keys at the object that contains them.
   const unknown = issues.filter(isUnknownKey).flatMap((issue) =>
-    issue.keys.map(String).map((key) => {
+    issue.keys.map(String).map((key): OptionProblem => {
       const path = pathOf(issue);
       const meant = nearestWord(key, absentIn(path));
       if (meant !== undefined) misspelled.push([...path, meant]);
       const hint = meant === undefined ? '' : `, did you mean '${meant}'?`;
-      return { message: `unknown key${hint}`, path: [...path, key] };
+      return { message: `unknown key${hint}`, path: [...path, key], code: 'BAD_FILE' };
     }),
   );
   // A misspelled required option is also reported as missing. Keep only the more helpful error
@@ -64,17 +66,21 @@ function keysAt(schema: object | undefined, path: readonly string[]): string[] {
 }
 
 /** Rewrites Zod's type errors, which are aimed at programmers. Other messages are kept. */
-function textOf(issue: StandardSchemaV1.Issue, given: unknown): string {
+function wordingOf(issue: StandardSchemaV1.Issue, given: unknown): Omit<OptionProblem, 'path'> {
   const { issues: [aboutKey] = [] } = issue as Partial<z.core.$ZodIssueInvalidKey>;
-  if (aboutKey !== undefined) return aboutKey.message;
-  const { code, errors = [] } = issue as Partial<z.core.$ZodIssueInvalidUnion>;
+  if (aboutKey !== undefined) return { message: aboutKey.message, code: 'BAD_FILE' };
+  const { code } = issue as Partial<z.core.$ZodIssue>;
+  const { errors = [] } = issue as Partial<z.core.$ZodIssueInvalidUnion>;
   const isAboutType = ['invalid_type', 'invalid_union'].includes(code ?? '');
-  if (!isAboutType || !/^(Invalid input|an? )/.test(issue.message)) return issue.message;
+  const { message } = issue;
+  if (!isAboutType || !/^(Invalid input|an? )/.test(message))
+    return code === 'invalid_type' ? { message, code: 'BAD_FILE' } : { message };
   // If the value has the type of one variant, report that variant's error.
   const [meant] = errors.find((form) => form.every((each) => each.code !== 'invalid_type')) ?? [];
-  if (meant !== undefined) return meant.message;
+  if (meant !== undefined) return { message: meant.message };
   const value = valueAt(given, pathOf(issue));
-  return typeText(issue as z.core.$ZodIssue, value === undefined ? undefined : kindOf(value));
+  const found = value === undefined ? undefined : kindOf(value);
+  return { message: typeText(issue as z.core.$ZodIssue, found), code: 'BAD_FILE' };
 }
 
 function isUnknownKey(

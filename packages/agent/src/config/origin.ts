@@ -1,5 +1,5 @@
 import type { SettingPath } from './setting.js';
-import type { Position } from './source-tree.js';
+import type { Position, SourceValue } from './source-tree.js';
 
 /** The source of a value. */
 export type Origin =
@@ -12,6 +12,8 @@ export type Origin =
        * settings.
        */
       readonly path: SettingPath;
+      /** The value as the file has it, or undefined if it is missing. */
+      readonly source?: SourceValue | undefined;
       /** Other sources that contribute to the value. */
       readonly mergedWith?: readonly Origin[];
     }
@@ -23,6 +25,8 @@ export type Origin =
 /** The settings from one source, and their locations in it. */
 export interface Layer<Settings extends object = object> {
   readonly settings: Settings;
+  /** The file that they come from, and its syntax tree. */
+  readonly file?: { readonly path: string; readonly root: SourceValue };
   origin(path: SettingPath): Origin | undefined;
 }
 

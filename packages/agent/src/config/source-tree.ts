@@ -20,10 +20,19 @@ export type SourceValue = { readonly at: Position } & (
       readonly value: string | number | boolean | null;
       /** The source text, such as `1.10` for the number 1.1. */
       readonly source: string;
+      /** Set if the file has a reference here, and the value is what it resolves to. */
+      readonly reference?: Reference;
     }
   | { readonly type: 'list'; readonly items: readonly SourceValue[] }
   | { readonly type: 'map'; readonly entries: readonly SourceEntry[] }
 );
+
+/** A value such as `${env:NAME}`, and what became of it. */
+export type Reference = { readonly text: string; readonly at: Position } & Resolution;
+
+export type Resolution =
+  | { readonly type: 'resolved'; readonly value: string }
+  | { readonly type: 'unresolved'; readonly reason: string };
 
 export interface SourceEntry {
   readonly key: string;

@@ -20,6 +20,11 @@ export function describeYamlError(
     new SourceSyntaxError(message, at);
   const here = lines[line - 1] ?? '';
 
+  if (here.startsWith('${', col - 2))
+    return fail(`inside [ ] or { }, put a reference in quotes: "\${env:NAME}"`, {
+      line,
+      column: col - 1,
+    });
   switch (problem.code) {
     case 'TAB_AS_INDENT':
       return fail('indent with spaces, not with tabs');

@@ -206,10 +206,8 @@ async function* pluginProblems(
     }
   } catch (error) {
     if (!(error instanceof PluginError)) throw error;
-    for (const { message, path, isNotInstalled } of error.problems) {
-      const code = isNotInstalled ? 'NOT_INSTALLED' : 'BAD_VALUE';
+    for (const { message, path, code } of error.problems)
       yield invalid(path === undefined ? ['use'] : ['with', ...path], message, code);
-    }
   }
 }
 

@@ -78,6 +78,7 @@ export function mergeHandlerEntries<Settings extends HandlersSettings>(
   const merged = handlersByLayer(layers).map(({ layer, handlers }): Layer<Settings> => {
     if (layer.settings.handlers === undefined) return layer;
     return {
+      ...layer,
       settings: { ...layer.settings, handlers: handlers.map((parts) => mergeParts(parts, report)) },
       origin(path) {
         const [key, index, ...steps] = path;

@@ -3,7 +3,8 @@ import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';
 import { remedyOf, systemErrorText, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
-import { mergeLayers } from '../config/layers.js';
+import { hideValues } from '../config/hide-values.js';
+import { mergeLayers, referencesOf } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
 import { hasEnded, joinOtherSeeds, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
@@ -127,8 +128,9 @@ export class AgentProcess {
    */
   async #start(): Promise<Agent | undefined> {
     const { signal } = this.#abandoned;
+    let layers: readonly SettingsLayer[] = [];
     try {
-      const layers = await this.#readLayers();
+      layers = await this.#readLayers();
       const settings = mergeLayers(layers);
       // Open the port before loading plugins, which may take seconds.
       const rpcListener = await this.#openRpc(settings.rpc_addr || defaultConfig.rpcAddr);
@@ -175,7 +177,7 @@ export class AgentProcess {
       if (signal.aborted) return undefined;
       if (!isExpected(error)) throw error;
       this.#isRetired = error instanceof AgentStartError && error.code === 'RETIRED';
-      this.#console.fail(error.message);
+      this.#console.fail(hideValues(error.message, referencesOf(layers)));
       if (error instanceof JoinError) {
         const [first = '', ...rest] = remedyOf(error) ?? joinFailedRemedy;
         this.#console.output(`${first.toUpperCase()}${rest.join('')}`);

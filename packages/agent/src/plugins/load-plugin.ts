@@ -42,8 +42,11 @@ export interface PluginProblem {
   readonly message: string;
   /** Path to the invalid value inside `with:`, or undefined if the problem is with the module. */
   readonly path?: readonly string[] | undefined;
-  /** Whether the only problem is that the file or package is missing on this machine. */
-  readonly isNotInstalled?: boolean;
+  /**
+   * `NOT_INSTALLED` if the only problem is that the file or package is missing on this machine, and
+   * `BAD_FILE` for an unknown key or a wrong type. Default: `BAD_VALUE`.
+   */
+  readonly code?: 'NOT_INSTALLED' | 'BAD_FILE' | 'BAD_VALUE';
 }
 
 /** A plugin cannot be loaded, or rejects its options. */
@@ -240,7 +243,7 @@ export function moduleUrl(
   const notFound = (reason: string, isPackageMissing: boolean) => {
     const hint = kind === 'plugin' ? builtInHint(use, dir) : undefined;
     const message = hint === undefined ? reason : `${reason} (${hint.text})`;
-    return new PluginError([{ message, isNotInstalled: isPackageMissing && !hint?.isCertain }]);
+    return isPackageMissing && !hint?.isCertain ? notInstalled(message) : new PluginError(message);
   };
   for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
     if (from === undefined) continue;
@@ -271,7 +274,7 @@ function isPackagePath(use: string): boolean {
 }
 
 function notInstalled(message: string): PluginError {
-  return new PluginError([{ message, isNotInstalled: true }]);
+  return new PluginError([{ message, code: 'NOT_INSTALLED' }]);
 }
 
 /**

@@ -3,6 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { aboutKey } from '../config/issue-text.js';
 import { optionProblems } from '../config/option-problems.js';
 import { placeText } from '../config/origin.js';
+import { literalsIn, parseReference } from '../config/references.js';
 import {
   locate,
   type Problem,
@@ -17,7 +18,8 @@ const shownLimit = 20;
 const examinedLimit = 50;
 
 /**
- * Parses a plugin's own YAML file by the rules of the agent's configuration, and validates it.
+ * Parses a plugin's own YAML file by the rules of the agent's configuration, and validates it. It
+ * resolves no references, and rejects a value that is one.
  *
  * @param name The name of the file in errors.
  * @returns The data as it is written, which is valid input for the schema and can be stored as JSON.
@@ -29,6 +31,14 @@ export async function parseOptionsFile(
   schema: StandardSchemaV1,
 ): Promise<unknown> {
   const root = await syntaxTreeOf(name, text);
+  // The file's author must not read the agent's environment or files.
+  const references = literalsIn(root)
+    .filter(({ text }) => parseReference(text) !== undefined)
+    .map(({ at, text }) => ({
+      at,
+      text: `${text}: only an agent's configuration can have references`,
+    }));
+  if (references.length > 0) throw invalidFile(name, references);
   const data = plainOf(root) ?? {};
   const { issues } = await schema['~standard'].validate(data);
   if (issues === undefined) return data;

@@ -8,6 +8,10 @@ test('a misspelled optional key gets a suggestion at any depth', () => {
   const given = { backups: { db: [{ maxage: '1h' }] } };
 
   expect(optionProblems(schema.safeParse(given).error?.issues ?? [], schema, given)).toEqual([
-    { message: "unknown key, did you mean 'max_age'?", path: ['backups', 'db', '0', 'maxage'] },
+    {
+      message: "unknown key, did you mean 'max_age'?",
+      path: ['backups', 'db', '0', 'maxage'],
+      code: 'BAD_FILE',
+    },
   ]);
 });

@@ -20,6 +20,7 @@ const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
     'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses code that another user can modify, and loads only the built-in plugins and providers for a file that another user can modify.',
+    `References such as \${env:NAME} and \${file:PATH} that have no value here are listed as notes. As root, the command reads no referenced file, and with -elsewhere, it resolves no reference.`,
     'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, exits with 2 if no errors were found but the options of a plugin or provider could not be checked because it is not installed on this machine.',
   ],
   argument: 'file',
@@ -78,7 +79,7 @@ const configShow = defineCommand({
   usage: 'config show [options] [file ...]',
   description: [
     'Prints the effective configuration for the given flags and files: every key, its value, and its origin (a file, a flag or the default). Accepts the flags of "tserf agent", followed by additional configuration files.',
-    'The YAML output is itself a valid configuration. Keys, tokens and plugin options are redacted.',
+    'The YAML output is itself a valid configuration. Keys, tokens and plugin options are redacted. A reference that has no value here is shown as it is written. As root, the command reads no referenced file.',
   ],
   argument: 'file',
   flags: {

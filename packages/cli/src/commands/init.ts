@@ -102,6 +102,21 @@ export const command = defineCommand({
     }),
 });
 
+/** The settings that go into an invitation. */
+const invitationSettings = [
+  'trust_domain',
+  'keyring_file',
+  'encrypt_key',
+  'operators',
+  'revoked_keys',
+  'bind',
+  'advertise',
+  'interface',
+];
+
+/** The settings that say whose key to sign, and where it is. */
+const nodeKeySettings = ['node_name', 'data_dir'];
+
 async function init(context: Context): Promise<Result> {
   const { flags, io } = context;
   const dir = resolve(flags['config-dir'] || configDir(io.env));
@@ -113,7 +128,14 @@ async function init(context: Context): Promise<Result> {
 
   // `readConfig` loads no plugins, which matters because this may run as root on files that the
   // service can write.
-  const { readConfig } = await import('@tserf/agent');
+  const { readConfig, readGivenLayers, requireLiterals } = await import('@tserf/agent');
+  const layers = await readGivenLayers({ configPaths: existsSync(dir) ? [dir] : [] }, 'read');
+  const settingsRead = [...invitationSettings, ...(user ? nodeKeySettings : [])];
+  requireLiterals(
+    layers,
+    settingsRead.map((key) => [key]),
+    '"tserf init"',
+  );
   let written = await setUp(context, dir, invited);
   const config = await readConfig({ configPaths: [dir] });
   const { trustDomain: name, keyringFile } = config;
@@ -135,7 +157,7 @@ async function init(context: Context): Promise<Result> {
   if (!invited && !config.retryJoin.every(fitsInvitation))
     printLine(
       io.stderr,
-      "Warning: the invitation leaves out a provider in 'retry_join', because it can't choose code or servers for another machine. Add the provider to that machine's configuration.",
+      "Warning: the invitation leaves out a provider or a reference in 'retry_join', because it can't choose code, servers or files for another machine. Add it to that machine's configuration.",
     );
   const current = { ...invitation, key: invited?.key ?? invitation.key };
   return print(context, dir, written, current, user && (await signNodeKey(config, dir, user)));

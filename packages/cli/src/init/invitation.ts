@@ -55,9 +55,9 @@ export function decodeInvitation(text: string): Invitation {
       `the invitation is from a newer version of tserf: upgrade this machine, which has ${tserfVersion()}`,
     );
   if (!isInvitation(value)) throw incomplete();
-  if (!value.join.every(fitsInvitation))
+  if (!value.join.every(fitsInvitation) || mayBeReference(value.name))
     throw new CommandError(
-      'the invitation would choose code or a server for this machine to find members with, which "tserf init" never writes into one (the member that printed it may be compromised)',
+      'the invitation would choose code, a server or a local file for this machine to use, which "tserf init" never writes into one (the member that printed it may be compromised)',
     );
   return value;
 }
@@ -69,7 +69,12 @@ export function decodeInvitation(text: string): Invitation {
  */
 export function fitsInvitation(address: string): boolean {
   const builtIn = /^provider=(?:dns|aws|docker)(?: (?!endpoint=|host=)\w+=(?:[^\s"]*|"[^"\\]*"))*$/;
-  return !address.includes('provider=') || builtIn.test(address);
+  return !mayBeReference(address) && (!address.includes('provider=') || builtIn.test(address));
+}
+
+/** In `agent.yaml`, a reference would let the inviter choose a file for the agent to read. */
+function mayBeReference(text: string): boolean {
+  return text.startsWith('${');
 }
 
 function isInvitation(value: unknown): value is Invitation {

@@ -2,7 +2,13 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checkConfigFiles, readSettings } from '@tserf/agent';
+import {
+  checkConfigFiles,
+  readGivenLayers,
+  readSettings,
+  requireLiterals,
+  type SettingPath,
+} from '@tserf/agent';
 import { z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import type { SerfMember } from '@tserf/core';
@@ -78,6 +84,15 @@ const reservedSettings = [
   'revoked_keys',
 ] as const;
 
+/** Setup reads these itself, here or through `tserf init` on the server. */
+const literalSettings = [
+  'node_name',
+  'data_dir',
+  'advertise',
+  'interface',
+  ...agentAddressesSchema.keyof().options,
+];
+
 /** Reads a directory and its subdirectories, without hidden files. */
 export async function readSourceFiles(dir: string): Promise<SourceFile[]> {
   const files: SourceFile[] = [];
@@ -129,6 +144,7 @@ export async function configurationFor(
     throw new CommandError(
       `remove '${reserved}' from the configuration: setup manages the cluster's name, key and operators`,
     );
+  await refuseReferences(configPaths, settings.handlers ?? []);
   const { node_name, role, tags } = settings;
   const node = { name: node_name || hostname, tags: { ...tags, ...(role && { role }) } };
   return {
@@ -155,16 +171,41 @@ export function digestOf({ base64, isExecutable }: ConfigFile): string {
   return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
 }
 
+/** @throws {CommandError} If setup would have to resolve a reference to plan its changes. */
+async function refuseReferences(
+  configPaths: readonly string[],
+  entries: readonly HandlerEntry[],
+): Promise<void> {
+  const ofEntries = entries.flatMap((entry, index): SettingPath[] => [
+    ['handlers', String(index), 'use'],
+    ...(hasImageApp(entry) ? Object.keys(entry.where ?? {}) : []).flatMap((tag): SettingPath[] => [
+      ['handlers', String(index), 'where', tag],
+      ['tags', tag],
+      ...(tag === 'role' ? [['role'] as const] : []),
+    ]),
+  ]);
+  const paths = [...literalSettings.map((key): SettingPath => [key]), ...ofEntries];
+  const layers = await readGivenLayers({ configPaths }, 'read');
+  try {
+    requireLiterals(layers, paths, 'setup');
+  } catch (cause) {
+    throw new CommandError(errorText(cause), { cause });
+  }
+}
+
 async function hasContainers(
   node: Pick<SerfMember, 'name' | 'tags'>,
   entries: readonly HandlerEntry[],
 ): Promise<boolean> {
-  for (const entry of entries.filter(({ use }) => use === deployPlugin)) {
-    const { apps } = deployOptionsSchema.parse(entry.with ?? {});
-    const hasImage = Object.values(apps).some((app) => app?.image !== undefined);
-    if (hasImage && (await memberSelector(entry.where ?? {}))(node)) return true;
-  }
+  for (const { where = {} } of entries.filter(hasImageApp))
+    if ((await memberSelector(where))(node)) return true;
   return false;
+}
+
+function hasImageApp({ use, with: options }: HandlerEntry): boolean {
+  if (use !== deployPlugin) return false;
+  const { apps } = deployOptionsSchema.parse(options ?? {});
+  return Object.values(apps).some((app) => app?.image !== undefined);
 }
 
 async function* walk(

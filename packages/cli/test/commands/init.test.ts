@@ -58,6 +58,7 @@ test.for([
   ['provider=any-installed-package', 1],
   ['provider=aws tag_key=a tag_value=b endpoint=http://inviter.example', 1],
   ['provider=docker label=a\thost=unix:///run/any.sock', 1],
+  ['${file:/var/lib/tserf/keyring}', 1],
   ['provider=aws tag_key=cluster tag_value="my shop"', 0],
   ['provider=dns name=seeds.example.com', 0],
 ] as const)('an invitation chooses neither code nor its servers: %j', async ([seed, code]) => {
@@ -78,6 +79,17 @@ test('a provider that an invitation cannot carry is left out, with a warning', a
     '127.0.0.1:7001',
     'provider=dns name=example.com',
   ]);
+});
+
+test('a setting that goes into the invitation must be a literal', async () => {
+  fs.mkdirSync(join(home, 'referring'));
+  fs.writeFileSync(join(home, 'referring/more.yaml'), 'advertise: ${env:HOME}');
+
+  const { code, stdout } = await init('referring');
+
+  expect(code).toBe(1);
+  expect(stdout).toContain("more.yaml:1:1: 'advertise' must be a literal");
+  expect(fs.readdirSync(join(home, 'referring'))).toEqual(['more.yaml']);
 });
 
 test('no field of an invitation adds a setting or a file', async () => {

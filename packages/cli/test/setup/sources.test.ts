@@ -33,12 +33,27 @@ test("a server gets the shared files and its own, but no other server's and no h
   expect(nodeName).toBe('own');
 });
 
+test('references in the settings that setup does not read are left to the agent', async () => {
+  const { notes } = await configure({ 'a.yaml': 'tags: { home: "${env:HOME}" }' });
+
+  expect(notes).toEqual([expect.stringContaining('${env:HOME} was not checked')]);
+});
+
 test.each([
   ['web.yaml', 'tagz: {}', "web.yaml:1:1: 'tagz'"],
   ['web.yaml', 'keyring_file: /keys', "remove 'keyring_file'"],
   ['hosts/a/agent.yaml', '', 'rename hosts/a/agent.yaml'],
   ['trust/operators', '', 'rename trust/operators'],
   ['a b.yaml', '', 'rename a b.yaml'],
+  ['a.yaml', 'node_name: ${env:HOME}', "a.yaml:1:1: 'node_name' must be a literal, because setup"],
+  ['a.yaml', 'http_addr: ${file:/etc/address}', "'http_addr' must be a literal"],
+  ['a.yaml', 'handlers: [{ use: "${env:HOME}" }]', "'handlers[0].use' must be a literal"],
+  [
+    'a.yaml',
+    `tags: { role: "\${env:ROLE}" }
+handlers: [{ use: "@tserf/handlers/deploy", where: { role: web }, with: { apps: { a: { image: a } } } }]`,
+    "'tags.role' must be a literal",
+  ],
 ])('%s with "%s" is refused', async (name, text, message) => {
   await expect(configure({ [name]: text })).rejects.toThrow(message);
 });

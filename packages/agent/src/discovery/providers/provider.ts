@@ -36,7 +36,7 @@ export async function loadProvider(
     const problems = error.problems.map(({ message, path = [] }) =>
       path.length === 0 ? message : aboutKey(path.join('.'), message),
     );
-    const isNotInstalled = error.problems.some((problem) => problem.isNotInstalled);
+    const isNotInstalled = error.problems.some(({ code }) => code === 'NOT_INSTALLED');
     throw new ProviderError(problems.join('; '), { cause: error, isNotInstalled });
   }
 }
@@ -63,7 +63,7 @@ function urlOf(provider: string, dir: string): string {
   try {
     return moduleUrl(provider, dir, 'provider');
   } catch (cause) {
-    const isMissing = cause instanceof PluginError && cause.problems[0]?.isNotInstalled;
+    const isMissing = cause instanceof PluginError && cause.problems[0]?.code === 'NOT_INSTALLED';
     if (!isMissing || !/^\w+$/.test(provider)) throw cause;
     const meant = nearestWord(provider, builtInProviders);
     const remedy =

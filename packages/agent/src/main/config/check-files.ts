@@ -1,8 +1,13 @@
 import { basename } from 'node:path';
 import { byCodePoint } from '@tserf/core/internal';
 import type { ConfigError, ConfigErrorCode } from '../../config/config-error.js';
-import { type ReadFile, readConfigFiles, temporaryPrefix } from '../../config/config-files.js';
-import { diagnosticOf, mergeLayers, originOf } from '../../config/layers.js';
+import {
+  type ConfigFormat,
+  type ReadFile,
+  readConfigFiles,
+  temporaryPrefix,
+} from '../../config/config-files.js';
+import { diagnosticOf, originOf } from '../../config/layers.js';
 import { loadablePlugins } from '../../handlers/check-settings.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
@@ -11,6 +16,7 @@ import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from '.
 import { exposedSecrets } from './exposed-secrets.js';
 import { handlersOf, joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
+import { isAboutStandIn, knownSettings, mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
 import { refuseUntrusted } from './untrusted-files.js';
 
 /** The result for one file. Each entry is a single line that starts with its location. */
@@ -20,7 +26,10 @@ export interface FileReport {
   readonly problems: readonly string[];
   /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
-  /** What the plugins say about the consequences of their options. These have no location. */
+  /**
+   * The references that could not be resolved, and what the plugins say about the consequences of
+   * their options. The latter have no location.
+   */
   readonly notes: readonly string[];
   /**
    * With `isForOtherHost`: plugins and providers whose options were not checked, because they are
@@ -32,7 +41,7 @@ export interface FileReport {
 export interface CheckFilesOptions {
   /**
    * The configuration is for another machine, so interfaces, addresses, host names and referenced
-   * files are not checked.
+   * files are not checked, and no reference is resolved.
    */
   readonly isForOtherHost?: boolean;
   /**
@@ -49,6 +58,8 @@ interface Finding {
   readonly file: string | undefined;
   readonly line: number;
   readonly text: string;
+  /** Whether the cause may be that a reference has no value here. */
+  readonly isDoubtful: boolean;
 }
 
 /**
@@ -63,8 +74,9 @@ export async function checkConfigFiles(
   paths: readonly string[],
   { isForOtherHost = false, hasOtherFiles = isForOtherHost, newFile }: CheckFilesOptions = {},
 ): Promise<FileReport[]> {
-  const present = await readConfigFiles(paths, agentFormat);
-  const read = newFile ? await withFile(present, newFile) : present;
+  const format = agentFormat(isForOtherHost ? 'read' : 'check');
+  const present = await readConfigFiles(paths, format);
+  const read = newFile ? await withFile(present, newFile, format) : present;
   const files = read.map((file) => refuseUntrusted(file, 'check'));
   const layers = files.flatMap(({ layer }) => layer ?? []);
   const findings: Finding[] = [];
@@ -82,7 +94,8 @@ export async function checkConfigFiles(
   findings.push(...together.filter((finding) => !mayBeLost(finding)));
   findings.sort((a, b) => a.line - b.line);
 
-  const kindOf = ({ code }: Finding) => {
+  const kindOf = ({ code, isDoubtful }: Finding) => {
+    if (isDoubtful) return 'doubt';
     if (code === 'NOT_INSTALLED' && isForOtherHost) return 'unchecked';
     return code === 'MISSING_SETTING' && hasOtherFiles ? 'warning' : 'problem';
   };
@@ -108,8 +121,12 @@ export async function checkConfigFiles(
         ...textsOf('warning').map(
           (text) => `${text}; another file on the target machine must provide this setting`,
         ),
+        ...textsOf('doubt').map((text) => `${text}; the cause may be an unresolved reference`),
       ],
-      notes: layer === withHandlers ? notes : [],
+      notes: [
+        ...(layer === undefined ? [] : unresolvedIn(layer, 'was not checked')),
+        ...(layer === withHandlers ? notes : []),
+      ],
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });
   }
@@ -123,18 +140,19 @@ export async function checkConfigFiles(
 async function withFile(
   files: readonly ReadFile<Settings>[],
   path: string,
+  format: ConfigFormat<Settings>,
 ): Promise<ReadFile<Settings>[]> {
   const name = basename(path).replace(temporaryPrefix, '');
   return [
     ...files.filter(({ file }) => byCodePoint(basename(file), name) < 0),
-    ...(await readConfigFiles([path], agentFormat)),
+    ...(await readConfigFiles([path], format)),
     ...files.filter(({ file }) => byCodePoint(basename(file), name) > 0),
   ];
 }
 
 async function fileWarnings(file: string, layer: SettingsLayer, isForOtherHost: boolean) {
   const warnings = warningsOf(mergeHandlerEntries([layer]).layers);
-  if (!isForOtherHost) warnings.push(...(await exposedSecrets(file, layer.settings)));
+  if (!isForOtherHost) warnings.push(...(await exposedSecrets(file, layer)));
   return warnings.map((text) => `${file}: ${text}`);
 }
 
@@ -144,7 +162,7 @@ async function findingsOf(
   options: CheckOptions,
 ): Promise<Finding[]> {
   const { layers, conflicts } = mergeHandlerEntries(given);
-  const settings = mergeLayers(layers);
+  const settings = knownSettings(layers);
   const problems: ConfigError[] = [];
   for await (const problem of settingsProblems(layers, { ...options, isolatesPlugins: true })) {
     problems.push(problem);
@@ -154,7 +172,9 @@ async function findingsOf(
   if (!options.isForOtherHost) problems.push(...(await hostProblems(settings)));
   return [
     ...conflicts.map((conflict) => findingOf(conflict, given)),
-    ...problems.map((problem) => findingOf(problem, layers)),
+    ...problems
+      .filter((problem) => !isAboutStandIn(problem, layers))
+      .map((problem) => findingOf(problem, layers)),
   ];
 }
 
@@ -162,5 +182,6 @@ function findingOf(error: ConfigError, layers: readonly SettingsLayer[]): Findin
   const origin = error.path && originOf(layers, error.path);
   const place = origin?.type === 'file' ? origin : undefined;
   const text = diagnosticOf(error, layers);
-  return { code: error.code, file: place?.file, line: place?.at.line ?? 0, text };
+  const isDoubtful = mayBeAboutStandIn(error, layers);
+  return { code: error.code, file: place?.file, line: place?.at.line ?? 0, text, isDoubtful };
 }

@@ -9,8 +9,11 @@ import { accessProblems } from '../../auth/check-settings.js';
 import { operatorProblems, operatorWarnings } from '../../auth/operators/check-settings.js';
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
+import { placeText } from '../../config/origin.js';
+import { embeddedReferences } from '../../config/reference-mistakes.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
 import { handlerProblems, loadablePlugins, repeatedPlugin } from '../../handlers/check-settings.js';
+import { isPlugin } from '../../handlers/handler-config.js';
 import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
@@ -20,6 +23,7 @@ import { interfaceProblems } from './addresses.js';
 import type { SettingsLayer } from './agent-config.js';
 import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
 import { handlersOf } from './make-config.js';
+import { isAboutStandIn } from './unresolved.js';
 
 export interface CheckOptions {
   /**
@@ -43,7 +47,15 @@ export interface CheckOptions {
  */
 export async function* settingsProblems(
   layers: readonly SettingsLayer[],
-  { isForOtherHost = false, isPartial = false, isolatesPlugins = false }: CheckOptions = {},
+  options: CheckOptions = {},
+): AsyncGenerator<ConfigError> {
+  for await (const problem of featureProblems(layers, options))
+    if (!isAboutStandIn(problem, layers)) yield problem;
+}
+
+async function* featureProblems(
+  layers: readonly SettingsLayer[],
+  { isForOtherHost = false, isPartial = false, isolatesPlugins = false }: CheckOptions,
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
   const handlers = isPartial ? [] : handlersOf(layers);
@@ -147,7 +159,7 @@ function* limitProblems(settings: Settings): Problems {
 
 /**
  * Returns warnings for settings that don't prevent startup but are probably unintended
- * (protocol/agent §5.1, items 12 to 15). The last three warnings below are specific to tserf.
+ * (protocol/agent §5.1, items 12 to 15). The last four warnings below are specific to tserf.
  */
 export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: SettingsLayer): string[] {
   const settings = mergeLayers(layers);
@@ -175,6 +187,9 @@ export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: Setting
     const remedy = 'an instance role or a credentials file is safer';
     warnings.push(`Warning: a join address contains '${key}' (${remedy})`);
   }
+  for (const { path, root } of layers.flatMap(({ file }) => file ?? []))
+    for (const { at, text } of embeddedReferences(root))
+      warnings.push(`Warning: in ${placeText(path, at)}, ${text}`);
   return warnings;
 }
 
@@ -185,7 +200,10 @@ export async function roleWarnings(
 ): Promise<string[]> {
   const { operators } = mergeLayers(layers);
   if (!operators) return [];
-  const plugins = await loadablePlugins(handlersOf(layers), isolatesPlugins);
+  const handlers = handlersOf(layers);
+  const plugins = await loadablePlugins(handlers, isolatesPlugins);
+  // The roles of a plugin that cannot be loaded are unknown.
+  if (plugins.length < handlers.filter(({ runs }) => isPlugin(runs)).length) return [];
   const roles = plugins.flatMap((plugin) => plugin.roles);
   return operatorWarnings(operators, roles);
 }

@@ -3,11 +3,12 @@ import { tokenSchema } from '../../auth/token-schema.js';
 import type { Decoded } from '../../config/config-files.js';
 import { describeIssue, type IssueContext, nameOf } from '../../config/describe-issue.js';
 import { valueAt } from '../../config/layers.js';
+import { guessableSecrets, invalidReferences } from '../../config/reference-mistakes.js';
+import { type Resolver, resolveReferences } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { isUnset } from '../../config/setting.js';
 import {
   childOf,
-  type Position,
   type Problem,
   type SourceEntry,
   type SourceValue,
@@ -17,6 +18,7 @@ import { handlerSchema } from '../../handlers/handler-schema.js';
 import { type Settings, settingRows, settingsByKey } from './agent-config.js';
 import { nearestKey } from './nearest-key.js';
 import { fileKeys, fileSchema, isVerbatim } from './settings-schema.js';
+import { standInFor } from './unresolved.js';
 
 export const knownKeys: ReadonlySet<string> = new Set([
   ...settingRows.flatMap(([key]) => key.split('.')),
@@ -24,11 +26,12 @@ export const knownKeys: ReadonlySet<string> = new Set([
 ]);
 
 /** @throws {SourceSyntaxError} */
-export function decodeFile(
+export async function decodeFile(
   text: string,
-  { isYaml }: { readonly isYaml: boolean },
-): Decoded<Settings> {
-  return decodeSettings(readSource(text, { isYaml, knownKeys }), { isYaml });
+  { isYaml, resolve }: { readonly isYaml: boolean; readonly resolve: Resolver },
+): Promise<Decoded<Settings>> {
+  const source = readSource(text, { isYaml, knownKeys });
+  return decodeSettings(await resolveReferences(source, resolve), { isYaml });
 }
 
 /**
@@ -43,7 +46,7 @@ export function decodeSettings(
     const text = `the file must contain an object, got ${nameOf(source)}`;
     const isEmpty = source.type === 'scalar' && source.value === null;
     const problems = isEmpty ? [] : [{ at: source.at, text }];
-    return { settings: {}, placeOf: () => source.at, problems };
+    return { settings: {}, root: source, find: (path) => findIn(source, path), problems };
   }
 
   const root = { ...source, entries: canonical(source.entries, [...fileKeys.keys()]) };
@@ -57,11 +60,23 @@ export function decodeSettings(
     hintFor,
     settingOf: (key) => settingsByKey.get(key),
   };
-  const problems = issues.flatMap((issue) => describeIssue(issue, context));
-  problems.push(...forbiddenTags(childOf(root, 'tags')?.value));
+  const secrets = settingRows.filter(([, { isSecret }]) => isSecret).map(([key]) => key);
+  const mistakes = [
+    ...invalidReferences(root),
+    ...secrets.flatMap((key) => guessableSecrets(key, childOf(root, key)?.value)),
+  ];
+  const problems = [
+    ...mistakes,
+    // An invalid reference is rarely a valid value, which would be a second error about one mistake.
+    ...issues
+      .flatMap((issue) => describeIssue(issue, context))
+      .filter((problem) => !mistakes.some((mistake) => byPlace(mistake, problem) === 0)),
+    ...forbiddenTags(childOf(root, 'tags')?.value),
+  ];
   return {
     settings: flat(data ?? fileSchema.parse(withoutInvalidKeys(file, issues))),
-    placeOf: (path) => placeIn(root, path),
+    root,
+    find: (path) => findIn(root, path),
     problems: problems.sort(byPlace),
   };
 }
@@ -120,6 +135,7 @@ function plainOf(value: SourceValue, isYaml: boolean, path: readonly string[]): 
       value.entries.map(({ key, value }) => [key, plainOf(value, isYaml, [...path, key])]),
     );
   }
+  if (value.reference?.type === 'unresolved') return standInFor(path, value.reference.text);
   if (typeof value.value === 'string') return value.value;
   if (isYaml) return isVerbatim(path) ? value.source : value.value;
   return value.value ?? (isAbsentWhenNull(path) ? undefined : '');
@@ -145,17 +161,19 @@ function hintFor(path: readonly (string | number)[], parent: SourceValue | undef
   return isOfPlugin ? " (plugin options belong under 'with')" : '';
 }
 
-function placeIn(root: SourceValue, path: SettingPath): Position {
+function findIn(root: SourceValue, path: SettingPath) {
   let found: SourceValue | undefined = root;
   let { at } = root;
   const [key, ...rest] = path;
   for (const step of [...key.split('.'), ...rest]) {
+    // A plugin may expand a string into an object, and then report an error inside it.
+    if (found?.type === 'scalar') break;
     const next = childOf(found, step);
     // Use the key's position for an object entry. List items have no key.
     at = next?.keyAt ?? next?.value.at ?? at;
     found = next?.value;
   }
-  return at;
+  return { at, source: found };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { DurationError, parseGoDuration } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
+import { embeddedReference } from '../../config/references.js';
 import { flagOf, isUnset } from '../../config/setting.js';
 import type { SettingKey, Settings } from './agent-config.js';
 import { settingRows } from './agent-config.js';
@@ -47,9 +48,19 @@ export function settingsOfFlags(flags: AgentFlags): Settings {
       const flag = flagOf(setting);
       const value = flag === undefined ? undefined : given[flag];
       if (flag === undefined || isUnset(setting, value)) return [];
+      refuseReference(flag, value);
       return [[key, settingValue(flag, setting.type, value)]];
     }),
   );
+}
+
+/** A flag would take a reference literally. */
+function refuseReference(flag: string, value: unknown): void {
+  const [found] = embeddedReference.exec([value].flat().join('\n')) ?? [];
+  // PowerShell has the same syntax for its variables.
+  if (found === undefined || flag === 'event-handler') return;
+  const message = `Error: -${flag} cannot take ${found} (references work only in configuration files)`;
+  throw new ConfigError('BAD_VALUE', message);
 }
 
 function settingValue(flag: string, type: string, value: unknown): unknown {

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { referencePattern } from '../../config/references.js';
 import { handlerSchema } from '../../handlers/handler-schema.js';
 import { fileSchema, isVerbatim } from './settings-schema.js';
 
@@ -37,7 +38,45 @@ export function configJsonSchema(plugins: PluginSchemas = {}): object {
       }
     },
   });
-  return { $schema, title: 'Configuration of a tserf agent', ...schema };
+  return {
+    $schema,
+    title: 'Configuration of a tserf agent',
+    ...acceptingReferences(schema),
+    definitions: { reference: referenceSchema },
+  };
+}
+
+const referenceSchema = {
+  description: `The value of an environment variable, \${env:NAME}, or the content of a file, \${file:PATH}.`,
+  type: 'string',
+  pattern: referencePattern.source,
+};
+
+/** The keywords by which a schema can reject a string that is a reference. */
+const stringLimits = ['pattern', 'format', 'enum', 'const', 'minLength', 'maxLength'];
+
+/** Lets every string value be a reference. Keys cannot be one, and conditions stay as they are. */
+function acceptingReferences(schema: JsonSchema): JsonSchema {
+  const entries = Object.entries(schema).map(([keyword, value]): [string, unknown] => {
+    if (typeof value !== 'object' || value === null) return [keyword, value];
+    if (['items', 'additionalProperties', 'then', 'anyOf', 'allOf'].includes(keyword))
+      return [
+        keyword,
+        Array.isArray(value)
+          ? value.map(acceptingReferences)
+          : acceptingReferences(value as JsonSchema),
+      ];
+    if (keyword !== 'properties') return [keyword, value];
+    const properties = Object.entries(value).map(([key, each]) => [key, acceptingReferences(each)]);
+    return [keyword, Object.fromEntries(properties)];
+  });
+  const limits = entries.filter(([keyword]) => stringLimits.includes(keyword));
+  const { type = [] } = schema;
+  if (limits.length === 0 || ![type].flat().includes('string')) return Object.fromEntries(entries);
+  return {
+    ...Object.fromEntries(entries.filter((entry) => !limits.includes(entry))),
+    anyOf: [{ type, ...Object.fromEntries(limits) }, { $ref: '#/definitions/reference' }],
+  };
 }
 
 /** Suggests the plugins as values of `use`, and makes `use` select the schema of `with`. */

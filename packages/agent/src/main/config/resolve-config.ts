@@ -1,5 +1,6 @@
 import { type ConfigError, throwAll } from '../../config/config-error.js';
-import { located, locating, mergeLayers } from '../../config/layers.js';
+import { located, locating, mergeLayers, sourceOf } from '../../config/layers.js';
+import { referencesIn } from '../../config/references.js';
 import { resolveAddresses } from './addresses.js';
 import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
 import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
@@ -7,6 +8,7 @@ import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
 import { readGivenLayers, readLayers } from './read-layers.js';
 import { defaultNodeName } from './saved-name.js';
+import { knownSettings, mayBeAboutStandIn } from './unresolved.js';
 
 /**
  * Builds a validated configuration from defaults, files and flags (protocol/agent §4). `notice` is
@@ -30,19 +32,20 @@ export async function resolveLayers(
   for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
   const problems: ConfigError[] = [];
   for await (const problem of settingsProblems(layers)) {
-    // `BAD_START` problems are reported during startup instead, in Serf's wording.
-    if (problem.code !== 'BAD_START') problems.push(located(problem, layers));
+    if (isReportedAtStart(problem, layers) || mayBeAboutStandIn(problem, layers)) continue;
+    problems.push(located(problem, layers));
   }
   throwAll(problems);
   for (const warning of await roleWarnings(layers)) notice(warning);
   return locating(layers, async () => {
-    const addresses = await resolveAddresses(mergeLayers(layers), notice);
+    const addresses = await resolveAddresses(knownSettings(layers), notice);
     return { ...(await namedConfigOf(layers, addresses)), ...(await joinLists(layers, refuse)) };
   });
 }
 
 /**
  * Returns the merged settings from files and flags, even if an agent could not start with them.
+ * References are not resolved.
  *
  * @throws {ConfigError} If a file cannot be read.
  */
@@ -52,7 +55,8 @@ export async function readSettings(flags: AgentFlags): Promise<Settings> {
 
 /**
  * Builds the configuration that the files and flags describe. Unlike `resolveConfig`, it loads no
- * plugins or providers, does little validation, and ignores a node name saved in `data_dir`.
+ * plugins or providers, resolves no references, does little validation, and ignores a node name
+ * saved in `data_dir`.
  *
  * @throws {ConfigError} If a file cannot be read or an address cannot be resolved.
  */
@@ -60,7 +64,7 @@ export async function readConfig(flags: AgentFlags): Promise<AgentConfig> {
   const layers = await readLayers(flags, 'read');
   const settings = mergeLayers(layers);
   return locating(layers, async () => ({
-    ...configOf(layers, await resolveAddresses(settings, () => {})),
+    ...configOf(layers, await resolveAddresses(knownSettings(layers), () => {})),
     startJoin: settings.start_join ?? [],
     retryJoin: settings.retry_join ?? [],
   }));
@@ -108,6 +112,11 @@ async function namedConfigOf(
   return mergeLayers(layers).node_name
     ? config
     : { ...config, node: await defaultNodeName(config) };
+}
+
+/** Startup reports these problems in Serf's wording, which cannot name a reference. */
+function isReportedAtStart({ code, path }: ConfigError, layers: readonly SettingsLayer[]): boolean {
+  return code === 'BAD_START' && referencesIn(path && sourceOf(layers, path)).length === 0;
 }
 
 function refuse(problem: ConfigError): never {

@@ -1,7 +1,8 @@
 import { resolve } from 'node:path';
 import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
-import { located, originOf } from '../../config/layers.js';
+import { located, originOf, sourceOf } from '../../config/layers.js';
 import { originText } from '../../config/origin.js';
+import { referenceOf } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
 import { maskSecrets } from '../../node/provider-address.js';
@@ -12,6 +13,7 @@ import { effectiveSettings, handlerEntry, type SettingValue } from './effective-
 import type { AgentFlags } from './flags.js';
 import { readLayers } from './read-layers.js';
 import { resolveLayers } from './resolve-config.js';
+import { mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
 
 export interface ShowOptions {
   readonly format: 'yaml' | 'json';
@@ -24,14 +26,17 @@ export interface ShowOptions {
 /**
  * Formats the configuration that an agent would use with these flags, annotating each value with
  * its origin: a file location, a flag or the default. The YAML output is itself a valid
- * configuration file.
+ * configuration file. A reference that cannot be resolved is shown as it is written.
  *
  * @throws {ConfigError} If the configuration is invalid.
  */
 export async function showConfig(flags: AgentFlags, options: ShowOptions): Promise<string> {
   const layers = await readLayers(flags, 'check');
+  for (const line of layers.flatMap((layer) => unresolvedIn(layer, 'was not resolved')))
+    options.notice(`note: ${line}`);
   const config = await resolveLayers(layers, options.notice);
   for await (const problem of settingsProblems(layers)) {
+    if (mayBeAboutStandIn(problem, layers)) continue;
     options.notice(
       `An agent would not start with this configuration: ${located(problem, layers).message}`,
     );
@@ -46,6 +51,7 @@ export async function showConfig(flags: AgentFlags, options: ShowOptions): Promi
   }
   const handlers = config.handlers.map((handler) => shownHandler(handler, options.showsSecrets));
   settings.set('handlers', handlers);
+  for (const [key, value] of settings) settings.set(key, withUnresolved(value, [key], layers));
   const origins = originsOf(settings, layers);
   return options.format === 'yaml' ? yamlText(settings, origins) : jsonText(settings, origins);
 }
@@ -60,6 +66,21 @@ function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingVal
   // Hide plugin options, which may contain passwords or URLs with credentials.
   const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
+}
+
+/** Puts each unresolved reference back in the place of its stand-in. */
+function withUnresolved(
+  value: SettingValue,
+  path: SettingPath,
+  layers: readonly SettingsLayer[],
+): SettingValue {
+  const inner = (step: string | number, item: SettingValue) =>
+    withUnresolved(item, [...path, String(step)], layers);
+  if (Array.isArray(value)) return value.map((item, index) => inner(index, item));
+  if (typeof value === 'object' && value !== null)
+    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, inner(key, item)]));
+  const reference = referenceOf(sourceOf(layers, path));
+  return reference?.type === 'unresolved' ? reference.text : value;
 }
 
 type Effective = ReadonlyMap<SettingKey, SettingValue>;
@@ -97,7 +118,9 @@ function describe(path: SettingPath, layers: readonly SettingsLayer[]): string {
     const origin = originOf(layers, source);
     if (origin === undefined) continue;
     const others = origin.type === 'file' ? (origin.mergedWith ?? []) : [];
-    return [origin, ...others].map(originText).join(', ');
+    const places = [origin, ...others].map(originText).join(', ');
+    const reference = referenceOf(sourceOf(layers, source));
+    return reference?.type === 'resolved' ? `${reference.text} in ${places}` : places;
   }
   return key === 'node_name' ? 'name of this host, or the one saved in data_dir' : 'default';
 }

@@ -14,8 +14,9 @@ import { rootRefusal } from '../../system/root-trust.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 
 /**
- * What the caller does with a configuration: `read` loads nothing, `check` loads its plugins and
- * providers to validate their options, and `run` starts an agent.
+ * What the caller does with a configuration: `read` loads nothing and resolves no references, `check`
+ * loads its plugins and providers to validate their options and resolves the references that it
+ * can, and `run` starts an agent.
  */
 export type ConfigUse = 'read' | 'check' | 'run';
 

@@ -302,7 +302,9 @@ test('world-readable secrets cause a warning that does not reveal them', async (
     `${file}: Warning: every user on this machine can read the keys (run: chmod o= ${keys})`,
   ]);
   const handlers = [{ use: 'a', with: { url: 'smtp://ada@example.com:p/w@host' } }];
-  expect(await exposedSecrets(file, { handlers } as never)).toHaveLength(1);
+  expect(
+    await exposedSecrets(file, { settings: { handlers }, origin: () => undefined }),
+  ).toHaveLength(1);
   expect(await warnings(0o750, 0o644)).toEqual([]);
   expect(await warnings(0o755, 0o640)).toEqual([]);
 });

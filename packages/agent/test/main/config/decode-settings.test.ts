@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Decoded } from '../../../src/config/config-files.js';
+import type { SettingPath } from '../../../src/config/setting.js';
 import { readSource } from '../../../src/config/yaml-source.js';
 import type { Settings } from '../../../src/main/config/agent-config.js';
 import { decodeSettings } from '../../../src/main/config/decode-settings.js';
@@ -234,7 +235,7 @@ describe('handlers:', () => {
 test('every value has a position, including list items and tags', () => {
   const decoded = yaml('bind: a\nstart_join:\n  - x\n  - y\nTags:\n  role: web\n');
 
-  const { placeOf } = decoded;
+  const placeOf = (path: SettingPath) => decoded.find(path).at;
   expect(placeOf(['bind'])).toEqual({ line: 1, column: 1 });
   expect(placeOf(['start_join', '1'])).toEqual({ line: 4, column: 5 });
   expect(placeOf(['tags', 'role'])).toEqual({ line: 6, column: 3 });

@@ -285,3 +285,16 @@ test('a client that loses permissions through its own reload gets the response, 
   expect((await client.reload()).applied).toEqual(['rpc_anonymous: read (was auto)']);
   await expect(client.members()).rejects.toMatchObject({ code: 'CLOSED' });
 });
+
+test('a reload reads a referenced file again, and changes nothing if it is gone', async () => {
+  await writeFile(join(dir, 'role'), 'web\n');
+  await start('tags: { role: "${file:role}" }');
+
+  await writeFile(join(dir, 'role'), 'db\n');
+  expect(await hangUp()).toContain('tags: role=db (was web)');
+
+  await rm(join(dir, 'role'));
+  expect(await reload('tags: { role: "${file:role}", zone: a }')).toMatch(
+    /agent.yaml:1:15: \$\{file:role\} cannot be resolved.*Nothing has changed/s,
+  );
+});

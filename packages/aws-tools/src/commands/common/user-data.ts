@@ -46,14 +46,15 @@ export async function userDataOf(
       'INVALID',
       `${agent} must be a YAML file with the extension .yaml or .yml`,
     );
-  if (n > 1 && /^node_name\s*:/m.test(config)) {
+  // A reference can have another value on each instance.
+  if (n > 1 && /^node_name\s*:(?!\s*["']?\$\{)/m.test(config)) {
     throw new OperationError(
       'INVALID',
       `${agent} sets node_name, but ${n} instances would share this file`,
       { remedy: 'remove it; the nodes are then named after their instances' },
     );
   }
-  const { checkConfigFiles, readSettings, secretsIn } = await import('@tserf/agent');
+  const { checkConfigFiles, readGivenLayers, secretsIn } = await import('@tserf/agent');
   const reports = await checkConfigFiles([agent], { isForOtherHost: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
@@ -63,7 +64,7 @@ export async function userDataOf(
     ...notes.map((text) => `note: ${text}`),
     ...unchecked,
   ]);
-  const secrets = secretsIn(await readSettings({ configPaths: [agent] }));
+  const secrets = secretsIn(await readGivenLayers({ configPaths: [agent] }, 'read'));
   if (secrets.length > 0)
     notices.push(
       `Warning: ${agent} is stored in the user data, where every process on the instances, and anyone in the account who may view their attributes, can read ${secrets.join(', ')}.`,
