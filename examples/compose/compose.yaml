@@ -3,13 +3,13 @@ name: tserf
 services:
   agent:
     image: tserf:local
-    command:
-      - agent
-      # The name of a service resolves to all of its containers.
-      - -retry-join=agent
-      - -keyring-file=/run/secrets/keyring.json
-      - -tag=version=${VERSION:-1}
-    secrets: [keyring.json]
+    command: [agent, -config-file=/etc/tserf/agent.yaml]
+    environment:
+      VERSION: ${VERSION:-1}
+    configs:
+      - source: agent.yaml
+        target: /etc/tserf/agent.yaml
+    secrets: [gossip-key]
     restart: unless-stopped
     read_only: true
     cap_drop: [ALL]
@@ -17,6 +17,10 @@ services:
     deploy:
       replicas: 3
 
+configs:
+  agent.yaml:
+    file: ./agent.yaml
+
 secrets:
-  keyring.json:
-    file: ./keyring.json
+  gossip-key:
+    file: ./gossip-key

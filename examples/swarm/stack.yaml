@@ -3,17 +3,13 @@ version: "3.8"
 services:
   agent:
     image: tserf:local
-    command:
-      - agent
-      # tasks.SERVICE resolves to all healthy tasks of a service.
-      - -retry-join=tasks.agent
-      - -config-file=/etc/tserf/agent.yaml
-      - -keyring-file=/run/secrets/keyring.json
-      - -tag=version=${VERSION:-1}
+    command: [agent, -config-file=/etc/tserf/agent.yaml]
+    environment:
+      VERSION: ${VERSION:-1}
     configs:
       - source: agent.yaml
         target: /etc/tserf/agent.yaml
-    secrets: [keyring.json]
+    secrets: [gossip-key]
     networks: [gossip]
     read_only: true
     cap_drop: [ALL]
@@ -34,5 +30,5 @@ configs:
     file: ./agent.yaml
 
 secrets:
-  keyring.json:
-    file: ./keyring.json
+  gossip-key:
+    file: ./gossip-key
