@@ -88,7 +88,12 @@ export class Project {
       dirname(process.execPath),
       dirname(pnpmPath),
     ];
-    const environment = { ...options.environment, PATH: [...dirs, process.env['PATH']].join(':') };
+    const environment = {
+      ...options.environment,
+      PATH: [...dirs, process.env['PATH']].join(':'),
+      // Under `npm test --silent`, a failed installation would otherwise not say why.
+      npm_config_loglevel: 'error',
+    };
     const commands = `cd '${this.dir}'\n${script}`;
     const { code, stdout, stderr } = options.isIsolated
       ? await run('unshare', ['-Urn', 'bash', '-ec', `ip link set lo up; ${commands}`], environment)
