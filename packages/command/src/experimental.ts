@@ -39,3 +39,4 @@ export { memberAsker } from './rpc/ask-member.js';
 export { chooseCluster, hasLocalAgent } from './rpc/choose-cluster.js';
 export { failureText, rpcTarget } from './rpc/rpc.js';
 export { namedTrustDomain } from './signing/sign-flags.js';
+export { askHidden } from './terminal/ask-hidden.js';

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { CommandError, type Io, printLine } from '@tserf/command';
+import { CommandError, type Io } from '@tserf/command';
+import { askHidden } from '@tserf/command/experimental';
 import { type SshAddress, sshArguments } from '@tserf/command/ssh';
 import { errorText, shellWord } from '@tserf/core/internal';
 import { messagePrefix } from '../setup-server/protocol.js';
@@ -119,23 +120,12 @@ function forAnyShell(command: string): string {
   return `exec sh -c 'eval "exec $(printf %b "$1")"' sh '${escaped}'`;
 }
 
-function askPassword({ onKey, stderr }: Io, address: SshAddress): Promise<string> {
-  if (onKey === undefined)
+async function askPassword(io: Io, address: SshAddress): Promise<string> {
+  if (io.onKey === undefined)
     throw new CommandError(
       'sudo needs a password: run this command in a terminal, log in as root, or allow this user NOPASSWD',
     );
-  return new Promise((resolve, reject) => {
-    const typed: string[] = [];
-    const stop = onKey((key) => {
-      if (key === '\x7f' || key === '\b') typed.pop();
-      else if (!['\r', '\n', '\x03'].includes(key)) typed.push(key);
-      else {
-        stop();
-        printLine(stderr, '');
-        if (key === '\x03') reject(new CommandError('no password was entered'));
-        else resolve(typed.join(''));
-      }
-    });
-    stderr.write(`Password for sudo on ${address}: `);
-  });
+  const password = await askHidden(io, `Password for sudo on ${address}: `);
+  if (password === undefined) throw new CommandError('no password was entered');
+  return password;
 }
