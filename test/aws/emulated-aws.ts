@@ -1,10 +1,13 @@
-import { policyCommands, policyFor } from '@tserf/aws-tools';
 import { expect } from 'vitest';
+import { policyCommands, policyFor } from '../../packages/aws-tools/src/account/policy.ts';
 import { runInProcess } from '../harness/in-process.ts';
 import { expectNoPlaceholders } from '../harness/placeholders.ts';
 import type { Finished } from '../harness/processes.ts';
 import { FaultyAws } from './aws-faults.ts';
 import { type Moto, startMoto } from './moto.ts';
+
+/** How the standard error of a destructive command begins. */
+export const namesAccount = /^Account 123456789012, region us-east-1, as arn:aws:\S+\n/;
 
 /** The AWS emulator, behind a fault-injecting proxy. */
 export class EmulatedAws {

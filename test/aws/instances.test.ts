@@ -9,7 +9,7 @@ import { startChecked } from '../harness/placeholders.ts';
 import { type Finished, killAll, type Running } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 import type { FaultyAws } from './aws-faults.ts';
-import { EmulatedAws } from './emulated-aws.ts';
+import { EmulatedAws, namesAccount } from './emulated-aws.ts';
 
 let emulator: EmulatedAws;
 let aws: FaultyAws;
@@ -63,12 +63,14 @@ test('a cluster is launched, listed, stopped, started and removed', async () => 
   expect((await cli('start', '-cluster=lab')).stdout).toBe('Started lab-001, lab-002.\n');
 
   const terminate = () => cli('terminate', 'lab-004', '-yes');
+  expect((await cli('terminate', 'lab-004')).stderr).toMatch(namesAccount);
   expect((await terminate()).stdout).toBe('Terminated lab-004.\n');
   expect((await cli('wait', 'lab-004', '-for=terminated')).code).toBe(0);
   expect((await terminate()).stdout).toBe('Nothing to do.\n');
 
   const unsure = await cli('down', '-cluster=lab');
   expect(unsure.stderr).toMatch(/^instance +i-\w+ +lab-003$/m);
+  expect(unsure.stderr).toMatch(namesAccount);
   expect(unsure.stderr).toMatch(/Add -yes to confirm/);
   expect(await living()).toHaveLength(3);
   const removed = await cli('down', '-cluster=lab', '-yes');

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Finished, run } from '../harness/processes.ts';
 import type { FaultyAws } from './aws-faults.ts';
-import { EmulatedAws } from './emulated-aws.ts';
+import { EmulatedAws, namesAccount } from './emulated-aws.ts';
 import type { Moto } from './moto.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-aws-network-'));
@@ -24,6 +24,49 @@ afterEach(() => emulator.reset());
 afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
   await emulator?.stop();
+});
+
+test.each([
+  'sg rm lab',
+  'sg revoke lab sgr-1',
+  'sg audit -apply',
+  'sg create-gossip lab',
+  'key rm me',
+  'stop -cluster=lab',
+])('%s first names the account', async (line) => {
+  expect((await cli(...line.split(' '))).stderr).toMatch(namesAccount);
+});
+
+test('a cluster can be removed even if STS does not say which account this is', async () => {
+  aws.faults = [{ action: 'GetCallerIdentity', error: { status: 503, code: 'Unavailable' } }];
+
+  const { code, stderr } = await cli('down', '-cluster=lab', '-yes', '-max-attempts=1');
+
+  expect(stderr).toMatch(/^Unknown account, region us-east-1, with the credentials of the env/);
+  expect(code).toBe(0);
+});
+
+test('launch -agent warns about a subnet without a route to the internet', async () => {
+  const vpc = await moto.call('ec2', { Action: 'CreateVpc', CidrBlock: '10.0.0.0/16' });
+  const VpcId = /<vpcId>(.*?)</.exec(vpc)?.[1] ?? '';
+  const subnet = { VpcId, CidrBlock: '10.0.0.0/24', AvailabilityZone: 'us-east-1a' };
+  await moto.call('ec2', { Action: 'CreateSubnet', ...subnet });
+  const [{ id }] = JSON.parse((await cli('subnet', 'ls', `-vpc=${VpcId}`, '-format=json')).stdout);
+  const agent = join(dir, 'agent.yaml');
+  writeFileSync(agent, 'tags: { role: web }');
+  const launch = ['launch', `-subnet=${id}`, `-agent=${agent}`, '-agent-package=tserf'];
+
+  for (const flag of ['-dry-run', '-wait=none']) {
+    const { code, stderr } = await cli(...launch, flag);
+    expect(stderr).toMatch(/^Warning: .* download .*main route table rtb-\w+ has no route/m);
+    expect(code, stderr).toBe(0);
+  }
+
+  const error = { status: 403, code: 'UnauthorizedOperation' };
+  aws.faults = [{ action: 'DescribeRouteTables', error }];
+  const { code, stderr } = await cli(...launch, '-wait=none');
+  expect(stderr).toMatch(/^Warning: cannot check whether the routes allow downloads/m);
+  expect(code).toBe(0);
 });
 
 describe("a cluster's security group", () => {

@@ -58,11 +58,10 @@ export default {
       import('./api/client.js'),
       import('./instances/find.js'),
     ]);
-    const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
-    const region = given.region ?? (await ownRegion()) ?? (AWS_REGION || AWS_DEFAULT_REGION);
+    const region = given.region ?? (await ownRegion());
     const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = given;
     const aws = connectAws({
-      region: region || undefined,
+      region,
       endpoint: given.endpoint,
       ...(accessKeyId &&
         secretAccessKey && {

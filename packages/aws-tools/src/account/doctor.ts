@@ -5,14 +5,9 @@ import type { Check } from '@tserf/core/internal';
 import { toOperationError } from '../api/aws-error.js';
 import { dryRun } from '../api/change.js';
 import { type Aws, abortBy } from '../api/client.js';
+import { credentialsFileOf } from '../config/setup.js';
 import { checkLaunch } from '../launch/launch.js';
 import { planLaunch } from '../launch/plan.js';
-
-export interface CheckOptions {
-  readonly signal?: AbortSignal | undefined;
-  /** Path of a credentials file. The check fails if other users can access it. */
-  readonly credentialsFile?: string | undefined;
-}
 
 /**
  * Checks the credentials, region, clock and key permissions without changing anything.
@@ -20,8 +15,8 @@ export interface CheckOptions {
  * @throws {OperationError} If AWS is unreachable or rejects the credentials.
  */
 export async function checkAws(
-  aws: Pick<Aws, 'ec2' | 'sts' | 'region'>,
-  { signal, credentialsFile }: CheckOptions = {},
+  aws: Pick<Aws, 'ec2' | 'sts' | 'region' | 'credentialsOrigin'>,
+  signal?: AbortSignal,
 ): Promise<readonly Check[]> {
   const { ec2, sts } = aws;
   const send = abortBy(signal);
@@ -45,11 +40,12 @@ export async function checkAws(
   const group = { GroupName: 'tserf-doctor', Description: 'tserf doctor', DryRun: true };
   return [
     { isOk: true, text: `you are ${Arn} in account ${Account}` },
+    { isOk: true, text: `the credentials are those of ${aws.credentialsOrigin}` },
     { isOk: true, text: `region ${region} at ${endpoint}` },
     minutes === 0
       ? { isOk: true, text: 'the system clock is in sync' }
       : { isOk: false, text: `the system clock is off by ${minutes} minutes` },
-    ...(await checkCredentialsFile(credentialsFile)),
+    ...(await checkCredentialsFile(credentialsFileOf(process.env))),
     await checkPermission('list instances', () =>
       ec2.send(new DescribeInstancesCommand({ DryRun: true }), send),
     ),
@@ -62,8 +58,8 @@ export async function checkAws(
   ];
 }
 
-async function checkCredentialsFile(file: string | undefined): Promise<readonly Check[]> {
-  const status = file === undefined ? undefined : await stat(file).catch(() => undefined);
+async function checkCredentialsFile(file: string): Promise<readonly Check[]> {
+  const status = await stat(file).catch(() => undefined);
   if (status === undefined || process.platform === 'win32') return [];
   if ((status.mode & 0o077) === 0) return [{ isOk: true, text: `only you can read ${file}` }];
   const text = `other users can read your credentials in ${file}`;

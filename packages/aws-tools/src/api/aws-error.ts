@@ -9,8 +9,8 @@ const remedies: ReadonlyMap<string, string> = new Map(
     AuthFailure: 'check the access key and the system clock',
     SignatureDoesNotMatch: 'check the secret access key',
     InvalidClientTokenId: 'check the access key',
-    ExpiredToken: 'get new credentials, for example with "aws sso login"',
-    ExpiredTokenException: 'get new credentials, for example with "aws sso login"',
+    ExpiredToken: 'get new credentials',
+    ExpiredTokenException: 'get new credentials',
     RequestExpired: 'get new credentials, or correct the system clock',
     RequestLimitExceeded: 'try again later, or with a larger -max-attempts',
     Throttling: 'try again later, or with a larger -max-attempts',
@@ -36,6 +36,9 @@ const conflicts =
 /** Node.js error codes for failed connections. */
 const networkErrors = /^(ECONN\w+|E(HOST|NET)\w+|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EPIPE|EPROTO)$/;
 
+/** Node.js error codes for a certificate whose issuer is unknown. */
+const certificateErrors = /SELF_SIGNED_CERT|^UNABLE_TO_(GET_ISSUER_CERT|VERIFY_LEAF_SIGNATURE)/;
+
 /** AWS error codes for transient failures. */
 const transientErrors =
   /^(RequestLimitExceeded|Throttling(Exception)?|TooManyRequestsException|InternalError|InternalFailure|ServiceUnavailable|Unavailable)$/;
@@ -54,7 +57,7 @@ function isNetworkError(error: unknown): boolean {
  * Converts any AWS SDK error to an `OperationError`. The message never includes whole SDK objects,
  * which may contain user data or credentials.
  */
-export function toOperationError(error: unknown, profile?: string): OperationError {
+export function toOperationError(error: unknown, credentialsOrigin?: string): OperationError {
   if (error instanceof OperationError) return error;
   const { name, message, code: systemCode } = error as NodeJS.ErrnoException;
   const status = (error as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
@@ -62,23 +65,16 @@ export function toOperationError(error: unknown, profile?: string): OperationErr
     new OperationError(code, text, { cause: error, remedy, serviceCode });
 
   if (name === 'AbortError') return fail('ABORTED', 'interrupted');
-  if (name === 'CredentialsProviderError' || name === 'TokenProviderError') {
-    const place = profile === undefined ? '' : ` in the profile "${profile}"`;
-    return fail(
-      'UNREACHABLE',
-      `no AWS credentials${place}: ${credentialsProblem(message)}`,
-      'run "aws configure" or "aws sso login", choose a -profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
-    );
-  }
-  if (/Region is missing|Missing Region/.test(message)) {
-    return fail('INVALID', 'no AWS region is set', 'pass -region or set AWS_REGION');
-  }
-  if (message.startsWith('Region not accepted')) {
-    return fail('INVALID', 'invalid region name', 'use a name such as eu-central-1');
-  }
   if (status === undefined) {
+    if (certificateErrors.test(systemCode ?? '')) {
+      const remedy =
+        'to trust a private CA, set NODE_EXTRA_CA_CERTS; tserf does not use AWS_CA_BUNDLE or ca_bundle';
+      return fail('UNREACHABLE', `cannot verify the certificate of AWS (${message})`, remedy);
+    }
     if (!isNetworkError(error)) return fail('FAILED', message);
-    const remedy = 'check your connection, the region and the endpoint';
+    const proxy = ['https_proxy', 'HTTPS_PROXY'].find((variable) => process.env[variable]);
+    const unused = proxy === undefined ? '' : `; requests to AWS do not use ${proxy}`;
+    const remedy = `check your connection, the region and the endpoint${unused}`;
     // An error without a code is the SDK's own timeout, whose message mentions SDK internals.
     const isTimeout = name === 'TimeoutError' && systemCode === undefined;
     const reason = isTimeout ? 'timeout' : message || systemCode;
@@ -92,22 +88,16 @@ export function toOperationError(error: unknown, profile?: string): OperationErr
   }
   const text = `${reasonOf(message)} (${name})`;
   const remedy = remedies.get(name);
-  if (authErrors.test(name)) return fail('UNREACHABLE', text, remedy, name);
+  if (authErrors.test(name)) {
+    const origin = credentialsOrigin ? `, with the credentials of ${credentialsOrigin}` : '';
+    return fail('UNREACHABLE', `${text}${origin}`, remedy, name);
+  }
   if (/\.NotFound$|\.Unknown$|NotFound(Exception)?$|^NoSuch/.test(name)) {
     return fail('NOT_FOUND', text, remedy, name);
   }
   if (conflicts.test(name)) return fail('CONFLICT', text, remedy, name);
   if (/^(Invalid|Missing|ValidationError)/.test(name)) return fail('INVALID', text, remedy, name);
   return fail('FAILED', text, remedy, name);
-}
-
-/**
- * Returns the first line of the message, but never the `credential_process` command line, which may
- * contain secrets.
- */
-function credentialsProblem(message: string): string {
-  if (message.startsWith('Command failed')) return 'the credential_process command failed';
-  return (message.split('\n')[0] ?? '').replace(/\.$/, '');
 }
 
 /**

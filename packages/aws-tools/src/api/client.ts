@@ -2,27 +2,34 @@ import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { DescribeRegionsCommand, EC2Client } from '@aws-sdk/client-ec2';
 import { ServiceQuotasClient } from '@aws-sdk/client-service-quotas';
 import { STSClient } from '@aws-sdk/client-sts';
-import { OperationError } from '@tserf/core/internal';
+import { OperationError, readMetadata } from '@tserf/core/internal';
+import {
+  type AwsCredentials,
+  type CredentialSource,
+  chooseSource,
+} from '../config/credential-source.js';
+import { endpointOf, readSetup, regionOf, type Setup } from '../config/setup.js';
 import { toOperationError } from './aws-error.js';
+import { credentialProvider } from './credentials.js';
 import { version } from './version.js';
 
-interface AwsCredentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-}
-
+/** Whatever is left out is the same as for the AWS CLI. */
 export interface AwsOptions {
-  /** For example, `eu-central-1`. Defaults to the region from the environment or the profile. */
+  /** For example, `eu-central-1`. */
   readonly region?: string | undefined;
-  /** Name of a profile in the AWS configuration files. */
-  readonly profile?: string | undefined;
-  /** Overrides the URL of all AWS services, for example to use an emulator. */
-  readonly endpoint?: string | undefined;
   /**
-   * Defaults to the SDK's provider chain: environment, configuration files, SSO or instance role.
+   * Name of a profile in the AWS configuration files. Unlike `AWS_PROFILE`, it takes precedence over
+   * keys in the environment.
    */
+  readonly profile?: string | undefined;
+  /** Overrides the URL of the clients' services, for example to use an emulator. */
+  readonly endpoint?: string | undefined;
   readonly credentials?: AwsCredentials | undefined;
+  /**
+   * Gets the code for a role with `mfa_serial`. It is called once for all clients and regions, and
+   * again only if the role's session expires. After a wrong code, connect again.
+   */
+  readonly askMfaCode?: ((device: string) => Promise<string>) | undefined;
   /** Maximum number of attempts for a throttled or failed request. Defaults to 5. */
   readonly maxAttempts?: number | undefined;
   /** Socket inactivity timeout. Defaults to 30 seconds. */
@@ -37,6 +44,10 @@ export interface Aws {
   readonly sts: STSClient;
   /** Resolves to the clients' region. Rejects with `OperationError` if none is configured. */
   region(): Promise<string>;
+  /** Where the credentials come from, such as `the profile "work"`. */
+  readonly credentialsOrigin: string;
+  /** Creates clients for another region, which share the credentials. */
+  inRegion(region: string): Aws;
 }
 
 /**
@@ -46,10 +57,11 @@ export interface Aws {
 const connectTimeoutMs = 5_000;
 
 /**
- * Creates the AWS clients that the functions of this package take as their first argument. Doesn't
- * send any requests.
+ * Creates the AWS clients that the functions of this package take as their first argument. They use
+ * the credentials, region and endpoints that the AWS CLI would. Doesn't send any requests.
  *
- * @throws {OperationError} With code `INVALID` if `endpoint` isn't an HTTP or HTTPS URL.
+ * @throws {OperationError} With code `INVALID` if the AWS configuration is invalid, the profile
+ *   doesn't exist, or an endpoint isn't an HTTP or HTTPS URL.
  * @example
  * ```ts
  * import { connectAws, listInstances } from '@tserf/aws-tools';
@@ -60,49 +72,83 @@ const connectTimeoutMs = 5_000;
  * }
  * ```
  */
-export function connectAws({
-  region,
-  profile,
-  endpoint,
-  credentials,
-  maxAttempts = 5,
-  timeoutMs = 30_000,
-}: AwsOptions = {}): Aws {
-  // The SDK would parse `localhost:5555` as a URL without a host.
-  if (endpoint !== undefined && !/^https?:\/\/[^/]/.test(endpoint)) {
-    const remedy = 'use a URL such as http://127.0.0.1:5555';
-    throw new OperationError('INVALID', `invalid endpoint "${endpoint}"`, { remedy });
-  }
-  const options = {
-    maxAttempts,
-    // Set explicit timeouts, because the SDK waits forever by default.
-    requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: timeoutMs },
-    customUserAgent: [['tserf', version]] as [string, string][],
-    ...(region === undefined ? {} : { region }),
-    ...(profile === undefined ? {} : { profile }),
-    ...(endpoint === undefined ? {} : { endpoint }),
-    ...(credentials === undefined ? {} : { credentials }),
+export function connectAws(options: AwsOptions = {}): Aws {
+  const { profile, endpoint, maxAttempts = 5, timeoutMs = 30_000 } = options;
+  const setup = readSetup(profile, process.env);
+  const source: CredentialSource =
+    options.credentials === undefined
+      ? chooseSource(setup)
+      : { type: 'keys', origin: 'the given options', keys: options.credentials };
+  const clientConfig = (service: string, given?: string) => {
+    const url = given ?? endpointOf(setup, service);
+    return {
+      maxAttempts,
+      // Set explicit timeouts, because the SDK waits forever by default.
+      requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: timeoutMs },
+      customUserAgent: [['tserf', version]] as [string, string][],
+      // The SDK takes settings such as `use_fips_endpoint` from it.
+      profile: setup.profile.name,
+      ignoreConfiguredEndpointUrls: true,
+      ...(url !== undefined && { endpoint: checkEndpoint(url) }),
+    };
   };
-  const clients = {
-    ec2: new EC2Client(options),
-    autoScaling: new AutoScalingClient(options),
-    quotas: new ServiceQuotasClient(options),
-    sts: new STSClient(options),
+  let found: Promise<string> | undefined;
+  const ownRegion = () => {
+    found ??= findRegion(options.region, setup);
+    return found;
   };
-  for (const client of Object.values(clients)) {
-    translateErrors(client.middlewareStack, profile);
-    if (client !== clients.quotas) rejectNonAwsResponses(client.middlewareStack);
-  }
-  return {
-    ...clients,
-    async region() {
-      try {
-        return await clients.ec2.config.region();
-      } catch (error) {
-        throw toOperationError(error);
-      }
-    },
+  const credentials = credentialProvider(source, {
+    setup,
+    askMfaCode: options.askMfaCode,
+    region: ownRegion,
+    clientConfig,
+  });
+
+  const connect = (region: () => Promise<string>): Aws => {
+    const configOf = (service: string) => ({
+      ...clientConfig(service, endpoint),
+      region,
+      credentials,
+    });
+    const clients = {
+      ec2: new EC2Client(configOf('ec2')),
+      autoScaling: new AutoScalingClient(configOf('auto_scaling')),
+      quotas: new ServiceQuotasClient(configOf('service_quotas')),
+      sts: new STSClient(configOf('sts')),
+    };
+    for (const client of Object.values(clients)) {
+      translateErrors(client.middlewareStack, source.origin);
+      if (client !== clients.quotas) rejectNonAwsResponses(client.middlewareStack);
+    }
+    return {
+      ...clients,
+      region,
+      credentialsOrigin: source.origin,
+      inRegion: (other) => connect(() => findRegion(other, setup)),
+    };
   };
+  return connect(ownRegion);
+}
+
+/** The SDK would parse `localhost:5555` as a URL without a host. */
+function checkEndpoint(url: string): string {
+  if (/^https?:\/\/[^/]/.test(url)) return url;
+  const remedy = 'use a URL such as http://127.0.0.1:5555';
+  throw new OperationError('INVALID', `invalid endpoint "${url}"`, { remedy });
+}
+
+async function findRegion(given: string | undefined, setup: Setup): Promise<string> {
+  const region =
+    given ??
+    regionOf(setup) ??
+    (await readMetadata('placement/region', 1).catch((cause) => {
+      const remedy = `pass -region, set AWS_REGION, or add a region to the profile "${setup.profile.name}"`;
+      throw new OperationError('INVALID', 'no AWS region is set', { cause, remedy });
+    }));
+  if (/^[a-z\d][a-z\d-]*$/i.test(region)) return region;
+  throw new OperationError('INVALID', `invalid region name "${region}"`, {
+    remedy: 'pass -region or set AWS_REGION, with a name such as eu-central-1',
+  });
 }
 
 /** The part of a client's middleware stack that all clients share. */
@@ -119,17 +165,14 @@ interface MiddlewareOptions<Step, Priority> {
   readonly name: string;
 }
 
-/**
- * Adds the outermost middleware, so that errors about missing credentials or regions are converted
- * as well.
- */
-function translateErrors(stack: Stack, profile: string | undefined): void {
+/** Adds the outermost middleware, so that the errors of all others are converted. */
+function translateErrors(stack: Stack, credentialsOrigin: string): void {
   stack.add(
     (next) => async (args) => {
       try {
         return await next(args);
       } catch (error) {
-        throw toOperationError(error, profile);
+        throw toOperationError(error, credentialsOrigin);
       }
     },
     { step: 'initialize', priority: 'high', name: 'translateErrors' },

@@ -1,7 +1,7 @@
 import { bool, duration, isConfirmed, printLine, showValue, text, yesFlag } from '@tserf/command';
 import { alignColumns } from '@tserf/command/experimental';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
-import type { ClusterParts } from '../index.js';
+import type { ClusterParts } from '../cluster/find.js';
 import { defineAwsCommand } from './common/client.js';
 
 export const command = defineAwsCommand({
@@ -24,8 +24,9 @@ export const command = defineAwsCommand({
   },
   examples: [['tserf aws down -cluster=lab', 'Remove a cluster.']],
   check: ({ flags }) => (flags.cluster === undefined ? 'missing option: -cluster' : undefined),
-  async run({ flags, io }, { tools, aws, signal }) {
+  async run({ flags, io }, { tools, aws, nameAccount, signal }) {
     const { cluster = '' } = flags;
+    await nameAccount();
     const parts = await tools.findClusterParts(aws, cluster, signal);
     const rows = partRows(parts);
     const json = rows.map(([kind = '', id = '', name = '']) => ({ kind, id, name }));

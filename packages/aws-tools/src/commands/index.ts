@@ -4,7 +4,7 @@ export const command = defineCommandGroup({
   name: 'aws',
   usageCode: 2,
   description:
-    'Runs clusters on Amazon EC2, and manages the resources they need. Uses the standard AWS credential chain.',
+    'Runs clusters on Amazon EC2, and manages the resources they need. Uses the same credentials and region as the AWS CLI.',
   commands: commandTable({
     acl: ['Inspects and audits network ACLs', () => import('./acl.js')],
     ami: ['Lists machine images', () => import('./ami.js')],

@@ -1,6 +1,6 @@
 import { bool, showText, text } from '@tserf/command';
 import { isOperationError } from '@tserf/core/internal';
-import type { Instance } from '../index.js';
+import type { Instance } from '../instances/instance.js';
 import { defineAwsCommand } from './common/client.js';
 import { filterFlags } from './common/instances.js';
 
@@ -32,7 +32,7 @@ export const command = defineAwsCommand({
     [flags.public, flags.private, flags.v6].filter(Boolean).length > 1
       ? 'Expected only one of -public, -private and -v6.'
       : undefined,
-  async run({ flags }, { tools, aws, inRegion, signal }) {
+  async run({ flags }, { tools, aws, signal }) {
     const kind = flags.private ? 'private' : flags.v6 ? 'v6' : 'public';
     const { cluster, state, 'all-regions': isEverywhere } = flags;
     const filter = { cluster, tags: new Map(flags.tag), states: [state] };
@@ -41,7 +41,7 @@ export const command = defineAwsCommand({
     const found = await Promise.all(
       regions.map(async (region) => {
         try {
-          return await tools.listInstances(inRegion(region), filter, signal);
+          return await tools.listInstances(aws.inRegion(region), filter, signal);
         } catch (error) {
           // Organizations often block some regions, so an error in one region shouldn't hide the
           // results from the others.

@@ -54,7 +54,8 @@ const keyRm = defineAwsCommand({
   description:
     'Removes a key pair that tserf created or imported. Running instances keep the key, and your local key file is not deleted.',
   flags: { ...yesFlag, ...dryRunFlag },
-  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
+  async run({ args: [name = ''], flags, io }, { tools, aws, nameAccount, signal }) {
+    await nameAccount();
     const found = (await tools.listKeyPairs(aws, signal)).find((pair) => pair.name === name);
     if (found === undefined) {
       const remedy = '"tserf aws key ls" lists the key pairs in the region';

@@ -6,6 +6,7 @@ import {
   list,
   pairs,
   printLine,
+  showText,
   text,
   toJson,
 } from '@tserf/command';
@@ -99,6 +100,10 @@ export const command = defineAwsCommand({
       userData: userData?.script,
       tags: new Map(flags.tag),
     };
+    if (flags.agent !== undefined) {
+      for (const warning of await tools.downloadWarnings(aws, settings, signal))
+        printLine(io.stderr, `Warning: ${showText(warning)}.`);
+    }
     const token = flags['client-token'];
     if (flags['dry-run']) {
       const plan = await tools.planLaunch(aws, settings, token ?? 'dry-run', signal);

@@ -1,7 +1,7 @@
 import type { Command } from '@tserf/command';
 import { isConfirmed, showValue, yesFlag } from '@tserf/command';
 import type { CommandText } from '@tserf/command/experimental';
-import type { InstanceChange } from '../index.js';
+import type { InstanceChange } from '../instances/change.js';
 import { defineAwsCommand } from './common/client.js';
 import { dryRunFlag } from './common/flags.js';
 import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';
@@ -23,8 +23,9 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
     ...help,
     flags: { ...(isFinal && yesFlag), ...clusterFlag, ...dryRunFlag },
     check: checkSelection,
-    async run(context, { tools, aws, signal }) {
+    async run(context, { tools, aws, nameAccount, signal }) {
       const { flags, io } = context;
+      if (change !== 'start') await nameAccount();
       const selection = selectionOf(context);
       const found = await tools.findInstances(aws, selection, signal);
       // Skip instances of the cluster that are shutting down. Otherwise, EC2 would reject the whole

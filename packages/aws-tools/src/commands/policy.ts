@@ -2,7 +2,7 @@ import { defineCommand, printLine } from '@tserf/command';
 import { formatJson } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
-import { loadAwsTools } from './common/client.js';
+import { policyCommands, policyFor } from '../account/policy.js';
 
 export const command = defineCommand({
   usage: 'aws policy [options] [command ...]',
@@ -15,7 +15,6 @@ export const command = defineCommand({
   ],
   async run({ args, io }) {
     return runOperation({ io, flags: { format: 'text' } }, '', async () => {
-      const { policyCommands, policyFor } = await loadAwsTools();
       const unknown = args.find((command) => !policyCommands.includes(command));
       if (unknown !== undefined) {
         const remedy = `choose from ${policyCommands.join(', ')}`;

@@ -13,7 +13,7 @@ import {
   yesFlag,
 } from '@tserf/command';
 import { OperationError } from '@tserf/core/internal';
-import type { Permission } from '../index.js';
+import type { Permission } from '../sg/group.js';
 import { auditFlags, finishAudit } from './common/audit.js';
 import { defineAwsCommand } from './common/client.js';
 import { dryRunFlag, newClusterFlag, vpcFlag } from './common/flags.js';
@@ -64,7 +64,8 @@ const sgAudit = defineAwsCommand({
       'See how to close the most serious security holes.',
     ],
   ],
-  async run({ flags }, { tools, aws, signal }) {
+  async run({ flags }, { tools, aws, nameAccount, signal }) {
+    if (flags.apply) await nameAccount();
     const options = { vpc: flags.vpc, gossipPort: flags['gossip-port'], signal };
     return finishAudit(await tools.auditGroups(aws, options), flags);
   },
@@ -90,10 +91,12 @@ const sgCreateGossip = defineAwsCommand({
       'Create a group for a cluster and allow SSH from one address.',
     ],
   ],
-  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
+  async run({ args: [name = ''], flags, io }, { tools, aws, nameAccount, signal }) {
+    // It removes the other rules of an existing group.
+    await nameAccount();
     const isDryRun = flags['dry-run'];
     const { id, isNew, added, removed } = await tools.createGossipGroup(aws, name, {
-      vpc: flags.vpc ?? (await tools.findDefaultVpc(aws, signal)),
+      vpc: flags.vpc,
       cluster: flags.cluster,
       gossipPort: flags['gossip-port'],
       sshFrom: flags['ssh-from'],
@@ -135,7 +138,8 @@ const sgRevoke = defineAwsCommand({
   description: 'Removes rules from a security group. "tserf aws sg show" lists their IDs.',
   flags: { ...dryRunFlag, ...vpcFlag },
   examples: [['tserf aws sg revoke lab sgr-0123456789abcdef0', 'Remove one rule.']],
-  async run({ args: [name = '', ...ids], flags }, { tools, aws, signal }) {
+  async run({ args: [name = '', ...ids], flags }, { tools, aws, nameAccount, signal }) {
+    await nameAccount();
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const rules = ids.map((id) => {
       const found = group.rules.find((rule) => rule.id === id);
@@ -157,7 +161,8 @@ const sgRm = defineAwsCommand({
   description:
     'Removes a security group that tserf created. This fails while an instance or a rule still uses the group.',
   flags: { ...yesFlag, ...dryRunFlag, ...vpcFlag },
-  async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
+  async run({ args: [name = ''], flags, io }, { tools, aws, nameAccount, signal }) {
+    await nameAccount();
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
     const label = `the security group "${group.name}" (${group.id})`;
     if (flags['dry-run']) {

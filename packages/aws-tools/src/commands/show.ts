@@ -1,6 +1,6 @@
 import { showValue, toJson } from '@tserf/command';
 import { alignColumns } from '@tserf/command/experimental';
-import type { Instance } from '../index.js';
+import type { Instance } from '../instances/instance.js';
 import { defineAwsCommand } from './common/client.js';
 import { checkSelection, clusterFlag, selectionOf } from './common/instances.js';
 

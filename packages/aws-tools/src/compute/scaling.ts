@@ -19,7 +19,7 @@ export interface ScalingGroup {
   readonly tags: ReadonlyMap<string, string>;
 }
 
-export interface ScaledInstance {
+interface ScaledInstance {
   readonly id: string;
   readonly zone: string;
   /** The lifecycle state, such as `InService`. */
@@ -28,7 +28,7 @@ export interface ScaledInstance {
 }
 
 /** The legacy predecessor of launch templates, which AWS no longer develops. */
-export interface LaunchConfiguration {
+interface LaunchConfiguration {
   readonly name: string;
   readonly image: string;
   readonly instanceType: string;

@@ -189,7 +189,7 @@ async function chooseImage(
 }
 
 /** Determines the VPC, and the availability zone if it is known before the launch. */
-async function findPlacement(
+export async function findPlacement(
   aws: Pick<Aws, 'ec2'>,
   { subnet, zone }: LaunchSettings,
   signal: AbortSignal | undefined,

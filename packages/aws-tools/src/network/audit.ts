@@ -28,7 +28,7 @@ export interface Audit {
   planFix(from: Severity): Fix;
 }
 
-export interface Fix {
+interface Fix {
   /** A human-readable description of each change. */
   readonly changes: readonly string[];
   /** The findings that remain after the changes. */

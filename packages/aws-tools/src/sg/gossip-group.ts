@@ -5,6 +5,7 @@ import { type ChangeOptions, dryRun, retryWhile } from '../api/change.js';
 import type { Aws } from '../api/client.js';
 import { clusterTags, requireManaged, tagKeys, tagNew } from '../api/tags.js';
 import { allPorts, portsText } from '../network/ports.js';
+import { findDefaultVpc } from '../network/vpcs.js';
 import { changeRules } from './change-group.js';
 import { type GroupRule, type Permission, permissionText, type SecurityGroup } from './group.js';
 import type { GroupChange } from './group-view.js';
@@ -24,7 +25,8 @@ export interface GossipRules {
 }
 
 export interface GossipGroupOptions extends GossipRules, ChangeOptions {
-  readonly vpc: string;
+  /** Defaults to the region's default VPC. */
+  readonly vpc?: string | undefined;
   /** Tags the group with this cluster, so that it is deleted along with the cluster. */
   readonly cluster?: string | undefined;
   /** Permits rules that open SSH or RPC to the entire internet, which are otherwise rejected. */
@@ -80,9 +82,9 @@ export function gossipPermissions(self: string, rules: GossipRules = {}): Permis
 export async function createGossipGroup(
   aws: Pick<Aws, 'ec2'>,
   name: string,
-  options: GossipGroupOptions,
+  options: GossipGroupOptions = {},
 ): Promise<GossipGroup> {
-  const { vpc, isOpenToWorld = false, signal } = options;
+  const { isOpenToWorld = false, signal } = options;
   const permissions = gossipPermissions('self', options);
   const [opening] = findOpenings(permissions);
   if (opening !== undefined && !isOpenToWorld) {
@@ -90,12 +92,13 @@ export async function createGossipGroup(
     const remedy = 'specify only the networks that need access, or confirm with -allow-public';
     throw new OperationError('INVALID', text, { remedy });
   }
+  const vpc = options.vpc ?? (await findDefaultVpc(aws, signal));
   const found = await findGroup(aws, name, vpc, signal).catch((error) => {
     if (toOperationError(error).code === 'NOT_FOUND') return undefined;
     throw error;
   });
   if (found === undefined) {
-    const id = await createGroup(aws, name, options);
+    const id = await createGroup(aws, name, { ...options, vpc });
     return { id, isNew: true, added: gossipPermissions(id ?? 'self', options), removed: [] };
   }
   requireManaged(`the security group "${name}"`, found.tags);

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { isTransient, toOperationError } from '../../src/api/aws-error.js';
 import { refusal } from '../fake-aws.js';
 
@@ -35,32 +35,28 @@ test('reports the status of a response that is not from AWS', () => {
   expect(error.message).toMatch(/HTTP status 500/);
 });
 
-test('hides the credential_process command line', () => {
-  const message = 'Command failed: vault-login --token=hunter2';
+test('says where rejected credentials came from', () => {
+  const error = toOperationError(refusal('ExpiredToken'), 'the profile "work"');
 
-  const error = toOperationError(
-    Object.assign(new Error(message), { name: 'CredentialsProviderError' }),
-  );
-
-  expect(error).toMatchObject({ code: 'UNREACHABLE', serviceCode: undefined });
-  expect(error.message).toMatch(/credential_process/);
-  expect(error.message).not.toMatch(/hunter2/);
+  expect(error.message).toMatch(/\(ExpiredToken\), with the credentials of the profile "work"$/);
 });
 
-test('names the profile that has no credentials', () => {
-  const error = Object.assign(new Error('None found.'), { name: 'CredentialsProviderError' });
+test("says that the AWS CLI's proxy and CA settings don't apply, if they may be the cause", () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const untrusted = Object.assign(new Error('x'), { code: 'SELF_SIGNED_CERT_IN_CHAIN' });
+  vi.stubEnv('https_proxy', undefined).stubEnv('HTTPS_PROXY', undefined);
+  expect(toOperationError(refused).remedy).not.toMatch(/proxy/i);
 
-  expect(toOperationError(error, 'wrok').message).toBe(
-    'no AWS credentials in the profile "wrok": None found',
-  );
+  vi.stubEnv('HTTPS_PROXY', 'http://proxy:3128');
+
+  expect(toOperationError(refused).remedy).toMatch(/do not use HTTPS_PROXY$/);
+  expect(toOperationError(untrusted).remedy).toMatch(/NODE_EXTRA_CA_CERTS.*AWS_CA_BUNDLE/);
 });
 
 const refused = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
 
 test.each([
   [refused, 'UNREACHABLE'],
-  [new Error('Region is missing'), 'INVALID'],
-  [new Error('Region not accepted: region="eu central" is not a valid hostname'), 'INVALID'],
   [new DOMException('x', 'AbortError'), 'ABORTED'],
 ])('%s becomes %s', (error, code) => {
   expect(toOperationError(error)).toMatchObject({ code, serviceCode: undefined });
@@ -71,7 +67,6 @@ test.each([
   [refusal('RequestLimitExceeded', '', 503), true],
   [refusal('ExpiredToken'), false],
   [refusal('InvalidParameterValue'), false],
-  [Object.assign(new Error('x'), { name: 'CredentialsProviderError' }), false],
 ])('classifies %s as transient: %s', (error, isExpected) => {
   expect(isTransient(toOperationError(error))).toBe(isExpected);
 });

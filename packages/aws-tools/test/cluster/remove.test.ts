@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { removeClusterParts, type SecurityGroup } from '../../src/index.js';
+import { removeClusterParts } from '../../src/index.js';
+import type { SecurityGroup } from '../../src/sg/group.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
 /** A group in the cluster `lab`, with one rule that allows traffic from another group. */

@@ -1,8 +1,8 @@
 import type { CommandEntry } from '@tserf/command/experimental';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
+import { policyCommands } from '../../src/account/policy.js';
 import { command as aws } from '../../src/commands/index.js';
-import { policyCommands } from '../../src/index.js';
 
 test.each([
   [['terminate'], 'Expected either instance IDs or names, or -cluster.'],

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { publishedRelease } from '@tserf/core/internal';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import * as tools from '../../src/commands/common/tools.js';
 import { userDataOf } from '../../src/commands/common/user-data.js';
-import * as tools from '../../src/index.js';
 
 vi.mock(import('@tserf/core/internal'), async (original) => ({
   ...(await original()),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { consoleOutput } from '../../src/index.js';
+import { consoleOutput } from '../../src/instances/change.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
 test('reads the latest console output, and falls back to the buffered output', async () => {

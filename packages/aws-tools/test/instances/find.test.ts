@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findInstances, listInstances } from '../../src/index.js';
+import { findInstances, listInstances } from '../../src/instances/find.js';
 import { fakeAws } from '../fake-aws.js';
 
 const instance = (InstanceId: string, name: string, state = 'running') => ({

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { changeInstances, connectAws, findInstances, waitForInstances } from '../../src/index.js';
+import { changeInstances, connectAws, waitForInstances } from '../../src/index.js';
+import { findInstances } from '../../src/instances/find.js';
 
 /** Nothing listens at this endpoint, so any request fails with UNREACHABLE. */
 const aws = connectAws({

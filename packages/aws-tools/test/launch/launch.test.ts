@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkLaunch } from '../../src/index.js';
+import { checkLaunch } from '../../src/launch/launch.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
 test('the dry run does not reuse the launch token', async () => {

@@ -1,7 +1,7 @@
 import type { Result } from '@tserf/command';
 import { bool, type FlagTable, type FlagValues, integer, showValue } from '@tserf/command';
 import { exitCodeOf, failOnFlag, findingTable } from '@tserf/command/operations';
-import type { Audit } from '../../index.js';
+import type { Audit } from '../../network/audit.js';
 import { vpcFlag } from './flags.js';
 
 /** Flags shared by all audit commands. */

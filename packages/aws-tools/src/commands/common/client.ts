@@ -1,18 +1,30 @@
 import type { Command, CommandContext } from '@tserf/command';
-import { commonFlags, type FlagTable, formatFlag, integer, text } from '@tserf/command';
+import {
+  commonFlags,
+  type FlagTable,
+  formatFlag,
+  type Io,
+  integer,
+  printLine,
+  showText,
+  text,
+} from '@tserf/command';
 import type { SharedFlagsDefinition } from '@tserf/command/experimental';
-import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
+import { askHidden, defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError } from '@tserf/core/internal';
-import type { Aws } from '../../index.js';
+import type { Aws } from '../../api/client.js';
 
 /** Flags shared by all commands that call AWS. None of them takes a secret. */
 const awsFlags = commonFlags({
   region: text(
     'REGION',
-    'The AWS region, such as eu-central-1. Default: $AWS_REGION, $AWS_DEFAULT_REGION, or the region of your profile.',
+    'The AWS region, such as eu-central-1. Default: $AWS_REGION, $AWS_DEFAULT_REGION, the region of your profile, or that of this EC2 instance.',
   ),
-  profile: text('NAME', 'A profile from your AWS configuration. Default: $AWS_PROFILE.'),
+  profile: text(
+    'NAME',
+    'A profile from your AWS configuration. Default: the keys in the environment, $AWS_PROFILE or $AWS_DEFAULT_PROFILE.',
+  ),
   'endpoint-url': text('URL', 'Override the URL of the AWS API, for example to use an emulator.'),
   'max-attempts': integer(
     'N',
@@ -22,14 +34,14 @@ const awsFlags = commonFlags({
   ...formatFlag,
 });
 
-type Tools = typeof import('../../index.js');
+type Tools = typeof import('./tools.js');
 
 /** The context passed to a command that calls AWS. */
 export interface AwsSession {
   readonly tools: Tools;
   readonly aws: Aws;
-  /** Creates equivalent clients for another region. */
-  inRegion(region: string): Aws;
+  /** Prints the account and the region. A command does so before it destroys anything. */
+  nameAccount(): Promise<void>;
   /** Aborted by SIGINT and SIGTERM. */
   readonly signal: AbortSignal;
 }
@@ -40,27 +52,39 @@ export function defineAwsCommand<const T extends FlagTable>(
 ): Command {
   return defineCommandWithSharedFlags(definition, awsFlags, (context) =>
     runOperation(context, '"tserf aws ls" shows the remaining instances.', async (signal) =>
-      definition.run(context, { ...(await connect(context)), signal }),
+      definition.run(context, await connect(context, signal)),
     ),
   );
 }
 
-async function connect({ flags, io }: CommandContext<typeof awsFlags>) {
+async function connect(
+  { flags, io }: CommandContext<typeof awsFlags>,
+  signal: AbortSignal,
+): Promise<AwsSession> {
   refuseEmptyFlags(flags);
-  const tools = await loadAwsTools();
-  const { AWS_PROFILE, AWS_REGION, AWS_DEFAULT_REGION } = io.env as Record<string, string>;
-  const profile = flags.profile ?? (AWS_PROFILE || undefined);
-  // The SDK only uses a profile's endpoint if the profile is selected through this variable.
-  if (profile !== undefined) process.env['AWS_PROFILE'] = profile;
-  const inRegion = (region: string | undefined) =>
-    tools.connectAws({
-      region,
-      profile,
-      endpoint: flags['endpoint-url'],
-      maxAttempts: flags['max-attempts'],
-    });
-  const aws = inRegion(flags.region ?? (AWS_REGION || AWS_DEFAULT_REGION || undefined));
-  return { tools, aws, inRegion };
+  // Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
+  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  // Help and completion don't need the AWS SDK, which is slow to load.
+  const tools = await import('./tools.js');
+  const aws = tools.connectAws({
+    region: flags.region,
+    profile: flags.profile,
+    endpoint: flags['endpoint-url'],
+    maxAttempts: flags['max-attempts'],
+    askMfaCode: io.onKey && ((device) => askMfaCode(io, device, signal)),
+  });
+  const nameAccount = async () =>
+    printLine(io.stderr, showText(await tools.describeAccount(aws, signal)));
+  return { tools, aws, nameAccount, signal };
+}
+
+async function askMfaCode(io: Io, device: string, signal: AbortSignal): Promise<string> {
+  const code = await askHidden(io, `MFA code for ${showText(device)}: `, signal);
+  if (code === undefined) throw new OperationError('ABORTED', 'interrupted');
+  // Authenticator apps show the code in two groups.
+  const digits = code.replaceAll(' ', '');
+  if (/^\d{6}$/.test(digits)) return digits;
+  throw new OperationError('INVALID', 'an MFA code has six digits');
 }
 
 /**
@@ -71,11 +95,4 @@ function refuseEmptyFlags(flags: Readonly<Record<string, unknown>>): void {
   for (const [name, value] of Object.entries(flags)) {
     if ([value].flat().includes('')) throw new OperationError('INVALID', `-${name} is empty`);
   }
-}
-
-/** Loads the library and the AWS SDK lazily, because help and completion don't need them. */
-export function loadAwsTools(): Promise<Tools> {
-  // Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  return import('../../index.js');
 }

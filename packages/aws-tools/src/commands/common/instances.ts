@@ -1,6 +1,7 @@
 import type { CommandContext } from '@tserf/command';
 import { type FlagTable, formatTable, pairs, text } from '@tserf/command';
-import type { Instance, Selection } from '../../index.js';
+import type { Selection } from '../../instances/find.js';
+import type { Instance } from '../../instances/instance.js';
 
 /** A flag for commands that operate on either individual instances or a whole cluster. */
 export const clusterFlag = {
