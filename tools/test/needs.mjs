@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import {
+  awsCliPath,
   bunPath,
   caddyPaths,
   composePath,
@@ -23,6 +24,8 @@ const [debianSerf, newestSerf] = serfBinaries;
 /** Each function returns what to install or do, or undefined if this machine meets the need. */
 export const needs = {
   age: () => programs({ age: 'age' }),
+  'aws-cli': () =>
+    files([awsCliPath], 'micromamba create -p "$PWD/.cache/aws-cli" -c conda-forge awscli'),
   bind: () => programs({ named: 'bind9', dig: 'bind9-dnsutils' }),
   bindfs: () => programs({ bindfs: 'bindfs' }) ?? files(['/dev/fuse'], 'modprobe fuse'),
   bsdtar: () => programs({ bsdtar: 'libarchive-tools' }),
