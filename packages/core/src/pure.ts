@@ -49,6 +49,7 @@ export {
   type PacketSeal,
   packetOverheadBytes,
   sealPacket,
+  unfragmentedBytes,
 } from './wire/packet.js';
 export { encodeFrame, FrameDecoder } from './wire/pipeline-frames.js';
 export type { PipelineMessage } from './wire/pipeline-messages.js';

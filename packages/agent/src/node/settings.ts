@@ -120,7 +120,8 @@ export const sizeLimitSettings = {
     field: 'queryResponseSizeLimit',
     type: 'integer',
     default: 1_024,
-    about: 'Maximum size in bytes of a query response that is sent as a packet.',
+    about:
+      'Maximum size in bytes of a query response that is sent as a packet or relayed. One whose packet would exceed 1232 bytes is sent over a stream in any case.',
   },
   query_response_stream_limit: {
     field: 'queryResponseStreamLimit',

@@ -13,8 +13,8 @@ export interface MetricsWire {
   close(): void;
 }
 
-/** Maximum datagram size that avoids fragmentation. */
-const datagramBytes = 1_400;
+/** Maximum datagram size that avoids fragmentation, even in a tunnel with an MTU of 1,280. */
+const datagramBytes = 1_232;
 
 /** Connects to statsd. Rejects if the host name cannot be resolved. */
 export async function dialUdp(host: string, port: number): Promise<MetricsWire> {

@@ -21,7 +21,7 @@ function statsd(): Promise<Server> {
   const socket = createSocket('udp4');
   const server = { address: '', received: '' };
   socket.on('message', (bytes) => {
-    expect(bytes.length).toBeLessThanOrEqual(1_400);
+    expect(bytes.length).toBeLessThanOrEqual(1_232);
     server.received += bytes.toString();
   });
   cleanups.push(() => socket.close());

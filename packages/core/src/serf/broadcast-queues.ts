@@ -1,4 +1,5 @@
 import { type Broadcast, BroadcastQueue } from '../swim/broadcast-queue.js';
+import { unfragmentedBytes } from '../wire/packet.js';
 import type { SerfOptions } from './options.js';
 import type { SerfReport } from './output.js';
 
@@ -34,6 +35,9 @@ export function queueDepthLimit(
 /** Overhead per message in a packet: the part length (2) and memberlist's type byte. */
 const messageOverheadBytes = 3;
 
+/** Decides whether to take all of a queue's messages, only retransmissions, or none. */
+export type Share = (queue: BroadcastQueue) => 'all' | 'repeats' | 'none';
+
 /**
  * The three queues of the Serf layer, which share the free space of each packet (protocol/serf §9).
  */
@@ -66,14 +70,9 @@ export class BroadcastQueues {
 
   /**
    * Collects the messages for one packet, in the order intents, queries, events. This counts as one
-   * transmission of each. `share` decides for each queue whether to take all messages, only
-   * retransmissions, or none.
+   * transmission of each.
    */
-  collect(
-    memberCount: number,
-    share: (queue: BroadcastQueue) => 'all' | 'repeats' | 'none',
-    limitBytes = this.#packetBytes,
-  ): Uint8Array[] {
+  collect(memberCount: number, share: Share, limitBytes = this.#packetBytes): Uint8Array[] {
     const taken: Uint8Array[] = [];
     let freeBytes = limitBytes;
     for (const queue of [this.intents, this.queries, this.events]) {
@@ -88,12 +87,27 @@ export class BroadcastQueues {
     return taken;
   }
 
+  /** Like `collect`, but takes from each queue one message that is too large to share a packet. */
+  collectOversized(memberCount: number, share: Share): Uint8Array[] {
+    return [this.intents, this.queries, this.events].flatMap((queue) => {
+      const what = queue.length === 0 ? 'none' : share(queue);
+      if (what === 'none') return [];
+      const isRepeat = what === 'repeats';
+      return queue.collectOversized(messageOverheadBytes, this.#packetBytes, memberCount, isRepeat);
+    });
+  }
+
   /** Whether any of the queues has more unsent messages than fit in one packet. */
   hasFullPacket(queues: readonly BroadcastQueue[]): boolean {
     return queues.some((queue) => queue.hasUnsentBeyond(this.#packetBytes, messageOverheadBytes));
   }
 
-  /** Splits messages into packets, preserving their order. */
+  /** Whether a packet with only this message crosses every network without being fragmented. */
+  isUnfragmented(message: Uint8Array): boolean {
+    return message.length + messageOverheadBytes <= this.#packetBytes;
+  }
+
+  /** Splits messages into packets, preserving their order. An oversized one gets its own. */
   pack<T extends Pick<Broadcast, 'message'>>(messages: readonly T[]): T[][] {
     const packets: T[][] = [];
     let freeBytes = 0;
@@ -127,9 +141,9 @@ export class BroadcastQueues {
     return this.#options.swim.packetBudgetBytes - this.#packetOverheadBytes - framingBytes;
   }
 
-  /** The space available for all messages in a packet, including their overhead. */
+  /** The space available for messages that share a packet, including their overhead. */
   get #packetBytes(): number {
-    return this.#roomBytes + messageOverheadBytes;
+    return unfragmentedBytes - this.#packetOverheadBytes - framingBytes + messageOverheadBytes;
   }
 
   #named(): [name: 'Intent' | 'Event' | 'Query', queue: BroadcastQueue][] {

@@ -72,6 +72,7 @@ export class NodeParts {
       nodeMeta: () => this.tags.meta(),
       broadcasts: (_overheadBytes: number, limitBytes: number, isProbe: boolean) =>
         this.spreader.fill(limitBytes, isProbe),
+      oversizedBroadcasts: () => this.spreader.oversized(),
       localState: () => this.exchange.localState(),
       ackPayload: () => this.coordinates.payload,
     };
@@ -91,6 +92,7 @@ export class NodeParts {
     const intents = new Intents(context, members, queues.intents);
     const events = new UserEvents(context, queues.events);
     const replies = new Replies(context, {
+      isUnfragmented: (message) => queues.isUnfragmented(message),
       members,
       deliver: (response) => this.sentQueries.receive(response),
       receive: (body) => this.router.receive(body),

@@ -66,7 +66,7 @@ export interface SerfOptions {
   readonly querySizeLimit: number;
   /**
    * The maximum encoded size of a response sent over UDP, in bytes. It also applies to relayed
-   * copies.
+   * copies. A response whose packet would exceed 1,232 bytes is sent over TCP in any case.
    */
   readonly queryResponseSizeLimit: number;
   /** The maximum size of a response sent over TCP, in bytes, up to 16 MiB. */

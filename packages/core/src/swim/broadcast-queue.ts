@@ -172,6 +172,26 @@ export class BroadcastQueue {
     return taken.length === 0 ? noMessages : taken;
   }
 
+  /**
+   * Takes the next message that `collect` never would, because it exceeds `limitBytes` on its own.
+   * This counts as one transmission. The result has one message or none.
+   */
+  collectOversized(
+    overheadBytes: number,
+    limitBytes: number,
+    memberCount: number,
+    isRepeat = false,
+  ): Uint8Array[] {
+    for (const [transmits, tier] of this.#tiers.entries()) {
+      if (isRepeat && transmits === 0) continue;
+      const longest = tier.at(-1);
+      if (longest === undefined || longest.message.length + overheadBytes <= limitBytes) continue;
+      this.sent(longest, 1, memberCount);
+      return [longest.message];
+    }
+    return noMessages;
+  }
+
   /** Drops the lowest-priority messages until `max` remain. Returns how many were dropped. */
   prune(max: number): number {
     const excess = Math.max(0, this.#length - Math.max(0, max));

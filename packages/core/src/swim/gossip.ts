@@ -5,7 +5,7 @@ import { choose } from './random.js';
 import { retransmitLimit } from './scaling.js';
 import type { SwimState } from './state.js';
 import { checkForStall } from './suspect-rule.js';
-import { collectForPacket, sendParts, speaksChecksum } from './transmit.js';
+import { collectForReceiver, sendParts, speaksChecksum } from './transmit.js';
 
 /**
  * Sends the queued messages to a few random members at regular intervals (SWIM §4.1,
@@ -42,7 +42,7 @@ export class Gossip {
    */
   #round(): void {
     for (const { name, endpoint } of this.#receivers()) {
-      const parts = collectForPacket(this.#state);
+      const parts = collectForReceiver(this.#state);
       if (parts.length === 0) return;
       sendParts(this.#state, endpoint, parts, speaksChecksum(this.#state, endpoint));
       this.#remember(name);

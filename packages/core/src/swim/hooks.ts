@@ -15,6 +15,8 @@ export interface SwimHooks {
    * probe or an ack rather than gossip.
    */
   broadcasts(overheadBytes: number, limitBytes: number, isProbe: boolean): Uint8Array[];
+  /** Returns a few messages that are too large to share a packet, for one receiver of gossip. */
+  oversizedBroadcasts(): Uint8Array[];
   /** Captures the Serf layer's part of a push/pull. It is encoded later, incrementally. */
   localState(join: boolean): Steps<Uint8Array>;
   /** The payload for an ack, if any. */

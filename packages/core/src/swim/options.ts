@@ -95,7 +95,10 @@ export interface SwimOptions extends SwimProfile {
   readonly address: Uint8Array;
   readonly port: number;
   readonly versions: NodeVersions;
-  /** The maximum size of a gossip packet in bytes, excluding the checksum. */
+  /**
+   * The maximum size in bytes of a gossip packet with a single message. A packet with several has
+   * at most 1,232 bytes.
+   */
   readonly packetBudgetBytes: number;
   /**
    * The initial per-packet overhead of the label and encryption. The `packetOverhead` input changes

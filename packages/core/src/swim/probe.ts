@@ -6,7 +6,7 @@ import type { Member } from './member.js';
 import { isPresent } from './member-list.js';
 import type { SwimState } from './state.js';
 import { applySuspect, checkForStall } from './suspect-rule.js';
-import { sendWithGossip, speaksChecksum } from './transmit.js';
+import { sendParts, sendWithGossip, speaksChecksum } from './transmit.js';
 
 /** The first protocol version in which members answer pings over TCP (protocol/wire §11). */
 const streamPingVersion = 3;
@@ -200,13 +200,7 @@ export class Prober {
     const { name: node, incarnation } = target;
     const from = this.#state.options.name;
     const accusation = encodeMessage({ type: 'suspect', incarnation, node, from });
-    this.#state.emit({
-      type: 'packet',
-      to,
-      parts: [bytes, accusation],
-      checksum: speaksChecksum(this.#state, to),
-      probe: ping.sequence,
-    });
+    sendParts(this.#state, to, [bytes, accusation], speaksChecksum(this.#state, to), ping.sequence);
   }
 
   #probeIndirectly(round: Round): void {

@@ -1,4 +1,5 @@
 import type { Endpoint } from '../wire/endpoint.js';
+import { unfragmentedBytes } from '../wire/packet.js';
 import type { SwimInput } from './input.js';
 import type { SwimState } from './state.js';
 
@@ -14,20 +15,43 @@ const maxPacketBytes = 65_507 - 5;
 
 const nothing: Uint8Array[] = Object.freeze([] as Uint8Array[]) as Uint8Array[];
 
-/** Sends parts to an endpoint in as few packets as possible. */
+/**
+ * Sends parts to an endpoint in order, in as few packets as possible. Only a packet with a single
+ * part may exceed `unfragmentedBytes`. `probe` is the sequence number of the first part if that is a
+ * probe.
+ */
 export function sendParts(
   state: SwimState,
   to: Endpoint,
   parts: readonly Uint8Array[],
   checksum: boolean,
+  probe?: number,
 ): void {
-  if (parts.length <= maxParts) {
-    if (parts.length > 0) state.emit({ type: 'packet', to, parts, checksum, probe: undefined });
+  if (parts.length === 0) return;
+  const count = Math.max(1, countFitting(parts, roomBytes(state)));
+  if (count === parts.length) {
+    state.emit({ type: 'packet', to, parts, checksum, probe });
     return;
   }
-  for (let first = 0; first < parts.length; first += maxParts) {
-    sendParts(state, to, parts.slice(first, first + maxParts), checksum);
+  state.emit({ type: 'packet', to, parts: parts.slice(0, count), checksum, probe });
+  sendParts(state, to, parts.slice(count), checksum);
+}
+
+/** Counts the parts at the start of the list that fit into one compound. */
+function countFitting(parts: readonly Uint8Array[], limitBytes: number): number {
+  let freeBytes = limitBytes;
+  let count = 0;
+  for (const part of parts) {
+    freeBytes -= partBytes + part.length;
+    if (freeBytes < 0 || count === maxParts) break;
+    count += 1;
   }
+  return count;
+}
+
+/** The space for the parts of a compound, including their overhead. */
+function roomBytes(state: SwimState): number {
+  return unfragmentedBytes - state.packetOverheadBytes - headerBytes;
 }
 
 /**
@@ -41,24 +65,22 @@ export function sendWithGossip(
   message: Uint8Array,
   probe?: number,
 ): void {
-  const checksum = speaksChecksum(state, to);
-  const { packetBudgetBytes } = state.options;
   // The message is itself a part of the compound, so its overhead counts as well.
-  const usedBytes = headerBytes + partBytes + message.length + state.packetOverheadBytes;
-  const gossip = collectGossip(state, packetBudgetBytes - usedBytes, true);
-  if (gossip.length === 0) {
-    state.emit({ type: 'packet', to, parts: [message], checksum, probe });
-    return;
-  }
-  const parts = [message, ...gossip.slice(0, maxParts - 1)];
-  state.emit({ type: 'packet', to, parts, checksum, probe });
-  if (gossip.length >= maxParts) sendParts(state, to, gossip.slice(maxParts - 1), checksum);
+  const gossip = collectGossip(state, roomBytes(state) - partBytes - message.length, true);
+  sendParts(state, to, [message, ...gossip], speaksChecksum(state, to), probe);
 }
 
-/** Collects gossip for an otherwise empty packet. */
-export function collectForPacket(state: SwimState): Uint8Array[] {
-  const usedBytes = headerBytes + state.packetOverheadBytes;
-  return collectGossip(state, state.options.packetBudgetBytes - usedBytes, false);
+/**
+ * Collects the gossip for one receiver: enough to fill a packet, and from each queue one message
+ * that is too large to share a packet. Neither kind has to wait for the other.
+ */
+export function collectForReceiver(state: SwimState): Uint8Array[] {
+  const limitBytes = roomBytes(state);
+  return [
+    ...collectGossip(state, limitBytes, false),
+    ...state.queue.collectOversized(partBytes, limitBytes, state.members.length),
+    ...state.hooks.oversizedBroadcasts().map(userPart),
+  ];
 }
 
 /**
@@ -113,10 +135,7 @@ export function sendUser(state: SwimState, to: Endpoint, node: string, body: Uin
   sendParts(state, to, [part], checksum);
 }
 
-/**
- * Sends new messages to several members. Each counts as sent to all of them. The caller has checked
- * that they fit into a packet.
- */
+/** Sends new messages to several members. Each counts as sent to all of them. */
 export function spread(
   state: SwimState,
   { to, alive, bodies }: Extract<SwimInput, { type: 'spread' }>,

@@ -34,6 +34,13 @@ export interface OpenedPacket {
   readonly rejected: readonly DecodeError[];
 }
 
+/**
+ * The largest datagram that every network carries in one piece: IPv6's minimum MTU of 1,280 bytes,
+ * which many tunnels have, without the IPv6 and UDP headers. Messages are combined only up to this
+ * size, because fragments are often dropped (protocol/wire §4.3).
+ */
+export const unfragmentedBytes = 1_232;
+
 const noBytes = new Uint8Array(0);
 
 /**

@@ -113,5 +113,5 @@ test('the longest message still fits after encryption has reduced the free space
 
   expect(queues.events.add(message('e', 1_367))).toBe(false);
   expect(queues.events.add(message('e', 1_366))).toBe(true);
-  expect(letters(queues.collect(1, all))).toBe('e');
+  expect(letters(queues.collectOversized(1, all))).toBe('e');
 });

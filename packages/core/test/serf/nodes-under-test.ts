@@ -66,6 +66,7 @@ export function contextUnderTest(changes: Partial<SerfOptions> = {}) {
   const hooks = {
     nodeMeta: () => noBytes,
     broadcasts: () => [],
+    oversizedBroadcasts: () => [],
     localState: () => done(noBytes),
     ackPayload: () => undefined,
   };

@@ -49,6 +49,7 @@ function hooksOf(changes: Partial<SwimHooks> = {}): SwimHooks {
   return {
     nodeMeta: () => noBytes,
     broadcasts: () => [],
+    oversizedBroadcasts: () => [],
     localState: () => done(noBytes),
     ackPayload: () => undefined,
     ...changes,

@@ -179,13 +179,13 @@ describe('Serf messages', () => {
     engine.runUntil(10_000);
 
     expect(asked[0]?.[0]).toBe(3);
-    expect(asked.at(-1)).toEqual([3, 1_400 - 29 - 2]);
+    expect(asked.at(-1)).toEqual([3, 1_232 - 29 - 2]);
   });
 
   test('are split across packets if there are too many for one compound', () => {
-    let queued = Array.from({ length: 400 }, () => bytes('x'));
+    let queued = Array.from({ length: 270 }, () => bytes('x'));
     const broadcasts = () => queued.splice(0);
-    const engine = engineWith(['b'], { ...gossipOnly, packetBudgetBytes: 4_000 }, { broadcasts });
+    const engine = engineWith(['b'], gossipOnly, { broadcasts });
 
     const outputs = engine.runUntil(200);
     queued = [];
@@ -194,7 +194,7 @@ describe('Serf messages', () => {
       output.type === 'packet' ? output.parts.length : [],
     );
     expect(Math.max(...counts)).toBe(255);
-    expect(counts.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(402);
+    expect(counts.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(272);
   });
 
   test('that exceed the free space cause an error', () => {
@@ -211,5 +211,5 @@ test('gossip between a hundred members fills its packets well', () => {
 
   const [first] = engine.runUntil(200).filter(({ type }) => type === 'packet');
 
-  expect(first && packetBytes(first)).toBeGreaterThan(1_250);
+  expect(first && packetBytes(first)).toBeGreaterThan(1_100);
 });

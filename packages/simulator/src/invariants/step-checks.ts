@@ -7,6 +7,7 @@ import {
   type SerfOutput,
   type SerfTimer,
   sameEndpoint,
+  unfragmentedBytes,
 } from '@tserf/core/pure';
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Rule, Violation } from './violation.js';
@@ -43,9 +44,6 @@ interface Ledger {
    */
   relays: number[];
 }
-
-/** The CRC wrapper, which may exceed the packet budget. */
-const checksumBytes = 5;
 
 /**
  * Checks the invariants that must hold after every step. To stay cheap, it only checks the node
@@ -98,9 +96,9 @@ export class StepChecks {
 
   /** Checks that a sent packet, including its framing, is within the budget. */
   packet(host: Checked, sealedBytes: number, parts: number): void {
-    const budgetBytes = host.options.swim.packetBudgetBytes;
-    if (sealedBytes <= budgetBytes + checksumBytes) return;
-    const detail = `${sealedBytes} bytes in ${parts} parts; the budget is ${budgetBytes} without the checksum`;
+    const budgetBytes = parts > 1 ? unfragmentedBytes : host.options.swim.packetBudgetBytes;
+    if (sealedBytes <= budgetBytes) return;
+    const detail = `${sealedBytes} bytes in ${parts} parts; the budget is ${budgetBytes}`;
     this.report('packet-over-budget', host, detail);
   }
 

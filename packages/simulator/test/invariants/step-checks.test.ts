@@ -172,12 +172,15 @@ test('a timer without a time and a packet addressed to its sender are detected',
   expect(broken(probeTick, [packet])).toEqual(['bad-timer', 'sent-to-itself']);
 });
 
-test('a packet may exceed its budget by the checksum only', () => {
+test.each([
+  { parts: 1, budgetBytes: 1_400 },
+  { parts: 2, budgetBytes: 1_232 },
+])('a packet with $parts parts may have $budgetBytes bytes', ({ parts, budgetBytes }) => {
   const { host, checks } = stage();
-  checks.packet(host, 1_405, 3);
+  checks.packet(host, budgetBytes, parts);
   expect(checks.violations).toEqual([]);
 
-  checks.packet(host, 1_406, 3);
+  checks.packet(host, budgetBytes + 1, parts);
 
   expect(checks.violations.map(({ rule }) => rule)).toEqual(['packet-over-budget']);
 });

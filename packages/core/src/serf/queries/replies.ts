@@ -37,6 +37,8 @@ export interface RepliesParts {
   readonly members: Members;
   /** Delivers a response to one of this node's own queries. */
   readonly deliver: (response: QueryResponse) => void;
+  /** Whether a packet with this message crosses every network in one piece. */
+  readonly isUnfragmented: (message: Uint8Array) => boolean;
   /** Delivers a relayed message that is addressed to this node. */
   readonly receive: (body: Uint8Array) => void;
 }
@@ -188,8 +190,9 @@ export class Replies {
     const { sourceNode: node, deadlineMs, isDirect, relayFactor } = query;
     const fitsPacket = encoded.length <= Math.min(options.queryResponseSizeLimit, packetLimitBytes);
     // A direct query is also answered over TCP, so that it works for a member that can't receive
-    // UDP.
-    if (fitsPacket && !isDirect) this.#sendPacket(to, node, encoded);
+    // UDP. A response that would be fragmented is safer there too.
+    if (fitsPacket && !isDirect && this.#parts.isUnfragmented(encoded))
+      this.#sendPacket(to, node, encoded);
     else emit({ type: 'streamUser', to, node, message: encoded, deadlineMs });
     if (fitsPacket && relayFactor > 0) this.#askForRelays(query, to, encoded);
   }

@@ -5,7 +5,7 @@ import { choose } from '../../swim/random.js';
 import { retransmitLimit } from '../../swim/scaling.js';
 import type { Endpoint } from '../../wire/endpoint.js';
 import { serfMessageType } from '../../wire/serf-messages.js';
-import type { BroadcastQueues } from '../broadcast-queues.js';
+import type { BroadcastQueues, Share } from '../broadcast-queues.js';
 import type { SerfContext } from '../context.js';
 import { HeardMessages } from './heard-messages.js';
 import { type Neighbors, Rings, ringCount } from './rings.js';
@@ -131,10 +131,13 @@ export class Spreader {
    */
   tick(): void {
     if (!this.#isEnabled) return;
+    const { memberCount } = this.#context.swim;
+    const share: Share = (queue) => (this.#burstQueues.includes(queue) ? 'repeats' : 'none');
     // If there is no receiver left, the messages are dropped.
-    const repeats = this.#queues.collect(this.#context.swim.memberCount, (queue) =>
-      this.#burstQueues.includes(queue) ? 'repeats' : 'none',
-    );
+    const repeats = [
+      ...this.#queues.collect(memberCount, share),
+      ...this.#queues.collectOversized(memberCount, share),
+    ];
     const receiver = repeats.length > 0 ? this.#nextReceiver() : undefined;
     if (receiver !== undefined) this.#send([receiver], repeats);
   }
@@ -152,6 +155,15 @@ export class Spreader {
       return isProbe && this.#transmitLimit >= fewTransmits ? 'repeats' : 'none';
     };
     const messages = this.#queues.collect(swim.memberCount, share, limitBytes);
+    for (const { length } of messages) swim.metrics.add('serf.msgs.sent', length);
+    return messages;
+  }
+
+  /** Returns messages that are too large for `fill`, to send along with a gossip packet. */
+  oversized(): Uint8Array[] {
+    const { swim } = this.#context;
+    const share: Share = (queue) => (this.#burstQueues.includes(queue) ? 'none' : 'all');
+    const messages = this.#queues.collectOversized(swim.memberCount, share);
     for (const { length } of messages) swim.metrics.add('serf.msgs.sent', length);
     return messages;
   }
