@@ -15,8 +15,8 @@ export class Lan {
   readonly #machines: Machine[];
   readonly #dir: string;
 
-  /** Boots the machines. The members don't run yet. */
-  static async start(size: number, program: Program): Promise<Lan> {
+  /** Boots the machines, which are numbered from 1. The members don't run yet. */
+  static async start(size: number, program: Program | ((number: number) => Program)): Promise<Lan> {
     const dir = mkdtempSync(join(scratchDir(), 'lan-'));
     const lan = new Lan(await Machine.start('switch', dir), dir);
     try {
@@ -26,7 +26,8 @@ export class Lan {
         nft add chain bridge lan faults '{ type filter hook forward priority 0; }'`);
       const numbers = Array.from({ length: size }, (_, index) => index + 1);
       for (const number of numbers) {
-        lan.members.push(new Member(await lan.#boot(number, numbers), number, program));
+        const own = typeof program === 'function' ? program(number) : program;
+        lan.members.push(new Member(await lan.#boot(number, numbers), number, own));
       }
       return lan;
     } catch (error) {

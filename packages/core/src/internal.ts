@@ -6,6 +6,11 @@
 export { RequestError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
 export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
+export {
+  type FollowAddressOption,
+  followAddress,
+  type OwnAddressNotice,
+} from './cluster/own-address.js';
 export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';

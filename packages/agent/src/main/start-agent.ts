@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import type { ReloadReport } from '@tserf/client';
-import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import { followAddress, KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
 import type { HandlerEntry } from '../handlers/handler-schema.js';
 import type { StartHttpApp } from '../http/app.js';
 import { openRecords } from '../maintenance/own-record.js';
+import { addressWarning } from '../node/address-warning.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
@@ -77,6 +78,7 @@ export async function startAgent(
   };
   const events = new EventLoop();
   let agent: Agent | undefined;
+  let addressProblem: string | undefined;
   try {
     const config: AgentConfig = {
       ...defaultConfig,
@@ -100,7 +102,15 @@ export async function startAgent(
       keepsState && records.save(),
       startCluster(
         { ...config, tags: tags.current },
-        { onEvent: (event) => events.take(event), logger: loggerOf(log), startOffline },
+        {
+          onEvent: (event) => events.take(event),
+          logger: loggerOf(log),
+          startOffline,
+          [followAddress](notice) {
+            addressProblem = addressWarning(notice);
+            agent?.warn?.('address', addressProblem);
+          },
+        },
       ),
       // Load the services while the engine's thread is starting.
       ...services
@@ -119,6 +129,8 @@ export async function startAgent(
       rpcListener,
     });
     for (const start of starts) agent.addService(await start(agent));
+    // The address may have disappeared while the services were starting.
+    agent.warn?.('address', addressProblem);
     if (startOffline) agent.goOnlineAfterSetup();
     return agent;
   } catch (error) {

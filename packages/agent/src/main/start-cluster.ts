@@ -1,5 +1,5 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
-import { errorText, joinHostPort } from '@tserf/core/internal';
+import { errorText, type FollowAddressOption, joinHostPort } from '@tserf/core/internal';
 import { isProviderAddress } from '../node/provider-address.js';
 import { portRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
@@ -12,7 +12,7 @@ import type { AgentConfig } from './config/agent-config.js';
  */
 export async function startCluster(
   config: AgentConfig,
-  options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'>,
+  options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'> & FollowAddressOption,
 ): Promise<Cluster> {
   try {
     return await Cluster.start({

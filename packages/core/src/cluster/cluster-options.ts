@@ -14,6 +14,7 @@ import { Networks } from '../wire/networks.js';
 import { badArgument, booleanOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
 import { ClusterError } from './cluster-error.js';
 import type { Logger } from './listeners.js';
+import { followAddress } from './own-address.js';
 
 /** Options for a node. The defaults are suitable for a LAN. */
 export interface NodeOptions {
@@ -168,6 +169,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     bind: await address(options.bind ?? '0.0.0.0', 'bind'),
     advertise:
       options.advertise === undefined ? undefined : await address(options.advertise, 'advertise'),
+    followsAddress: followAddress in options,
     tags: { ...tags },
     protocol,
     crashWatch: options.crashWatch ?? serfDefaults.crashWatch,

@@ -17,6 +17,7 @@ import {
 import { sameNameText } from './collisions.js';
 import { type ClusterNotice, EngineLink } from './engine-link.js';
 import type { Listeners } from './listeners.js';
+import { logOwnAddress, type OwnAddressNotice } from './own-address.js';
 import { Ownership } from './ownership.js';
 import {
   type Query,
@@ -58,6 +59,7 @@ export class ClusterState {
     listenerFailed: (error) => this.listeners.failed('watchOwners', error),
   });
   readonly metrics = new Metrics(nodeMetrics);
+  onOwnAddress = (notice: OwnAddressNotice): void => logOwnAddress(this.listeners, notice);
   #meetOthers = (): void => {};
   /** Resolves once the list has another member. */
   readonly metOthers = new Promise<void>((resolve) => {
@@ -181,6 +183,9 @@ export class ClusterState {
         this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
         break;
       }
+      case 'ownAddress':
+        this.onOwnAddress(notice);
+        break;
       case 'log':
         this.listeners.log(notice.level, notice.text);
         break;

@@ -23,6 +23,7 @@ import { startEngine } from './collisions.js';
 import { type Command, unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
+import { type FollowAddressOption, followAddress } from './own-address.js';
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
 import type { Query, QueryOptions } from './query.js';
 import type { RequestResponder } from './received-requests.js';
@@ -96,6 +97,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     const { join = [], signal } = options;
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
+    const follow = (options as FollowAddressOption)[followAddress];
+    if (follow !== undefined) cluster.#state.onOwnAddress = follow;
     try {
       await abortable(signal, () => startEngine(cluster.#state, resolved));
       if (resolved.startOffline) cluster.#deferredJoin = join;

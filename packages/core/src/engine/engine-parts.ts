@@ -10,6 +10,7 @@ import { keyRemedy } from '../wire/key-text.js';
 import { Keyring, KeyringError } from '../wire/keyring.js';
 import { type PacketSeal, packetOverheadBytes } from '../wire/packet.js';
 import { serfVersions } from '../wire/versions.js';
+import type { NetworkView } from './address-watch.js';
 import { Snapshot } from './files/snapshot.js';
 import { SnapshotError } from './files/snapshot-file.js';
 import type { EngineOptions } from './protocol.js';
@@ -39,9 +40,7 @@ export type EngineStartErrorCode =
   /** The snapshot cannot be opened. Check its directory and owner. */
   | 'BAD_SNAPSHOT';
 
-/**
- * The maximum packet size. It fits the MTU of any network, including tunnels (protocol/wire §4.3).
- */
+/** Serf's packet size, so that tserf passes on what Serf does (protocol/wire §4.3). */
 const packetBudgetBytes = 1_400;
 
 /**
@@ -60,6 +59,8 @@ export interface EngineParts {
   readonly seal: PacketSeal;
   /** Bound, but not listening yet. */
   readonly transport: Transport;
+  /** The network from which `choice` was made. */
+  readonly network: NetworkView;
   readonly choice: AdvertiseChoice;
   readonly snapshot: Snapshot | undefined;
 }
@@ -72,12 +73,14 @@ export async function prepare(options: EngineOptions): Promise<EngineParts> {
   const seal = sealFor(options);
   const transport = await bind(options);
   try {
-    const choice = await chooseAddress(options, transport.port);
+    const addresses = networkAddresses();
+    const network = { addresses, defaultInterface: await defaultInterface(addresses) };
+    const choice = await chooseAddress(options, transport.port, network);
     const serf = serfOptions(options, seal, choice);
     // Open the snapshot last, so that a second agent started by accident fails before it can modify
     // the first agent's file.
     const snapshot = await openSnapshot(options);
-    return { options, serf, seal, transport, choice, snapshot };
+    return { options, serf, seal, transport, network, choice, snapshot };
   } catch (error) {
     await transport.close();
     throw error;
@@ -109,16 +112,18 @@ async function bind(options: EngineOptions): Promise<Transport> {
   }
 }
 
-async function chooseAddress(options: EngineOptions, boundPort: number): Promise<AdvertiseChoice> {
-  const addresses = networkAddresses();
+async function chooseAddress(
+  options: EngineOptions,
+  boundPort: number,
+  network: NetworkView,
+): Promise<AdvertiseChoice> {
   const { bind, advertise } = options;
   try {
     return chooseAdvertise({
       bind,
       boundPort,
       advertise,
-      addresses,
-      defaultInterface: await defaultInterface(addresses),
+      ...network,
       containerAddresses: picksAddress(options) ? await containerAddresses() : [],
     });
   } catch (cause) {

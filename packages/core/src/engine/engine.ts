@@ -5,20 +5,21 @@ import { isLoopback, joinHostPort } from '../common/host-port.js';
 import { after, within } from '../common/timer.js';
 import { type AdvertiseChoice, addressInPeerSubnet } from '../net/advertise.js';
 import { accepted, type Connection, ConnectionError, Dialer } from '../net/connection.js';
-import { networkAddresses } from '../net/interfaces.js';
+import { defaultInterface, type NetworkAddress, networkAddresses } from '../net/interfaces.js';
 import { parseJoinAddress } from '../net/join-address.js';
 import { Resolver } from '../net/resolver.js';
 import type { Transport } from '../net/transport.js';
 import type { ThreadState } from '../serf/input.js';
-import { isAt } from '../serf/member.js';
+import { endpointOfMember, isAt } from '../serf/member.js';
 import { SerfNode } from '../serf/serf-node.js';
 import type { KnownPeer } from '../serf/snapshot/restored-state.js';
 import { statsOf } from '../swim/metrics.js';
 import type { NodeMetrics } from '../swim/node-metrics.js';
 import type { Random } from '../swim/random.js';
-import type { Endpoint } from '../wire/endpoint.js';
+import { addressBytes, type Endpoint, sameEndpoint } from '../wire/endpoint.js';
 import { freeBytes } from '../wire/free-bytes.js';
 import { Networks } from '../wire/networks.js';
+import { AddressWatch } from './address-watch.js';
 import { type EngineParts, picksAddress, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
 import { joinAll, rejoin } from './join.js';
@@ -47,6 +48,7 @@ export class Engine {
   readonly #dialer = new Dialer();
   readonly #notify: (notice: EngineNotice) => void;
   readonly #gate = new OfflineGate();
+  readonly #addressWatch: AddressWatch | undefined;
   /** Joins run one at a time (protocol/serf §10.1). */
   #joins: Promise<void> = this.#gate.opened;
   #isClosed = false;
@@ -89,7 +91,8 @@ export class Engine {
     this.#shell = new Shell(
       {
         node: options.node,
-        own: { host: choice.host, port: choice.port },
+        own: () => this.#own,
+        isAddressMissing: () => this.#addressWatch?.explainsLostAcks() ?? false,
         keyringFile: options.keyringFile,
         nameAt: (at) => this.#node.members().find((member) => isAt(member, at))?.name,
         member: (name) => this.#node.member(name),
@@ -125,7 +128,44 @@ export class Engine {
       local: this.#node.local,
       bind: { host: options.bind.host, port: transport.port },
     });
+    this.#addressWatch = this.#watchAddress();
     if (!options.startOffline) this.#goOnline();
+  }
+
+  /** The address that this node advertises now. */
+  get #own(): Endpoint {
+    return endpointOfMember(this.#node.local);
+  }
+
+  #watchAddress(): AddressWatch | undefined {
+    const { options, choice, network } = this.#parts;
+    const canMove = options.followsAddress && picksAddress(options);
+    return AddressWatch.start(choice.host, network, {
+      world: {
+        nowMs: () => performance.now(),
+        at: (atMs, run) => this.#timers.at(atMs, run),
+        notify: (notice) => this.#guard(() => this.#notify(notice)),
+      },
+      networkAddresses,
+      defaultInterface,
+      move: canMove ? (to) => this.#guard(() => this.#move(to)) : undefined,
+      failed: (error) => this.#die(error),
+    });
+  }
+
+  /** Advertises another address. The sockets are bound to all addresses, so they stay open. */
+  #move(to: NetworkAddress): void {
+    if (this.#node.state !== 'alive') return;
+    const { host, port } = this.#own;
+    const text = `memberlist: Advertising ${joinHostPort(to.address, port)} (private address of interface ${to.interface}), because ${host} is gone`;
+    this.#shell.log.write({ level: 'INFO', text });
+    this.#shell.feed({ type: 'move', address: addressBytes(to.address, 'mapped') });
+    // The members that this node lists as failed get no gossip from it.
+    const peers = this.#node
+      .members()
+      .filter(({ name, status }) => name !== this.#parts.options.node && status !== 'left')
+      .map((member) => ({ name: member.name, endpoint: endpointOfMember(member) }));
+    if (peers.length > 0) this.#rejoin(peers).catch((error) => this.#die(error));
   }
 
   #goOnline(): void {
@@ -264,7 +304,7 @@ export class Engine {
    * accept the join, but would then be unable to reach this node and mark it as failed.
    */
   #refuseRemoteFromLoopback({ host }: Endpoint): void {
-    const own = this.#parts.choice.host;
+    const own = this.#own.host;
     if (!isLoopback(own) || isLoopback(host)) return;
     if (networkAddresses().some(({ address }) => address === host)) return;
     throw new ExchangeError(
@@ -277,12 +317,12 @@ export class Engine {
    * join succeeds anyway, but probes go to the advertised address.
    */
   #warnOfOtherNetwork({ host }: Endpoint): void {
-    const { options, choice } = this.#parts;
+    const own = this.#own.host;
     const nearer =
-      picksAddress(options) && addressInPeerSubnet(host, choice.host, networkAddresses());
+      picksAddress(this.#parts.options) && addressInPeerSubnet(host, own, networkAddresses());
     if (!nearer) return;
     const text =
-      `memberlist: Joined ${host} over ${nearer.interface}, but this node advertises ${choice.host} on another ` +
+      `memberlist: Joined ${host} over ${nearer.interface}, but this node advertises ${own} on another ` +
       `interface. If members report it as failed, set -advertise=${nearer.address}`;
     this.#shell.log.write({ level: 'WARN', text, limit: 'other network', lasting: true });
   }
@@ -294,12 +334,12 @@ export class Engine {
     return hosts.map((address) => ({ host: address, port }));
   }
 
-  /** Rejoins the members known before the restart (protocol/serf §10.8). */
+  /** Rejoins the members known before a restart or a move (protocol/serf §10.8). */
   async #rejoin(previous: readonly KnownPeer[]): Promise<void> {
-    const { options, choice } = this.#parts;
+    const { options } = this.#parts;
     // Recognize this node by its address as well as its name, because it may have been renamed.
     const isSelf = ({ name, endpoint }: KnownPeer) =>
-      name === options.node || (endpoint.host === choice.host && endpoint.port === choice.port);
+      name === options.node || sameEndpoint(endpoint, this.#own);
     const others = previous.filter((peer) => !isSelf(peer));
     const isWanted = () => !this.#isClosed && this.#node.state === 'alive';
     const hasJoined = await rejoin(others, {

@@ -8,7 +8,7 @@ import type { LogLine } from './log.js';
 export interface KeyWatchParts {
   readonly keyring: Keyring;
   /** This node's own address. Messages from it are ignored. */
-  readonly own: Endpoint;
+  readonly own: () => Endpoint;
   /** The member at an address, if one is known. */
   readonly nameAt: (from: Endpoint) => string | undefined;
   readonly log: (line: LogLine) => void;
@@ -114,7 +114,8 @@ export class KeyWatch {
   }
 
   #isOwn(from: Endpoint): boolean {
-    return from.port === this.#parts.own.port && from.host === this.#parts.own.host;
+    const own = this.#parts.own();
+    return from.port === own.port && from.host === own.host;
   }
 }
 

@@ -21,6 +21,8 @@ export interface EngineOptions {
   /** `host` is an IP address, or empty for all interfaces. Port 0 picks a free port. */
   readonly bind: { readonly host: string; readonly port: number };
   readonly advertise: { readonly host: string; readonly port: number } | undefined;
+  /** Whether a node that has chosen its own address moves to another one when that is gone. */
+  readonly followsAddress: boolean;
   readonly tags: Tags;
   readonly protocol: number;
   readonly crashWatch: boolean;
@@ -137,6 +139,8 @@ export type EngineNotice =
       nameClaimed: { rival: string };
       /** This node lost a name conflict and must shut down. */
       conflictLost: object;
+      /** The advertised address is gone from the machine, or this node has an address again. */
+      ownAddress: { host: string; isGone: boolean; canMove: boolean };
       /** Asks whether the application's thread is running. It answers with `pong`. */
       ping: object;
       memberChanged: { member: SerfMember };

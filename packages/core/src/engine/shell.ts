@@ -48,6 +48,8 @@ export interface ShellOptions extends StreamOptions, CallsOptions {
   readonly nameAt: (at: Endpoint) => string | undefined;
   /** Whether the member at this address is known to run tserf. */
   readonly isTserf: (node: string, at: Endpoint) => boolean;
+  /** Whether acks can't arrive because this node's address is missing. UDP is not to blame then. */
+  readonly isAddressMissing?: () => boolean;
 }
 
 /**
@@ -296,6 +298,7 @@ export class Shell {
       case 'report':
         // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
+        if (output.code === 'streamProbeOnly' && this.#options.isAddressMissing?.()) break;
         this.log.write(reportLine(output));
         break;
       default:

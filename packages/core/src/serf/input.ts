@@ -83,6 +83,8 @@ export type SerfInput =
       seedFound: { address: string; endpoints: readonly Endpoint[] | undefined };
       /** A `contact` succeeded. */
       seedReached: object;
+      /** This node has another address, with the same port. */
+      move: { address: Uint8Array };
       leave: { request: RequestId };
       forceLeave: { request: RequestId; node: string; prune: boolean };
       updateTags: { request: RequestId; changes: TagChanges };

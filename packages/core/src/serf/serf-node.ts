@@ -10,6 +10,7 @@ import type { MemberLists, SerfInput } from './input.js';
 import { hasMarker } from './marker.js';
 import { endpointOfMember, type SerfMember } from './member.js';
 import type { Members } from './members.js';
+import { move } from './move.js';
 import { NodeParts } from './node-parts.js';
 import { countersOf, measureQueues, type SerfCounters, statsOf } from './node-statistics.js';
 import type { SerfOptions } from './options.js';
@@ -180,6 +181,9 @@ export class SerfNode {
         this.#parts.members.adopt(input.from.serf);
         context.feedSwim({ type: 'adoptMembers', list: input.from.swim });
         crashWatch.adopted();
+        break;
+      case 'move':
+        move(context, input.address);
         break;
       case 'leave':
         leaves.leave(input.request);

@@ -96,6 +96,7 @@ function addMember(state: SwimState, alive: Alive) {
  */
 function applyOtherAddress(state: SwimState, member: Member, alive: Alive) {
   if (!state.allows(alive.address)) return state.refuse('network', alive.node);
+  if (member === state.self && isFormerSelf(state, alive)) return;
   if (isPresent(member)) {
     if (member !== state.self) state.claims.set(alive.node, { alive, atMs: state.nowMs });
     return conflict(state, member, alive);
@@ -103,6 +104,12 @@ function applyOtherAddress(state: SwimState, member: Member, alive: Alive) {
   // A delayed message with an older address must not revive a member that left (M3).
   if (alive.incarnation <= member.incarnation) return answerStale(state, member, alive);
   accept(state, member, alive, endpointFor(alive));
+}
+
+/** Whether a message about this node dates from before a move, and so doesn't come from a rival. */
+function isFormerSelf({ self, formerAddresses }: SwimState, alive: Alive): boolean {
+  if (alive.port !== self.port || alive.incarnation >= self.incarnation) return false;
+  return formerAddresses.some((address) => sameAddress(address, alive.address));
 }
 
 /**

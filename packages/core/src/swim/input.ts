@@ -58,6 +58,8 @@ export type SwimInput = Tagged<{
   pushPullRequest: { exchange: ExchangeId; state: PushPullState; from: Endpoint };
   /** This node's metadata changed and must be announced. */
   updateMeta: { token: Token; timeoutMs: number };
+  /** This node has another address. The members in `tell` are told directly. */
+  move: { address: Uint8Array; tell: readonly Member[] };
   /** This node is leaving, which must be announced. */
   leave: { token: Token; timeoutMs: number };
   /**

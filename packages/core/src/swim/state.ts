@@ -69,6 +69,8 @@ export class SwimState {
   hasLeft = false;
   /** The latest of this node's incarnations that another member has declared dead, or 0. */
   declaredDeadIncarnation = 0;
+  /** The addresses that this node has moved away from, oldest first. */
+  formerAddresses: readonly Uint8Array[] = [];
   packetOverheadBytes: number;
   #outputs: SwimOutput[] = [];
   readonly #waits = new Set<Token>();

@@ -9,6 +9,7 @@ import type { SwimHooks } from './hooks.js';
 import type { SwimInput, Token } from './input.js';
 import type { Member } from './member.js';
 import { isPresent, type MemberList } from './member-list.js';
+import { move } from './move.js';
 import type { NodeMetrics } from './node-metrics.js';
 import {
   isOwnEcho,
@@ -181,6 +182,8 @@ export class Swim {
         return this.#pushPull.merge(input);
       case 'updateMeta':
         return updateMeta(state, input.token, input.timeoutMs);
+      case 'move':
+        return move(state, input);
       case 'leave':
         return leave(state, input.token, input.timeoutMs);
       case 'ping':

@@ -11,7 +11,7 @@ function setUp(...keys: number[]) {
   const ring = keys.map((byte) => new Uint8Array(16).fill(byte));
   const watch = new KeyWatch({
     keyring: new Keyring(ring, ring[0]),
-    own,
+    own: () => own,
     nameAt: ({ host }) => (host === peer.host ? 'web-2' : undefined),
     log: ({ level, text }) => lines.push(`${level} ${text}`),
   });

@@ -43,7 +43,7 @@ export class ShellUnderTest {
     this.shell = new Shell(
       {
         node: 'me',
-        own: { host: '10.0.0.1', port: 7946 },
+        own: () => ({ host: '10.0.0.1', port: 7946 }),
         streamTimeoutMs: 10_000,
         responseLimitBytes: 1_024,
         seal: plainSeal,

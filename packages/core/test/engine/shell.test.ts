@@ -53,7 +53,7 @@ function setUp(options: Partial<ShellOptions> = {}) {
   const shell = new Shell(
     {
       node: 'me',
-      own: { host: '10.0.0.1', port: 7946 },
+      own: () => ({ host: '10.0.0.1', port: 7946 }),
       streamTimeoutMs: 5_000,
       seal: plain,
       allowedSources: undefined,

@@ -35,7 +35,7 @@ export class NodeIntake {
     this.#shell = new Shell(
       {
         node: 'self',
-        own: { host: '10.0.0.1', port: 7_946 },
+        own: () => ({ host: '10.0.0.1', port: 7_946 }),
         streamTimeoutMs: 10_000,
         seal,
         allowedSources: undefined,

@@ -7,7 +7,7 @@ import { SerfNode } from '../../src/serf/serf-node.js';
 import type { RestoredState } from '../../src/serf/snapshot/restored-state.js';
 import { profiles } from '../../src/swim/options.js';
 import type { Random } from '../../src/swim/random.js';
-import { type Endpoint, formatEndpoint } from '../../src/wire/endpoint.js';
+import { addressBytes, type Endpoint, formatEndpoint } from '../../src/wire/endpoint.js';
 import { decodeMessage } from '../../src/wire/message-codec.js';
 import type { PushPullState } from '../../src/wire/messages.js';
 import { decodeSerfMessage, encodeSerfMessage } from '../../src/wire/serf-codec.js';
@@ -92,7 +92,7 @@ const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
 /** Wraps a node and records all its outputs. */
 export class NodeUnderTest {
   readonly node: SerfNode;
-  readonly endpoint: Endpoint;
+  endpoint: Endpoint;
   readonly #network: Network;
   readonly outputs: SerfOutput[] = [];
   /** Member events of this node, as "type name". */
@@ -273,6 +273,14 @@ export class Network {
     this.#byEndpoint.set(formatEndpoint(node.endpoint), node);
     node.feed({ type: 'start' });
     return node;
+  }
+
+  /** Takes a node's address away, and gives it another one, of which it is told. */
+  move(node: NodeUnderTest, host: string): void {
+    this.#byEndpoint.delete(formatEndpoint(node.endpoint));
+    node.endpoint = { ...node.endpoint, host };
+    this.#byEndpoint.set(formatEndpoint(node.endpoint), node);
+    node.feed({ type: 'move', address: addressBytes(host, 'mapped') });
   }
 
   /** Starts several nodes and joins them into a cluster. */

@@ -26,6 +26,8 @@ const pollIntervalMs = 60_000;
  */
 const initialPollIntervalMs = 25_000;
 
+const addressCheckMs = 5_000;
+
 export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' | 'log'> {
   readonly config: DiscoveryConfig & Pick<NodeConfig, 'node' | 'bind'>;
   /** The address that this node advertises. */
@@ -33,18 +35,38 @@ export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' |
   readonly supervise: Supervise;
 }
 
-/** Starts the agent's discovery service, which stops when the node leaves the cluster. */
+/**
+ * Starts the agent's discovery service, which stops when the node leaves the cluster. It starts over
+ * when the node's address changes, because its records and multicast groups are then out of date.
+ */
 export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
+  let { address } = agent.local;
+  let discovery = await startFor(agent);
+  const stop = () => discovery.stop();
+  agent.leaving.addEventListener('abort', stop);
+
+  async function followAddress(): Promise<void> {
+    const current = agent.local.address;
+    if (current === address) return;
+    stop();
+    discovery = await startFor(agent);
+    address = current;
+    if (agent.leaving.aborted) stop();
+  }
+  const options = { wait: addressCheckMs, waitsFirst: true, signal: agent.leaving };
+  void agent.supervise('restarting mDNS discovery', followAddress, options);
+  return { stop };
+}
+
+async function startFor(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
   const { address: host, port } = agent.local;
   try {
-    const discovery = await discover({
+    return await discover({
       config: agent.config,
       self: { host, port },
       supervise: agent.supervise,
       ...joinerParts(agent),
     });
-    agent.leaving.addEventListener('abort', () => discovery.stop());
-    return discovery;
   } catch (cause) {
     if (!(cause instanceof DiscoveryError)) throw cause;
     const message = `Error starting mDNS listener: ${cause.message}`;

@@ -9,10 +9,8 @@ export function helloTo(
   purpose: 'messages' | 'watch',
   { node: from, own, seal }: StreamOptions,
 ): Uint8Array {
-  const address = addressBytes(own.host, 'short');
+  const { host, port } = own();
+  const address = addressBytes(host, 'short');
   const isWatch = purpose === 'watch';
-  return sealHello(
-    { version: pipelineVersion, node, from, address, port: own.port, isWatch },
-    seal,
-  );
+  return sealHello({ version: pipelineVersion, node, from, address, port, isWatch }, seal);
 }

@@ -17,7 +17,7 @@ import type { World } from '../world.js';
 export interface StreamOptions {
   readonly node: string;
   /** The address at which other members reach this node. */
-  readonly own: Endpoint;
+  readonly own: () => Endpoint;
   /** The maximum duration of one exchange on a stream. */
   readonly streamTimeoutMs: number;
   readonly seal: PacketSeal;

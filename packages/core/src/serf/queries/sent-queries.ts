@@ -232,8 +232,8 @@ export class SentQueries {
   }
 
   #message(request: QueryRequest, timeoutMs: number): QueryMessage {
-    const { self, options, random } = this.#context;
-    const { address, port } = options.swim;
+    const { self, swim, random } = this.#context;
+    const { address, port } = swim.local;
     return {
       type: 'query',
       ltime: this.#parts.received.seen.clock.time,

@@ -56,7 +56,7 @@ export function setUp(
   const exchanges = new Exchanges(feed);
   const streamOptions = {
     node: 'me',
-    own: { host: '10.0.0.1', port: 7946 },
+    own: () => ({ host: '10.0.0.1', port: 7946 }),
     streamTimeoutMs: 5_000,
     seal,
   };

@@ -12,6 +12,7 @@ const options: EngineOptions = {
   node: 'a',
   bind: { host: '127.0.0.1', port: 0 },
   advertise: undefined,
+  followsAddress: false,
   tags: {},
   protocol: 5,
   crashWatch: true,
