@@ -37,6 +37,7 @@ test('docs/guides/aws.md works as printed', async () => {
           --header 'Authorization: AWS4-HMAC-SHA256 ${credential}, SignedHeaders=host, Signature=0' \\
           --data 'Action=CreateInstanceProfile&InstanceProfileName=tserf' ${url}`,
       skip: {
+        'export-credentials': 'needs a role with MFA; tested in test/aws/aws-cli.test.ts',
         'aws iam': 'needs the command line of AWS',
         'ssh lab-002': 'nobody is behind the addresses; tested in test/aws/instances.test.ts',
         '7946  alive': 'its output',
