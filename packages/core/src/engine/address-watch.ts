@@ -10,7 +10,9 @@ export interface NetworkView {
 }
 
 export interface AddressWatchParts {
-  readonly world: Pick<World, 'nowMs' | 'at' | 'notify'>;
+  readonly world: Pick<World, 'nowMs' | 'at'>;
+  /** Called when the advertised address is gone, and when the node has one again. */
+  readonly report: (host: string, isGone: boolean) => void;
   readonly networkAddresses: () => readonly NetworkAddress[];
   readonly defaultInterface: (addresses: readonly NetworkAddress[]) => Promise<string | undefined>;
   /** Advertises another address. Undefined if this node must keep the one that it has. */
@@ -102,10 +104,7 @@ export class AddressWatch {
     const isGone = state === 'gone';
     const isNews = isGone !== (this.#state === 'gone');
     this.#state = state;
-    if (!isNews) return;
-    const { world, move } = this.#parts;
-    const host = this.#advertised.address;
-    world.notify({ type: 'ownAddress', host, isGone, canMove: move !== undefined });
+    if (isNews) this.#parts.report(this.#advertised.address, isGone);
   }
 
   /** Returns the machine's addresses if the advertised one is known not to be among them. */

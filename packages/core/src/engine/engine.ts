@@ -141,11 +141,9 @@ export class Engine {
     const { options, choice, network } = this.#parts;
     const canMove = options.followsAddress && picksAddress(options);
     return AddressWatch.start(choice.host, network, {
-      world: {
-        nowMs: () => performance.now(),
-        at: (atMs, run) => this.#timers.at(atMs, run),
-        notify: (notice) => this.#guard(() => this.#notify(notice)),
-      },
+      world: { nowMs: () => performance.now(), at: (atMs, run) => this.#timers.at(atMs, run) },
+      report: (host, isGone) =>
+        this.#guard(() => this.#notify({ type: 'ownAddress', host, isGone, canMove })),
       networkAddresses,
       defaultInterface,
       move: canMove ? (to) => this.#guard(() => this.#move(to)) : undefined,

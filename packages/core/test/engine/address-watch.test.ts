@@ -17,11 +17,8 @@ function setUp({ host = '10.0.0.5', canMove = true } = {}) {
     world: {
       nowMs: () => Date.now(),
       at: (atMs, run) => void setTimeout(run, atMs - Date.now()),
-      notify(notice) {
-        if (notice.type === 'ownAddress')
-          happened.push(`${notice.host} is ${notice.isGone ? 'gone' : 'there'}`);
-      },
     },
+    report: (address, isGone) => happened.push(`${address} is ${isGone ? 'gone' : 'there'}`),
     networkAddresses,
     defaultInterface: async () => 'eth0',
     move: canMove ? ({ address }) => happened.push(`move to ${address}`) : undefined,
