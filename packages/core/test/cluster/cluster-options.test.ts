@@ -19,6 +19,7 @@ test("by default a node listens on Serf's port on all interfaces and is named af
     keyringFile: undefined,
     compression: true,
     crashWatch: true,
+    followsAddress: false,
     label: '',
     allowedNetworks: [],
     seeds: [],
