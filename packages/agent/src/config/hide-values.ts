@@ -2,7 +2,7 @@
 // isn't one: the mistake may be that the reference names the wrong file.
 import { printable } from '@tserf/core/internal';
 import { referenceOf, referencesIn } from './references.js';
-import type { Reference, SourceValue } from './source-tree.js';
+import type { Reference, Resolved, SourceValue } from './source-tree.js';
 
 /** Shorter values, such as `web` or `1`, occur in unrelated messages by chance. */
 const distinctiveLength = 8;
@@ -24,12 +24,18 @@ export function namingReferences(message: string, value: SourceValue | undefined
 }
 
 /** Replaces the values of references in an error that is about none of them in particular. */
-export function hideValues(message: string, references: readonly Reference[]): string {
+export function hideValues(message: string, references: readonly Resolved[]): string {
   let hidden = message;
-  for (const reference of references)
-    if (reference.type === 'resolved' && reference.value.length >= distinctiveLength)
-      hidden = splitAt(hidden, reference.value).join(reference.text);
+  for (const { text, value } of references)
+    if (value.length >= distinctiveLength) hidden = splitAt(hidden, value).join(text);
   return hidden;
+}
+
+/** Keeps the references that have a value. */
+export function resolvedOf(references: readonly Reference[]): Resolved[] {
+  return references.flatMap((each) =>
+    each.type === 'resolved' ? { text: each.text, value: each.value } : [],
+  );
 }
 
 /** Keeps plain words outside quotes, because those belong to the message's own sentence. */

@@ -1,5 +1,5 @@
 import { ConfigError } from './config-error.js';
-import { hideValues, namingReferences } from './hide-values.js';
+import { hideValues, namingReferences, resolvedOf } from './hide-values.js';
 import { type Layer, type Origin, originText } from './origin.js';
 import { referencesIn } from './references.js';
 import type { SettingPath } from './setting.js';
@@ -40,7 +40,7 @@ function placed({ message, path, otherPath }: ConfigError, layers: readonly Laye
       : message;
   return {
     origin,
-    message: hideValues(own, referencesOf(layers)),
+    message: hideValues(own, resolvedOf(referencesOf(layers))),
     other: otherOrigin === undefined ? '' : `; conflicts with ${originText(otherOrigin)}`,
   };
 }

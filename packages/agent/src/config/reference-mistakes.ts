@@ -1,6 +1,9 @@
 // Finds text that looks like a reference, but would be taken literally. Everything here is pure.
-import { embeddedReference, literalsIn, parseReference } from './references.js';
+import { embeddedReference, literalsIn, parseReference, referencesIn } from './references.js';
 import type { Problem, SourceValue } from './source-tree.js';
+
+/** `$NAME` or `$(NAME)` as a whole value, or `${NAME…` anywhere. */
+export const variablePattern = /^\$(\(\w+\)|[A-Z_][A-Z\d_]*)$|\$\{[A-Za-z_]\w*[:}-]/;
 
 /** Reports the values that are only `${…}` without being references, and references as keys. */
 export function invalidReferences(root: SourceValue): Problem[] {
@@ -24,23 +27,42 @@ export function embeddedReferences(root: SourceValue): Problem[] {
   });
 }
 
+/** Warns about variables as a shell or Compose writes them, in values that are no scripts. */
+export function unexpandedVariables(value: SourceValue | undefined): Problem[] {
+  return literalsIn(value)
+    .filter(({ text }) => variablePattern.test(text) && !embeddedReference.test(text))
+    .map(({ at }) => ({ at, text: `what looks like a variable stays as it is (${wholeValue})` }));
+}
+
+/** What `tserf config show` prints in place of a secret. */
+export const redacted = '(hidden, see -show-secrets)';
+
 /**
- * Reports a key or token that names a variable or a file in any other way. The agent would accept
- * that very text from anybody who guesses it.
+ * Reports a key or token that only stands for the intended one. The agent would accept that very
+ * text from anybody who guesses it.
  */
 export function guessableSecrets(key: string, value: SourceValue | undefined): Problem[] {
-  return literalsIn(value)
-    .filter(
-      ({ text }) => /^\$(\(\w+\)|[A-Z_][A-Z\d_]*)$/.test(text) || embeddedReference.test(text),
-    )
-    .map(({ at }) => ({
+  return literalsIn(value).flatMap(({ at, text }) => {
+    if (text === redacted)
+      return { at, text: `'${key}' was redacted by "tserf config show" (add -show-secrets)` };
+    if (referenceMistake(text) !== undefined || !variablePattern.test(text)) return [];
+    return { at, text: `'${key}' looks like a variable, but isn't expanded (${wholeValue})` };
+  });
+}
+
+/** Reports a key or token from a file with a blank line, for example. Clients trim such a file. */
+export function paddedSecrets(key: string, value: SourceValue | undefined): Problem[] {
+  return referencesIn(value)
+    .filter((each) => each.type === 'resolved' && each.value !== each.value.trim())
+    .map(({ at, text }) => ({
       at,
-      text: `'${key}' would be this very text (make the whole value a reference: ${bothForms})`,
+      text: `'${key}' starts or ends with white space (from ${text})`,
     }));
 }
 
 /** Explains what is wrong with a text that is only `${…}`, or returns undefined. */
 function referenceMistake(text: string): string | undefined {
+  if (/^\$\{(env|file):[^}]*$/.test(text)) return 'this reference has no closing brace';
   const [, inner] = /^\$\{((?:[^{}]|\{[^{}]*\})*)\}$/.exec(text) ?? [];
   if (inner === undefined || parseReference(text) !== undefined) return undefined;
   if (/^[A-Za-z_]\w*$/.test(inner))
@@ -50,6 +72,8 @@ function referenceMistake(text: string): string | undefined {
 }
 
 const bothForms = `\${env:NAME} or \${file:PATH}`;
+
+const wholeValue = `make the whole value a reference: ${bothForms}`;
 
 function keysIn(value: SourceValue): Problem[] {
   if (value.type === 'scalar') return [];

@@ -30,6 +30,12 @@ export type SourceValue = { readonly at: Position } & (
 /** A value such as `${env:NAME}`, and what became of it. */
 export type Reference = { readonly text: string; readonly at: Position } & Resolution;
 
+/** A reference that has a value, without its position. */
+export interface Resolved {
+  readonly text: string;
+  readonly value: string;
+}
+
 export type Resolution =
   | { readonly type: 'resolved'; readonly value: string }
   | { readonly type: 'unresolved'; readonly reason: string };

@@ -1,5 +1,6 @@
 import type { Tags } from '@tserf/core';
 import type { Action } from '../auth/permissions.js';
+import type { Resolved } from '../config/source-tree.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
 import type { ScheduleConfig } from './schedule/schedule.js';
@@ -68,17 +69,28 @@ const defaults = {
   outputLimitBytes: 8_192,
 } as const;
 
-/** Applies defaults to a `handlers:` entry. Its plugin is resolved relative to `dir`. */
-export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): HandlerConfig {
+/**
+ * Applies defaults to a `handlers:` entry. Its plugin is resolved relative to `dir`. The values of
+ * its `references` are kept out of its name and its errors.
+ */
+export function handlerConfig(
+  settings: HandlerSettings,
+  dir = process.cwd(),
+  references: readonly Resolved[] = [],
+): HandlerConfig {
   const { name, script = '', use, on, where, timeout, retry } = settings;
-  const scriptName = typeof script === 'string' ? script : script.join(' ');
+  const scriptName = [script]
+    .flat()
+    .map((word) => references.find(({ value }) => value === word)?.text ?? word)
+    .join(' ');
   const concurrency = settings.concurrency ?? defaults.concurrency;
+  const threads = settings.thread ? concurrency : 0;
   return {
     name: name || (use === undefined ? scriptName : undefined),
     runs:
       use === undefined
         ? script
-        : { use, dir, with: settings.with, threads: settings.thread ? concurrency : 0 },
+        : { use, dir, with: settings.with, threads, ...(references.length > 0 && { references }) },
     on: typeof on === 'string' ? [on] : on,
     schedule: scheduleOf(settings),
     where: where ?? {},

@@ -3,7 +3,7 @@ import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';
 import { remedyOf, systemErrorText, within } from '@tserf/core/internal';
 import { ConfigError } from '../config/config-error.js';
-import { hideValues } from '../config/hide-values.js';
+import { hideValues, resolvedOf } from '../config/hide-values.js';
 import { mergeLayers, referencesOf } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
 import { hasEnded, joinOtherSeeds, retryJoin } from '../discovery/retry-join.js';
@@ -141,18 +141,12 @@ export class AgentProcess {
       signal.throwIfAborted();
       if (otherRuntime !== undefined) this.#console.output(runtimeWarning);
       this.#console.output('Starting Serf agent...');
-      // The container image sets this variable, so that its health check works with any command
-      // line.
-      const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
-      this.#starting = startAgent(
-        { ...config, healthAddr },
-        {
-          onLog: (record) => this.#log(record),
-          httpApp: this.#parts.httpApp,
-          rpcListener,
-          reload: () => this.#reloadForClient(),
-        },
-      );
+      this.#starting = startAgent(config, {
+        onLog: (record) => this.#log(record),
+        httpApp: this.#parts.httpApp,
+        rpcListener,
+        reload: () => this.#reloadForClient(),
+      });
       const agent = await this.#starting;
       signal.throwIfAborted();
       this.#reloader = this.#makeReloader(agent, { config, settings });
@@ -177,7 +171,7 @@ export class AgentProcess {
       if (signal.aborted) return undefined;
       if (!isExpected(error)) throw error;
       this.#isRetired = error instanceof AgentStartError && error.code === 'RETIRED';
-      this.#console.fail(hideValues(error.message, referencesOf(layers)));
+      this.#console.fail(hideValues(error.message, resolvedOf(referencesOf(layers))));
       if (error instanceof JoinError) {
         const [first = '', ...rest] = remedyOf(error) ?? joinFailedRemedy;
         this.#console.output(`${first.toUpperCase()}${rest.join('')}`);

@@ -5,6 +5,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { errorCode, isFilePath, printable, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import { optionProblems } from '../config/option-problems.js';
+import type { Resolved } from '../config/source-tree.js';
 import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import { rootRefusal } from '../system/root-trust.js';
@@ -23,6 +24,8 @@ export interface PluginConfig {
   readonly dir: string;
   /** The entry's `with:` options, not yet validated. */
   readonly with: unknown;
+  /** The references among the options. The plugin's errors name these instead of their values. */
+  readonly references?: readonly Resolved[];
   /** Number of worker threads. With 0, the plugin runs on the agent's main thread. */
   readonly threads: number;
   /**
@@ -70,6 +73,7 @@ export interface LoadedPlugin {
   readonly shape?: PluginShape;
   /** The validated options, with defaults applied. */
   readonly options: unknown;
+  readonly references?: readonly Resolved[] | undefined;
   /** From the plugin's `review`. */
   readonly notes?: readonly string[] | undefined;
 }

@@ -8,6 +8,7 @@ import {
   within,
   withSignal,
 } from '@tserf/core/internal';
+import { hideValues } from '../config/hide-values.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
 import { backoffAfter } from '../system/supervisor.js';
@@ -99,7 +100,7 @@ export class PluginRunner {
         signal: this.#ending.signal,
         options: () => this.#plugin.options,
         respond: (request) => host.routeRequest?.(this, request) ?? this.respond(request),
-        report: (source, problem) => this.#report(source, problem),
+        report: (source, problem) => this.#report(source, problem && this.#hide(problem)),
       },
       host,
     );
@@ -169,9 +170,9 @@ export class PluginRunner {
       try {
         await run;
       } catch (error) {
-        for (const line of stackOf(error))
+        for (const line of stackOf(error).map((each) => this.#hide(each)))
           this.#host.log('DEBUG', `agent: Error in ${this.#label}: ${line}`);
-        throw withPlace(error, this.#plugin.file);
+        throw this.#explained(error);
       } finally {
         this.#runs.delete(run);
       }
@@ -191,7 +192,7 @@ export class PluginRunner {
     const action = declared.signedAction ?? '';
     const signed = new SignedCall(this.#host.operators?.(), this.shape.name, action, call);
     const run = this.#answer(call, signed, signal, disconnected).catch((error) =>
-      failure('FAILED', reasonOf(withPlace(error, this.#plugin.file))),
+      failure('FAILED', reasonOf(this.#explained(error))),
     );
     this.#runs.add(run);
     const outcome = await run;
@@ -240,7 +241,8 @@ export class PluginRunner {
   }
 
   /** Called when the plugin's threads have exited unexpectedly. */
-  threadExited(reason: string): void {
+  threadExited(cause: string): void {
+    const reason = this.#hide(cause);
     this.#setup = undefined;
     this.#isReady = false;
     this.#hasThreadExited = true;
@@ -272,7 +274,8 @@ export class PluginRunner {
     try {
       await this.#asPlugin(() => this.#functions.onReload?.(this.resources.context));
     } catch (error) {
-      this.#host.log('ERR', `agent: Error reloading ${this.#label}: ${reasonOf(error)}`);
+      const reason = reasonOf(this.#explained(error));
+      this.#host.log('ERR', `agent: Error reloading ${this.#label}: ${reason}`);
     }
   }
 
@@ -287,7 +290,7 @@ export class PluginRunner {
         this.#reconfigureAgain = undefined;
         this.#report('options', undefined);
       } catch (error) {
-        const reason = reasonOf(withPlace(error, this.#plugin.file));
+        const reason = reasonOf(this.#explained(error));
         this.#report('options', `cannot apply the new options: ${reason}`);
         if (this.#isReady) this.#reconfigureAgain = () => this.#applyOptions(reconfigure);
       }
@@ -345,9 +348,21 @@ export class PluginRunner {
     return withErrorListener((error) => this.#reportUncaught(error), work);
   }
 
+  /** Prepares an error of the plugin for the log, and for other members. */
+  #explained(error: unknown): unknown {
+    const placed = withPlace(error, this.#plugin.file);
+    const reason = reasonOf(placed);
+    const hidden = this.#hide(reason);
+    return hidden === reason ? placed : new Error(hidden);
+  }
+
+  #hide(text: string): string {
+    return hideValues(text, this.#plugin.references ?? []);
+  }
+
   #reportUncaught(error: unknown): void {
     this.resources.context.count('uncaught_errors');
-    for (const line of stackOf(error))
+    for (const line of stackOf(error).map((each) => this.#hide(each)))
       this.#host.log('ERR', `agent: Uncaught error in ${this.#label}: ${line}`);
   }
 
@@ -374,7 +389,7 @@ export class PluginRunner {
       await within(abortLimitMs, Promise.allSettled(this.#runs), undefined);
       if (this.#isReady) await this.#asPlugin(() => this.#functions.stop?.());
     } catch (error) {
-      const reason = reasonOf(withPlace(error, this.#plugin.file));
+      const reason = reasonOf(this.#explained(error));
       this.#host.log('ERR', `agent: Error stopping ${this.#label}: ${reason}`);
     }
     await Promise.all([this.resources.removeTags(), this.resources.services.stop()]);
@@ -403,7 +418,7 @@ export class PluginRunner {
         this.#isReady = true;
         this.#setupError = undefined;
       } catch (error) {
-        const placed = withPlace(error, this.#plugin.file);
+        const placed = this.#explained(error);
         this.resources.supervisor.endLoops();
         this.resources.peers.reset();
         void this.resources.services.clear();

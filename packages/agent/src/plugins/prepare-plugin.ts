@@ -19,8 +19,9 @@ export interface PreparedPlugin {
  * @throws {PluginError} For the first problem.
  */
 export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugin> {
+  const { references } = config;
   if (config.threads === 0) {
-    const loaded = await loadPlugin(config);
+    const loaded = { ...(await loadPlugin(config)), references };
     const shape = { ...shapeOf(loaded.definition), notes: loaded.notes };
     return {
       shape,
@@ -34,7 +35,8 @@ export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugi
     shape,
     create(name, host, before) {
       const ended = (reason: string) => runner.threadExited(reason);
-      const plugin = { ...loaded, shape, options: { config, dir: host.dir(name), ended } };
+      const options = { config, dir: host.dir(name), ended };
+      const plugin = { ...loaded, shape, options, references };
       const runner = before?.reconfigure(plugin) ? before : new PluginRunner(plugin, name, host);
       return runner;
     },

@@ -8,6 +8,7 @@ import {
   printLine,
   text,
 } from '@tserf/command';
+import { plural } from '@tserf/core/internal';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
 
 /**
@@ -46,11 +47,13 @@ const configCheck = defineCommand({
       isForOtherHost: flags.elsewhere,
       newFile: flags.with,
     });
-    for (const { file, problems, warnings, notes, unchecked } of reports) {
+    for (const { file, problems, warnings, notes, unresolvedCount, unchecked } of reports) {
       const lines = [...warnings, ...notes.map((text) => `note: ${text}`), ...unchecked];
       for (const line of [...lines, ...problems]) printLine(io.stderr, line);
       if (problems.length > 0) continue;
-      printLine(io.stdout, `${file}: ${unchecked.length === 0 ? 'ok' : 'only partly checked'}`);
+      const ok =
+        unresolvedCount === 0 ? 'ok' : `ok (${plural(unresolvedCount, 'reference')} not checked)`;
+      printLine(io.stdout, `${file}: ${unchecked.length === 0 ? ok : 'only partly checked'}`);
     }
     if (reports.length === 0) printLine(io.stdout, `${args.join(' ')}: no configuration files`);
     if (reports.some(({ problems }) => problems.length > 0)) return 1;
@@ -79,7 +82,7 @@ const configShow = defineCommand({
   usage: 'config show [options] [file ...]',
   description: [
     'Prints the effective configuration for the given flags and files: every key, its value, and its origin (a file, a flag or the default). Accepts the flags of "tserf agent", followed by additional configuration files.',
-    'The YAML output is itself a valid configuration. Keys, tokens and plugin options are redacted. A reference that has no value here is shown as it is written. As root, the command reads no referenced file.',
+    'Keys, tokens and plugin options are redacted. With -show-secrets, the YAML output is itself a valid configuration. A reference that has no value here is shown as it is written. As root, the command reads no referenced file.',
   ],
   argument: 'file',
   flags: {

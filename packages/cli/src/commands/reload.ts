@@ -18,7 +18,7 @@ export const command = defineAgentCommand({
     if (needRestart.length > 0) notes.push(`Restart required to apply: ${needRestart.join(', ')}`);
     const unchanged =
       notes.length > 0
-        ? 'Nothing has changed'
+        ? 'Nothing was applied'
         : 'No setting has changed (new plugin code needs a restart)';
     const restartCode = needRestart.length > 0 ? 2 : 0;
     return {

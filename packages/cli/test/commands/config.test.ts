@@ -81,6 +81,15 @@ test('config check -elsewhere exits with 2 when it could not check the options o
   });
 });
 
+test('config check says how many references it has not checked', async () => {
+  const file = await write('1.yaml', `rpc_auth: \${env:TSERF_TEST_UNSET}`);
+
+  expect(await run(['config', 'check', file])).toMatchObject({
+    code: 0,
+    stdout: `${file}: ok (1 reference not checked)\n`,
+  });
+});
+
 describe('config show', () => {
   test("accepts the agent's flags, followed by files", async () => {
     const file = await write('a.yaml', 'bind: 127.0.0.1\nrpc_auth: hush');

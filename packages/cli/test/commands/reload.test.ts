@@ -5,8 +5,8 @@ import { run } from '../support/terminal.js';
 test.each([
   [{}, 0, 'No setting has changed (new plugin code needs a restart)\n', ''],
   [{ applied: ['tags: role=db'], warnings: ['hint'] }, 0, 'tags: role=db\n', 'hint\n'],
-  [{ needRestart: ['bind'] }, 2, 'Nothing has changed\n', 'Restart required to apply: bind\n'],
-  [{ errors: ['unknown key'] }, 1, 'Nothing has changed\n', 'unknown key\n'],
+  [{ needRestart: ['bind'] }, 2, 'Nothing was applied\n', 'Restart required to apply: bind\n'],
+  [{ errors: ['unknown key'] }, 1, 'Nothing was applied\n', 'unknown key\n'],
 ])('the report %j exits with %d', async (reloadReport, code, stdout, stderr) => {
   const { connect } = fakeAgent({ reloadReport });
 

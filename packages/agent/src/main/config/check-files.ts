@@ -31,6 +31,8 @@ export interface FileReport {
    * their options. The latter have no location.
    */
   readonly notes: readonly string[];
+  /** How many of the notes are about references. */
+  readonly unresolvedCount: number;
   /**
    * With `isForOtherHost`: plugins and providers whose options were not checked, because they are
    * not installed here.
@@ -112,6 +114,7 @@ export async function checkConfigFiles(
     const textsOf = (kind: ReturnType<typeof kindOf>) => [
       ...new Set(own.filter((finding) => kindOf(finding) === kind).map(({ text }) => text)),
     ];
+    const unresolved = layer === undefined ? [] : unresolvedIn(layer, 'was not checked');
     reports.push({
       file,
       problems: [...(error?.problems ?? []), ...textsOf('problem')],
@@ -123,10 +126,8 @@ export async function checkConfigFiles(
         ),
         ...textsOf('doubt').map((text) => `${text}; the cause may be an unresolved reference`),
       ],
-      notes: [
-        ...(layer === undefined ? [] : unresolvedIn(layer, 'was not checked')),
-        ...(layer === withHandlers ? notes : []),
-      ],
+      notes: [...unresolved, ...(layer === withHandlers ? notes : [])],
+      unresolvedCount: unresolved.length,
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });
   }

@@ -9,8 +9,6 @@ import { accessProblems } from '../../auth/check-settings.js';
 import { operatorProblems, operatorWarnings } from '../../auth/operators/check-settings.js';
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
-import { placeText } from '../../config/origin.js';
-import { embeddedReferences } from '../../config/reference-mistakes.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
 import { handlerProblems, loadablePlugins, repeatedPlugin } from '../../handlers/check-settings.js';
 import { isPlugin } from '../../handlers/handler-config.js';
@@ -23,6 +21,7 @@ import { interfaceProblems } from './addresses.js';
 import type { SettingsLayer } from './agent-config.js';
 import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
 import { handlersOf } from './make-config.js';
+import { referenceWarnings } from './reference-warnings.js';
 import { isAboutStandIn } from './unresolved.js';
 
 export interface CheckOptions {
@@ -187,10 +186,7 @@ export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: Setting
     const remedy = 'an instance role or a credentials file is safer';
     warnings.push(`Warning: a join address contains '${key}' (${remedy})`);
   }
-  for (const { path, root } of layers.flatMap(({ file }) => file ?? []))
-    for (const { at, text } of embeddedReferences(root))
-      warnings.push(`Warning: in ${placeText(path, at)}, ${text}`);
-  return warnings;
+  return [...warnings, ...layers.flatMap(referenceWarnings)];
 }
 
 /** Returns warnings about roles in the operators file that don't match any command. */

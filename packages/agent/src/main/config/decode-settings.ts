@@ -3,7 +3,11 @@ import { tokenSchema } from '../../auth/token-schema.js';
 import type { Decoded } from '../../config/config-files.js';
 import { describeIssue, type IssueContext, nameOf } from '../../config/describe-issue.js';
 import { valueAt } from '../../config/layers.js';
-import { guessableSecrets, invalidReferences } from '../../config/reference-mistakes.js';
+import {
+  guessableSecrets,
+  invalidReferences,
+  paddedSecrets,
+} from '../../config/reference-mistakes.js';
 import { type Resolver, resolveReferences } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { isUnset } from '../../config/setting.js';
@@ -64,6 +68,7 @@ export function decodeSettings(
   const mistakes = [
     ...invalidReferences(root),
     ...secrets.flatMap((key) => guessableSecrets(key, childOf(root, key)?.value)),
+    ...secrets.flatMap((key) => paddedSecrets(key, childOf(root, key)?.value)),
   ];
   const problems = [
     ...mistakes,

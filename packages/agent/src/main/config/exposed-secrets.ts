@@ -11,7 +11,8 @@ import { type SettingsLayer, settingRows } from './agent-config.js';
  * Matches the names of options that probably hold secrets. Plugins don't mark their secrets, so the
  * name is the only clue.
  */
-const secretOption = /token|secret|password|authorization|api.?key|webhook|slack|discord|ntfy/i;
+export const secretOption =
+  /token|secret|password|authorization|api.?key|webhook|slack|discord|ntfy/i;
 const urlWithPassword = /:\/\/[^/@\s]*:[^/@\s]+@/;
 
 /** Warns if a configuration file or its keyring file contains secrets and is world-readable. */

@@ -1,5 +1,6 @@
 import { DurationError, parseGoDuration } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
+import { variablePattern } from '../../config/reference-mistakes.js';
 import { embeddedReference } from '../../config/references.js';
 import { flagOf, isUnset } from '../../config/setting.js';
 import type { SettingKey, Settings } from './agent-config.js';
@@ -49,6 +50,7 @@ export function settingsOfFlags(flags: AgentFlags): Settings {
       const value = flag === undefined ? undefined : given[flag];
       if (flag === undefined || isUnset(setting, value)) return [];
       refuseReference(flag, value);
+      if (setting.isSecret) refuseVariable(flag, String(value));
       return [[key, settingValue(flag, setting.type, value)]];
     }),
   );
@@ -60,6 +62,13 @@ function refuseReference(flag: string, value: unknown): void {
   // PowerShell has the same syntax for its variables.
   if (found === undefined || flag === 'event-handler') return;
   const message = `Error: -${flag} cannot take ${found} (references work only in configuration files)`;
+  throw new ConfigError('BAD_VALUE', message);
+}
+
+/** Only a shell expands variables, and a container's command often runs without one. */
+function refuseVariable(flag: string, secret: string): void {
+  if (!variablePattern.test(secret)) return;
+  const message = `Error: -${flag} looks like a variable that nothing has expanded (use a reference in a configuration file)`;
   throw new ConfigError('BAD_VALUE', message);
 }
 

@@ -1,7 +1,9 @@
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { ConfigError } from '../../config/config-error.js';
-import { mergeLayers, originOf } from '../../config/layers.js';
+import { resolvedOf } from '../../config/hide-values.js';
+import { mergeLayers, originOf, sourceOf } from '../../config/layers.js';
+import { referencesIn } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, handlerConfig } from '../../handlers/handler-config.js';
 import {
@@ -44,6 +46,8 @@ export function configOf(
     isEphemeral: settings.ephemeral ?? isTrue('TSERF_EPHEMERAL'),
     // The container image sets this variable.
     crashWatch: settings.crash_watch ?? isTrue('TSERF_CRASH_WATCH'),
+    // The container image sets this variable, so that its health check works with any command line.
+    healthAddr: config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? ''),
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
     // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
     compression: layers.at(-1)?.settings.enable_compression !== false,
@@ -61,9 +65,11 @@ function isTrue(variable: string): boolean {
  * Returns the `handlers:` entries. Plugins are resolved relative to the file that refers to them.
  */
 export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
-  return (mergeLayers(layers).handlers ?? []).map((handler, index) =>
-    handlerConfig(handler, dirOf(['handlers', String(index)], layers)),
-  );
+  return (mergeLayers(layers).handlers ?? []).map((handler, index) => {
+    const path: SettingPath = ['handlers', String(index)];
+    const source = sourceOf(layers, [...path, handler.use === undefined ? 'script' : 'with']);
+    return handlerConfig(handler, dirOf(path, layers), resolvedOf(referencesIn(source)));
+  });
 }
 
 /**

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { Document, isMap, isScalar, isSeq, type Node, type Pair, type Scalar } from 'yaml';
 import { located, originOf, sourceOf } from '../../config/layers.js';
 import { originText } from '../../config/origin.js';
+import { redacted } from '../../config/reference-mistakes.js';
 import { referenceOf } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
@@ -25,8 +26,8 @@ export interface ShowOptions {
 
 /**
  * Formats the configuration that an agent would use with these flags, annotating each value with
- * its origin: a file location, a flag or the default. The YAML output is itself a valid
- * configuration file. A reference that cannot be resolved is shown as it is written.
+ * its origin: a file location, a flag or the default. With its secrets, the YAML output is a
+ * valid configuration file. A reference that cannot be resolved is shown as it is written.
  *
  * @throws {ConfigError} If the configuration is invalid.
  */
@@ -43,7 +44,7 @@ export async function showConfig(flags: AgentFlags, options: ShowOptions): Promi
   }
   const settings = new Map(effectiveSettings(config));
   for (const [key, { isSecret }] of settingRows) {
-    if (isSecret && !options.showsSecrets && settings.get(key) !== '') settings.set(key, hidden);
+    if (isSecret && !options.showsSecrets && settings.get(key) !== '') settings.set(key, redacted);
   }
   if (!options.showsSecrets) {
     settings.set('start_join', config.startJoin.map(maskSecrets));
@@ -56,15 +57,13 @@ export async function showConfig(flags: AgentFlags, options: ShowOptions): Promi
   return options.format === 'yaml' ? yamlText(settings, origins) : jsonText(settings, origins);
 }
 
-const hidden = '(hidden, see -show-secrets)';
-
 function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingValue {
   const { runs } = handler;
   if (!isPlugin(runs)) return handlerEntry(handler);
   // Make the path absolute, because the output may be saved in another directory.
   const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
   // Hide plugin options, which may contain passwords or URLs with credentials.
-  const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
+  const options = showsSecrets || runs.with === undefined ? runs.with : redacted;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
 }
 

@@ -32,6 +32,7 @@ test('every file gets a report, even after an invalid one', async () => {
       problems: [`Error reading '${missing}': open ${missing}: no such file or directory`],
       warnings: [],
       notes: [],
+      unresolvedCount: 0,
       unchecked: [],
     },
     {
@@ -42,9 +43,10 @@ test('every file gets a report, even after an invalid one', async () => {
       ],
       warnings: [],
       notes: [],
+      unresolvedCount: 0,
       unchecked: [],
     },
-    { file: good, problems: [], warnings: [], notes: [], unchecked: [] },
+    { file: good, problems: [], warnings: [], notes: [], unresolvedCount: 0, unchecked: [] },
   ]);
 });
 
@@ -101,7 +103,14 @@ test('each file of a directory is checked', async () => {
   await write('c.yml', 'role: web');
 
   expect(await checkConfigFiles([dir])).toEqual([
-    { file: join(dir, 'a.json'), problems: [], warnings: [], notes: [], unchecked: [] },
+    {
+      file: join(dir, 'a.json'),
+      problems: [],
+      warnings: [],
+      notes: [],
+      unresolvedCount: 0,
+      unchecked: [],
+    },
     {
       file: join(dir, 'c.yml'),
       problems: [],
@@ -109,6 +118,7 @@ test('each file of a directory is checked', async () => {
         `${join(dir, 'c.yml')}: Deprecation warning: 'Role' has been replaced with 'Tags'`,
       ],
       notes: [],
+      unresolvedCount: 0,
       unchecked: [],
     },
   ]);
@@ -168,7 +178,7 @@ test('isForOtherHost skips the checks of this host', async () => {
   );
 
   expect(await checkConfigFiles([file], { isForOtherHost: true })).toEqual([
-    { file, problems: [], warnings: [], notes: [], unchecked: [] },
+    { file, problems: [], warnings: [], notes: [], unresolvedCount: 0, unchecked: [] },
   ]);
 });
 

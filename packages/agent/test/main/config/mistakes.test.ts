@@ -72,7 +72,14 @@ test.each(Object.entries(mistakes))('%s: %s', async (name, problem) => {
   const file = join(dir, name);
 
   expect(await checkConfigFiles([file], { isForOtherHost: true })).toEqual([
-    { file, problems: [`${file}:${problem}`], warnings: [], notes: [], unchecked: [] },
+    {
+      file,
+      problems: [`${file}:${problem}`],
+      warnings: [],
+      notes: [],
+      unresolvedCount: 0,
+      unchecked: [],
+    },
   ]);
 });
 

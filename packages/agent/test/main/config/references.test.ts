@@ -166,9 +166,13 @@ describe('an agent', () => {
     ['rpc_auth: ${env:TOKEN:-hunter2}', 'this value is not a valid reference'],
     ['rpc_auth: ${file:${env:PATH}}', 'this value is not a valid reference'],
     ['rpc_auth: ${vault:token}', 'this value is not a valid reference'],
-    ['rpc_auth: $TOKEN', "'rpc_auth' would be this very text"],
-    ['rpc_auth: $(TOKEN)', "'rpc_auth' would be this very text"],
-    ['rpc_auth: ${env:A}${env:B}', "'rpc_auth' would be this very text"],
+    ['rpc_auth: $TOKEN', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: $(TOKEN)', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: ${env:A}${env:B}', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: $${TOKEN}', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: a-${T:-hunter2}', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: (hidden, see -show-secrets)', "'rpc_auth' was redacted"],
+    ['node_name: ${file:/run/name', '1:12: this reference has no closing brace'],
     ['tags:\n  ${env:A}: b', '2:3: ${env:A} is a key, but only a value can be a reference'],
     ['start_join: [a, ${env:A}]', '1:17: inside [ ] or { }, put a reference in quotes'],
     ['tags: { a: ${file:/a} }', '1:12: inside [ ] or { }, put a reference in quotes'],
@@ -177,6 +181,53 @@ describe('an agent', () => {
 
     expect(error).toContain(message);
     expect(error).not.toContain('hunter2');
+  });
+
+  test('refuses a token that a client would read differently from the same file', async () => {
+    await write('token', 'hunter2\n\n');
+
+    expect(await errorOf('rpc_auth: ${file:token}')).toMatch(
+      /1:11: 'rpc_auth' starts or ends with white space \(from \$\{file:token\}\)$/,
+    );
+  });
+
+  test('warns about variables that nothing expands, except in scripts and templates', async () => {
+    await write('plugin.mjs', `export default { name: 'plugin', onUser() {} };`);
+
+    const { warnings } = await check(
+      `node_name: web-\${NAME}
+handlers:
+  - { script: "echo \${A}", on: user }
+  - use: ./plugin.mjs
+    with:
+      token-service: { run: "a \${B}" }
+      headers: { Authorization: "Bearer \${TOKEN}" }
+      password: $PASSWORD`,
+      { isForOtherHost: true },
+    );
+
+    const places = warnings.map((text) => /in (\S+), what looks like a variable/.exec(text)?.[1]);
+    expect(places).toEqual(['a.yaml:1:12', 'a.yaml:7:33', 'a.yaml:8:17']);
+  });
+
+  test('warns if a path is to be read from a file, which is rarely meant', async () => {
+    const { warnings } = await check('keyring_file: ${file:keys}', { isForOtherHost: true });
+
+    expect(warnings).toEqual([expect.stringContaining("1:15, 'keyring_file' is a path")]);
+  });
+
+  test('names a script after its references instead of their values', async () => {
+    vi.stubEnv('TOKEN', 'hunter2');
+
+    const { handlers } = await start('handlers: [{ script: [echo, "${env:TOKEN}"], on: user }]');
+
+    expect(handlers).toMatchObject([{ name: 'echo ${env:TOKEN}', runs: ['echo', 'hunter2'] }]);
+  });
+
+  test('refuses a variable in the flag for a token', async () => {
+    await expect(resolveConfig({ 'rpc-auth': '${TOKEN}' }, () => {})).rejects.toThrow(
+      '-rpc-auth looks like a variable that nothing has expanded',
+    );
   });
 
   test('refuses a reference in a flag', async () => {

@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freePort } from '../../../../../test/harness/ports.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
 import { eventually, local, RunningAgent, silentListener } from '../../running.js';
@@ -298,3 +298,38 @@ test('a reload reads a referenced file again, and changes nothing if it is gone'
     /agent.yaml:1:15: \$\{file:role\} cannot be resolved.*Nothing has changed/s,
   );
 });
+
+test('a health address from the environment does not count as a change', async () => {
+  vi.stubEnv('TSERF_HEALTH_ADDR', `127.0.0.1:${await freePort()}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await start('');
+
+  await hangUp();
+
+  expect(await hangUp()).toBe(`${reloading}    Nothing has changed\n`);
+});
+
+test.each([false, true])(
+  "a plugin's error names a reference instead of its value, with thread: %s",
+  async (thread) => {
+    await writeFile(join(dir, 'url'), 'hooks.example/hunter2');
+    await writeFile(
+      join(dir, 'plugin.mjs'),
+      `export default {
+        name: 'hook',
+        options: { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } },
+        async setup({ options }) { await fetch(options.url); },
+      };`,
+    );
+    await start('');
+    const entry = { use: './plugin.mjs', thread, with: { url: '${file:url}' } };
+    await writeFile(file, JSON.stringify({ handlers: [entry] }));
+    await using client = await Client.connect({ address: rpc });
+
+    const { errors } = await client.reload();
+
+    expect(errors).toEqual([expect.stringContaining('URL from ${file:url}')]);
+    expect(agent.stdout).not.toContain('hunter2');
+  },
+  60_000,
+);
