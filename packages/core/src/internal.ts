@@ -63,6 +63,7 @@ export { docsLink, publishedRelease } from './common/release.js';
 export { remedyOf, textWithRemedy, withRemedy } from './common/remedy.js';
 export { checkReplaceable, isDirRefusal, replaceFile } from './common/replace-file.js';
 export { type RetryOptions, retry } from './common/retry.js';
+export { Semaphore } from './common/semaphore.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
 export { shellPath, shellWord } from './common/shell-word.js';
 export { syncDir, syncDirSync } from './common/sync-dir.js';

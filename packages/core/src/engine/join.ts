@@ -1,6 +1,7 @@
 import { AddressError, joinHostPort } from '../common/host-port.js';
 import { printable } from '../common/printable.js';
 import { remedyOf } from '../common/remedy.js';
+import { Semaphore } from '../common/semaphore.js';
 import { type JoinAddress, parseJoinAddress } from '../net/join-address.js';
 import type { KnownPeer } from '../serf/snapshot/restored-state.js';
 import { type Random, shuffle } from '../swim/random.js';
@@ -123,26 +124,4 @@ export async function rejoin(peers: readonly KnownPeer[], parts: RejoinParts): P
     parts.log({ level: 'WARN', text: 'serf: Failed to re-join any previously known node' });
   }
   return false;
-}
-
-/** Limits how many tasks run concurrently. Waiting tasks run in FIFO order. */
-class Semaphore {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(count: number) {
-    this.#free = count;
-  }
-
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#free -= 1;
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
-      else next();
-    }
-  }
 }
