@@ -25,14 +25,17 @@ const step = {
 let dir: string;
 /** Docker's containers. Undefined while Docker is down. */
 let containers: Set<string> | undefined;
+let engineHost: string;
 let state: AppFiles;
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-container-'));
   state = await appFiles(dir);
   containers = new Set();
+  engineHost = 'unix:///var/run/docker.sock';
   vi.useFakeTimers({ toFake: ['performance'] });
   vi.mocked(runCommand).mockImplementation(async (given) => {
     const command = [given].flat().join(' ');
+    if (command.startsWith('docker context inspect')) return `tserf:${engineHost}\n`;
     if (containers === undefined) throw new Error('cannot connect to Docker');
     if (command.includes('docker create')) containers.add('shop[.]tserf-next');
     if (command.startsWith('docker rename')) containers = new Set(['shop']);
@@ -64,6 +67,20 @@ test('has nothing to serve before its container exists, or after it is removed',
   containers?.clear();
   vi.advanceTimersByTime(31_000);
   expect(await resource.isEmpty()).toBe(true);
+});
+
+test.each([
+  ['ssh://ada@build-1:22', 'build-1'],
+  ['tcp://10.0.0.5:2376', '10.0.0.5'],
+  ['tcp://127.0.0.1:2375', undefined],
+  ['unix:///run/user/1000/docker.sock', undefined],
+])('with the engine at %s, a deploy is refused for being on %s', async (host, machine) => {
+  engineHost = host;
+
+  const prepared = open().prepare(spec, step);
+
+  if (machine === undefined) await prepared;
+  else await expect(prepared).rejects.toThrow(`uses the engine on ${machine}, but`);
 });
 
 test('asks Docker about its container at most twice a minute', async () => {

@@ -127,6 +127,7 @@ export class ContainerRuntime implements Runtime {
   }
 
   async setUp(release: Release, step: InstallStep, isKnown: boolean): Promise<void> {
+    await this.#docker.requireLocalEngine(step.signal);
     if ((await this.#runningImage(step.signal)) === '') {
       const remedy = `remove it (docker rm -f ${this.#name}), and try again`;
       throw new StepError(`the container ${this.#name} was not created by a deploy: ${remedy}`);

@@ -34,6 +34,25 @@ export class Docker {
     });
   }
 
+  /**
+   * An app's ports, health checks and volumes are taken to be on this node.
+   *
+   * @throws {StepError} If the agent's context or `DOCKER_HOST` selects another machine's engine.
+   */
+  async requireLocalEngine(signal: AbortSignal): Promise<void> {
+    // Podman has no contexts. If Docker's are broken, the next command says so.
+    const [host = ''] = await this.format(
+      ['context', 'inspect'],
+      '{{.Endpoints.docker.Host}}',
+      signal,
+    ).catch(() => []);
+    const [, machine] = /^(?:tcp|ssh):\/\/(?:.*@)?(\[.*\]|[^:/]+)/.exec(host) ?? [];
+    if (machine === undefined || /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(machine)) return;
+    throw new StepError(
+      `the agent's docker uses the engine on ${machine}, but the app must run on this node: select the local engine with DOCKER_HOST or "docker context use", as the agent's user`,
+    );
+  }
+
   /** Runs a command that lists or inspects objects, and returns the template's result for each. */
   async format(words: readonly string[], template: string, signal: AbortSignal): Promise<string[]> {
     const output = await this.run([...words, `--format=${mark}${template}`], signal);
