@@ -7,7 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'no
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { runLabel } from '../../tools/test/docker-leftovers.mjs';
 import { tserf } from '../harness/agents.ts';
 import { docker, inside, membersOf } from '../harness/docker.ts';
@@ -119,6 +119,18 @@ test('a lost engine is reported, and a second run completes the cluster', {
   expect(up.stderr).toMatch(/^Error: cannot reach the Docker Engine/m);
   const { code, stderr } = await cli('cluster', 'up', name, serfImage);
   expect(code, stderr).toBe(0);
+});
+
+test('commands, archives and logs pass through the connection of the docker CLI', async () => {
+  const gateway = await startGateway();
+  onTestFinished(gateway.close);
+  const host = `-host=tcp://127.0.0.1:${gateway.port}`;
+
+  const up = await cli('cluster', 'up', name, '-n=2', '-encrypt', host);
+  expect(up.code, up.stderr).toBe(0);
+  const chaos = await cli('cluster', 'chaos', name, 'kill', `${name}-002`, '-keep', host);
+
+  expect(chaos.stdout, chaos.stderr).toContain(`${name}-001 sees ${name}-002 failed`);
 });
 
 test('an interrupted run removes what it has created', async () => {

@@ -84,7 +84,7 @@ test('a cluster can use an image from a private registry after docker login', as
 
   const strange = await make('/nonexistent');
   expect(strange.stderr).toMatch(
-    /^Error: no image "\S+" found locally, and docker cannot pull it: /m,
+    /^Error: no image "\S+" on unix:\S+ \(.*\), and docker cannot pull it: /m,
   );
   expect(strange.code).toBe(4);
   const allowed = await make(dir);

@@ -130,6 +130,7 @@ export class Machine {
       npm_config_update_notifier: 'false',
       // The machine talks only to its own engines.
       DOCKER_HOST: undefined,
+      DOCKER_CONTEXT: undefined,
       DOCKER_CONFIG: undefined,
       KUBECONFIG: undefined,
     };

@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { copyInstalledPackages } from '@tserf/docker-tools';
+import { copyInstalledPackages } from '@tserf/docker-tools/installed-packages';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
 import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';

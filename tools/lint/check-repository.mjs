@@ -22,6 +22,7 @@ const fixedTimers = new Map([
   ['packages/dashboard/src/page/agent/connection.ts', 2],
   ['packages/dashboard/src/page/agent/detail.ts', 1],
   ['packages/docker-tools/src/cluster/members.ts', 2],
+  ['packages/docker-tools/src/engine/cli-connection.ts', 2],
   ['packages/docker-tools/src/engine/engine-error.ts', 1],
 ]);
 

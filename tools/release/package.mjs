@@ -42,7 +42,7 @@ const dir = mkdtempSync(join(tmpdir(), 'tserf-package-'));
 process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
 const run = (command, ...args) => execFileSync(command, args, { cwd: dir, stdio: 'inherit' });
 
-const { copyInstalledPackages } = await import('@tserf/docker-tools');
+const { copyInstalledPackages } = await import('@tserf/docker-tools/installed-packages');
 const parts = ['cli', 'docker-tools', 'aws-tools'].map((name) => join(root, 'packages', name));
 await copyInstalledPackages(parts, join(dir, 'tserf'));
 // Remove the optional native addon, which npm compiled for the build machine.

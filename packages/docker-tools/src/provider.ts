@@ -7,7 +7,7 @@ const options = z.strictObject({
   label: key,
   /** Only returns addresses in this network. */
   network: key.optional(),
-  /** The engine's URL. Defaults to `$DOCKER_HOST`, or the local engine. */
+  /** The engine's URL. Defaults to the engine that `docker` would use. */
   host: key.optional(),
 });
 
@@ -19,8 +19,8 @@ export default {
   options,
   async resolve({ label, network, host }: z.output<typeof options>): Promise<string[]> {
     // Imported lazily, because validating the options doesn't need the Docker client.
-    const { connectEngine, engineIn } = await import('./engine/engine.js');
-    const engine = await connectEngine({ ...engineIn(process.env), ...(host && { host }) });
+    const { connectEngine } = await import('./engine/engine.js');
+    const engine = await connectEngine({ host });
     const filters = { label: [label], status: ['running'] };
     const containers = await engine.listContainers({ filters });
     return containers

@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import provider from '../src/provider.js';
 
 const containers = [
@@ -21,10 +21,15 @@ const server = createServer(({ url = '' }, response) => {
 });
 let host: string;
 beforeAll(async () => {
+  // An agent in a container has no docker CLI.
+  vi.stubEnv('PATH', '/nonexistent');
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   host = `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`;
 });
-afterAll(() => void server.close());
+afterAll(() => {
+  server.close();
+  vi.unstubAllEnvs();
+});
 
 test('finds the addresses of running containers with the label', async () => {
   const found = await provider.resolve({ label: 'tserf.cluster=lab', host });

@@ -1,7 +1,7 @@
 import { doStep, OperationError, type OperationOptions } from '@tserf/core/internal';
-import type Docker from 'dockerode';
 import { clusterHeal, repairNodes } from '../cluster/change.js';
 import type { PlannedStep } from '../cluster/preview.js';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
@@ -28,7 +28,7 @@ export interface RehearsalOptions extends RecoveryOptions {
   /** How long to keep the fault if not all other nodes detect it. Defaults to 30 seconds. */
   readonly lastsMs?: number;
   /**
-   * Leaves the fault in place. Use {@link clusterHeal} or {@link watchRecovery} to repair it later.
+   * Leaves the fault in place. Use {@link clusterHeal} to repair it later.
    */
   readonly keepsFault?: boolean;
 }
@@ -56,7 +56,7 @@ export interface Rehearsal extends Recovery {
  * `OperationError`.
  */
 export async function rehearseFailure(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: readonly string[],
   fault: Fault,
@@ -86,7 +86,7 @@ export async function rehearseFailure(
  * arguments are invalid.
  */
 export async function previewRehearsal(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: readonly string[],
   fault: Fault,
@@ -108,7 +108,7 @@ export async function previewRehearsal(
  * Rejects with `OperationError`.
  */
 export async function watchRecovery(
-  docker: Docker,
+  docker: Engine,
   name: string,
   options: RecoveryOptions = {},
 ): Promise<Recovery> {
@@ -123,7 +123,7 @@ export async function watchRecovery(
 }
 
 /** Splits the running nodes into those to fail and those that observe the failure. */
-async function chooseNodes(docker: Docker, name: string, nodes: readonly string[]) {
+async function chooseNodes(docker: Engine, name: string, nodes: readonly string[]) {
   const cluster = await requireCluster(docker, name);
   const chosen = [...new Set(nodes)].map((node) => runningNode(cluster, node));
   const others = cluster.nodes.filter((node) => node.state === 'running' && !chosen.includes(node));
@@ -158,7 +158,7 @@ function runningNode({ name, nodes }: Cluster, nodeName: string): ClusterNode {
 }
 
 async function injectFault(
-  docker: Docker,
+  docker: Engine,
   fault: Fault,
   [chosen, others]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
   { lossPercent = 30, ...options }: RehearsalOptions,
@@ -180,7 +180,7 @@ async function injectFault(
 }
 
 async function recover(
-  docker: Docker,
+  docker: Engine,
   name: string,
   watch: Watch,
   options: RecoveryOptions,

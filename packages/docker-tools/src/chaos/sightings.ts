@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import type { ClusterNode } from '../inventory/find.js';
 
 /** A change in a member's status, as observed by one agent. */
@@ -23,7 +23,7 @@ const statuses: Readonly<Record<string, Sighting['status']>> = {
  * agents and miss short failures. Requires a log level of INFO or lower.
  */
 export async function followSightings(
-  docker: Docker,
+  docker: Engine,
   nodes: readonly ClusterNode[],
   onSighting: (sighting: Sighting) => void,
   signal: AbortSignal,

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { pause, throwIfAborted } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import type { ClusterNode } from '../inventory/find.js';
 import { followSightings, type Sighting } from './sightings.js';
 
@@ -20,7 +20,7 @@ export class Watch {
 
   /** Resolves once the logs of all agents are being followed. */
   static async start(
-    docker: Docker,
+    docker: Engine,
     nodes: readonly ClusterNode[],
     onSighting: (sighting: TimedSighting) => void = () => {},
   ): Promise<Watch> {

@@ -1,4 +1,4 @@
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { type Cluster, requireContainers } from '../inventory/find.js';
 import { checkCluster } from '../inventory/settings.js';
 import { restorePackets } from '../network/packet-loss.js';
@@ -13,7 +13,7 @@ import { clusterUp, type UpOptions } from './up.js';
  * with `OperationError`.
  */
 export async function clusterScale(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
   options: UpOptions = {},
@@ -35,7 +35,7 @@ export async function clusterScale(
  * packet loss. Resolves once all agents see each other. Rejects with `OperationError`.
  */
 export async function clusterHeal(
-  docker: Docker,
+  docker: Engine,
   name: string,
   options: UpOptions = {},
 ): Promise<Cluster> {
@@ -47,7 +47,7 @@ export async function clusterHeal(
 
 /** Repairs the existing nodes without waiting for their agents. Rejects with `OperationError`. */
 export async function repairNodes(
-  docker: Docker,
+  docker: Engine,
   name: string,
   options: StartOptions = {},
 ): Promise<void> {

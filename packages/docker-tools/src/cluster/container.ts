@@ -1,4 +1,5 @@
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 import { labels } from '../inventory/find.js';
 import {
@@ -26,7 +27,7 @@ const ownInit = /(^|\/)(tini|dumb-init|init)$/;
  * scripts. Returns `undefined` if the engine doesn't have the image. Rejects with the engine's
  * error.
  */
-export async function needsInit(docker: Docker, image: string): Promise<boolean | undefined> {
+export async function needsInit(docker: Engine, image: string): Promise<boolean | undefined> {
   const found = await unlessNotFound(docker.getImage(image).inspect());
   if (found === undefined) return undefined;
   // Don't add an init process to an image without an entrypoint. Such an image can't run an

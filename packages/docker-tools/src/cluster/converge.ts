@@ -1,5 +1,5 @@
 import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { ClusterNode } from '../inventory/find.js';
@@ -29,7 +29,7 @@ const nameConflictMessage = 'minority in name conflict resolution';
  * restarted and rejoined until it is accepted.
  */
 export async function waitForMembers(
-  docker: Docker,
+  docker: Engine,
   nodes: readonly ClusterNode[],
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
@@ -96,7 +96,7 @@ function isListedAlive(views: Views, observers: readonly string[], member: strin
  * Makes a node rejoin to announce its new address. Otherwise, the others would learn it only at the
  * next periodic push/pull.
  */
-async function announceAddress(docker: Docker, node: ClusterNode, views: Views): Promise<void> {
+async function announceAddress(docker: Engine, node: ClusterNode, views: Views): Promise<void> {
   const stale = staleObservers(views, node.name);
   if (stale.length === 0 || isListedAlive(views, stale, node.name)) return;
   const addresses = stale.flatMap((observer) => ownAddress(views, observer) ?? []);
@@ -111,7 +111,7 @@ async function announceAddress(docker: Docker, node: ClusterNode, views: Views):
  * the log, which would otherwise be lost with the container.
  */
 async function handleExit(
-  docker: Docker,
+  docker: Engine,
   { name, containerId }: ClusterNode,
   views: Views,
   isLate: boolean,

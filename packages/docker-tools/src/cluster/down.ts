@@ -1,5 +1,5 @@
 import { doStep, numberSteps, OperationError, type OperationOptions } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf, toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type ClusterNode, findCluster } from '../inventory/find.js';
@@ -23,7 +23,7 @@ export interface Resources {
  * `OperationError`.
  */
 export async function clusterDown(
-  docker: Docker,
+  docker: Engine,
   name: string,
   options: StopOptions = {},
 ): Promise<number> {
@@ -43,7 +43,7 @@ export async function clusterDown(
  * `OperationError`.
  */
 export async function removeNodes(
-  docker: Docker,
+  docker: Engine,
   nodes: readonly Pick<ClusterNode, 'name' | 'containerId' | 'state'>[],
   shared: Omit<Resources, 'containers'>,
   options: StopOptions,
@@ -70,7 +70,7 @@ interface Removal {
  * a failure.
  */
 export async function remove(
-  docker: Docker,
+  docker: Engine,
   { containers, networks, volumes }: Resources,
   options: OperationOptions,
   step: 'remove' | 'undo' = 'remove',

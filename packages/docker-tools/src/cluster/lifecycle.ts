@@ -1,5 +1,5 @@
 import { doStep, numberSteps, type OperationOptions } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { ClusterNode } from '../inventory/find.js';
@@ -21,7 +21,7 @@ export const defaultConcurrency = 4;
 
 /** Starts stopped containers and unpauses paused ones. Rejects with `OperationError`. */
 export async function startNodes(
-  docker: Docker,
+  docker: Engine,
   nodes: Nodes,
   options: StartOptions = {},
 ): Promise<void> {
@@ -40,7 +40,7 @@ export async function startNodes(
  * `OperationError`.
  */
 export async function stopNodes(
-  docker: Docker,
+  docker: Engine,
   nodes: Nodes,
   options: StopOptions = {},
 ): Promise<void> {

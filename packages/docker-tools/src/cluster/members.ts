@@ -1,5 +1,6 @@
 import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { Cluster, ClusterNode } from '../inventory/find.js';
@@ -36,7 +37,7 @@ interface AgentState {
  * the call counts as unresponsive. Rejects with the engine's error.
  */
 export async function pollAgent(
-  docker: Docker,
+  docker: Engine,
   { containerId }: Pick<ClusterNode, 'containerId'>,
   signal?: AbortSignal,
 ): Promise<AgentState> {
@@ -63,7 +64,7 @@ export async function pollAgent(
  * error.
  */
 export async function runOnAgent(
-  docker: Docker,
+  docker: Engine,
   { containerId }: Pick<ClusterNode, 'containerId'>,
   command: readonly string[],
 ): Promise<void> {
@@ -76,7 +77,7 @@ export async function runOnAgent(
  * fails.
  */
 async function runAgentCommand(
-  docker: Docker,
+  docker: Engine,
   { Id, Path, Args, Config }: Docker.ContainerInspectInfo,
   command: readonly string[],
   abortSignal: AbortSignal,
@@ -111,7 +112,7 @@ async function authEnvironment(
  * with the engine's error.
  */
 export async function expectedNodes(
-  docker: Docker,
+  docker: Engine,
   { name, nodes, settings }: Cluster & { readonly settings: ClusterSettings },
   signal?: AbortSignal,
 ): Promise<number> {
@@ -135,7 +136,7 @@ export async function expectedNodes(
  * announce it, so they are force-left. Rejects with `OperationError` after `timeoutMs`.
  */
 export async function waitForLeave(
-  docker: Docker,
+  docker: Engine,
   observers: readonly ClusterNode[],
   members: readonly string[],
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },

@@ -1,5 +1,5 @@
 import { OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { type Cluster, type ClusterNode, labels } from '../inventory/find.js';
 import {
   type ClusterSettings,
@@ -36,7 +36,7 @@ export interface Plan {
  * Determines what is missing and checks for conflicts, without changing anything. Rejects with
  * `OperationError` or the engine's error.
  */
-export async function planCluster(docker: Docker, desired: DesiredCluster): Promise<Plan> {
+export async function planCluster(docker: Engine, desired: DesiredCluster): Promise<Plan> {
   const { name, nodes, settings, existing } = desired;
   checkCluster(name, nodes);
   checkSettings(settings);
@@ -73,7 +73,7 @@ function checkSame({ name, nodes, settings }: Cluster, desired: number, next: Cl
 }
 
 /** Checks that no unrelated container uses one of the node names. */
-async function checkNames(docker: Docker, cluster: string, names: readonly string[]) {
+async function checkNames(docker: Engine, cluster: string, names: readonly string[]) {
   if (names.length === 0) return;
   for (const { Names, Labels } of await docker.listContainers({ all: true })) {
     const taken = names.find((name) => Names.includes(`/${name}`));
@@ -85,7 +85,7 @@ async function checkNames(docker: Docker, cluster: string, names: readonly strin
 }
 
 /** Checks for an unrelated volume with the same name, which the engine would silently reuse. */
-async function checkVolume(docker: Docker, cluster: string): Promise<void> {
+async function checkVolume(docker: Engine, cluster: string): Promise<void> {
   const name = sharedName(cluster);
   const { Volumes: volumes } = await docker.listVolumes();
   const found = volumes.find((volume) => volume.Name === name);
@@ -99,7 +99,7 @@ async function checkVolume(docker: Docker, cluster: string): Promise<void> {
  * Checks that the network provides name resolution and allows inter-container traffic, which agents
  * need to find each other.
  */
-async function checkNetwork(docker: Docker, name: string): Promise<void> {
+async function checkNetwork(docker: Engine, name: string): Promise<void> {
   const network = await findNetwork(docker, name);
   if (network === undefined) {
     throw new OperationError('NOT_FOUND', `no network "${name}"`, {

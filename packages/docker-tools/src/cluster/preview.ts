@@ -1,5 +1,5 @@
 import type { Step } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { needsDownload } from '../image/docker-cli.js';
 import { type Cluster, findCluster, requireCluster, requireContainers } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
@@ -21,7 +21,7 @@ export interface PlannedStep extends Pick<Step, 'name' | 'subject'> {
  * `OperationError` if its preflight checks fail.
  */
 export async function previewUp(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
   settings: ClusterSettings,
@@ -38,7 +38,7 @@ export async function previewUp(
 
 /** Returns the steps that {@link clusterScale} would take, without changing anything. */
 export async function previewScale(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
 ): Promise<readonly PlannedStep[]> {
@@ -53,18 +53,18 @@ export async function previewScale(
 }
 
 /** Returns the steps that {@link clusterHeal} would take, without changing anything. */
-export async function previewHeal(docker: Docker, name: string): Promise<readonly PlannedStep[]> {
+export async function previewHeal(docker: Engine, name: string): Promise<readonly PlannedStep[]> {
   const cluster = await requireContainers(docker, name);
   return previewScale(docker, name, await expectedNodes(docker, cluster));
 }
 
 /** Returns the steps that {@link clusterDown} would take, without changing anything. */
-export async function previewDown(docker: Docker, name: string): Promise<readonly PlannedStep[]> {
+export async function previewDown(docker: Engine, name: string): Promise<readonly PlannedStep[]> {
   return removalOf(await requireCluster(docker, name));
 }
 
 async function previewCreation(
-  docker: Docker,
+  docker: Engine,
   desired: DesiredCluster,
 ): Promise<readonly PlannedStep[]> {
   const { name, nodes, settings } = desired;

@@ -1,4 +1,4 @@
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
 import { mapContainers, vethOf } from '../network/container-map.js';
@@ -34,7 +34,7 @@ export interface ClusterStatus extends Omit<Cluster, 'nodes'> {
  * `OperationError`.
  */
 export async function clusterStatus(
-  docker: Docker,
+  docker: Engine,
   name: string,
   { signal }: { readonly signal?: AbortSignal | undefined } = {},
 ): Promise<ClusterStatus> {

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { doStep, numberSteps, OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf, toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import {
@@ -44,7 +44,7 @@ export interface UpOptions extends StartOptions, ClusterSecrets, TransferOptions
  * `OperationError`.
  */
 export async function clusterUp(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
   settings: ClusterSettings,
@@ -58,7 +58,7 @@ export async function clusterUp(
  * `finish` rejects.
  */
 export async function createCluster<T>(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
   settings: ClusterSettings,
@@ -104,7 +104,7 @@ export async function createCluster<T>(
 
 /** The state of one `clusterUp` call. */
 interface Run {
-  readonly docker: Docker;
+  readonly docker: Engine;
   readonly name: string;
   readonly nodes: number;
   readonly settings: ClusterSettings;
@@ -122,7 +122,7 @@ function countSteps({ needsNetwork, needsVolume, missing, stopped }: Plan): numb
   return Number(needsNetwork) + Number(needsVolume) + 2 * missing.length + stopped.length + 1;
 }
 
-async function ensureImage(docker: Docker, image: string, options: UpOptions): Promise<void> {
+async function ensureImage(docker: Engine, image: string, options: UpOptions): Promise<void> {
   if (!(await needsDownload(docker, image, options.pull))) return;
   await doStep(options, 'pull', image, () => pullImage(docker, image, options));
 }

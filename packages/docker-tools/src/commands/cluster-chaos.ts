@@ -1,10 +1,13 @@
 import { bool, duration, integer, printText, showValue, toJson } from '@tserf/command';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
-import type { Fault, Recovery, Rehearsal, TimedSighting } from '../index.js';
-import { dryRunFlag, planResult, refreshSetup } from './common/creation.js';
+import type { Fault, Recovery, Rehearsal } from '../chaos/rehearse.js';
+import { previewRehearsal, rehearseFailure, watchRecovery } from '../chaos/rehearse.js';
+import type { TimedSighting } from '../chaos/watch.js';
+import { previewHeal } from '../cluster/preview.js';
+import { dryRunFlag, planResult, updateSetupFile } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
+import { announceEngine } from './common/engine-notice.js';
 
-/** The `Fault` values plus `heal`. They are listed here because the library is loaded lazily. */
 const actions: readonly (Fault | 'heal')[] = ['pause', 'kill', 'cut', 'lossy', 'heal'];
 
 export const command = defineEngineCommand({
@@ -52,13 +55,13 @@ export const command = defineEngineCommand({
     const { args, flags, io } = context;
     const [name = '', word, ...nodes] = args;
     const action = word as Fault | 'heal';
-    const { tools, engine, signal } = session;
+    const { engine, signal } = session;
     const { keep: keepsFault } = flags;
     if (flags['dry-run']) {
       const steps =
         action === 'heal'
-          ? await tools.previewHeal(engine, name)
-          : await tools.previewRehearsal(engine, name, nodes, action, { keepsFault });
+          ? await previewHeal(engine, name)
+          : await previewRehearsal(engine, name, nodes, action, { keepsFault });
       return planResult(steps);
     }
     const options = {
@@ -68,17 +71,18 @@ export const command = defineEngineCommand({
       onSighting: (sighting: TimedSighting) => printText(context, sightingText(sighting)),
     };
     if (action === 'heal') {
-      const recovery = await tools.watchRecovery(engine, name, options);
-      await refreshSetup(session, name, io);
+      const recovery = await watchRecovery(engine, name, options);
+      await updateSetupFile(session, name, io);
       return { text: recoveryText(recovery), json: toJson(recovery) };
     }
-    const rehearsal = await tools.rehearseFailure(engine, name, nodes, action, {
+    announceEngine(io, engine.name, flags.progress);
+    const rehearsal = await rehearseFailure(engine, name, nodes, action, {
       ...options,
       lossPercent: flags.loss,
       lastsMs: flags.for,
       keepsFault,
     });
-    if (!keepsFault) await refreshSetup(session, name, io);
+    if (!keepsFault) await updateSetupFile(session, name, io);
     const next = keepsFault
       ? `Repair with: tserf docker cluster chaos ${name} heal`
       : recoveryText(rehearsal);

@@ -1,6 +1,7 @@
 import { bool } from '@tserf/command';
 import { watch } from '@tserf/command/terminal';
-import type { ClusterStatus } from '../index.js';
+import type { ClusterStatus } from '../cluster/status.js';
+import { clusterStatus } from '../cluster/status.js';
 import { statusJson, statusTable } from './common/cluster-text.js';
 import { defineEngineCommand } from './common/engine.js';
 import { renderStatus } from './common/watch-status.js';
@@ -16,10 +17,10 @@ export const command = defineEngineCommand({
     ),
   },
   examples: [['tserf docker cluster status lab -watch', 'See what happens when a node fails.']],
-  async run(context, { tools, engine, signal }) {
+  async run(context, { engine, signal }) {
     const { args, flags } = context;
     const [name = ''] = args;
-    const read = (end: AbortSignal) => tools.clusterStatus(engine, name, { signal: end });
+    const read = (end: AbortSignal) => clusterStatus(engine, name, { signal: end });
     const text = ({ nodes }: ClusterStatus) => statusTable(nodes);
     if (!flags.watch) {
       const status = await read(signal);

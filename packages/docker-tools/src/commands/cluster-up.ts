@@ -11,7 +11,15 @@ import {
 } from '@tserf/command';
 import { stepJson } from '@tserf/command/operations';
 import { isLoopback, OperationError } from '@tserf/core/internal';
-import type { ClusterSettings, PlannedStep, Publishable, PullPolicy } from '../index.js';
+import type { PlannedStep } from '../cluster/preview.js';
+import { previewUp } from '../cluster/preview.js';
+import { clusterUp } from '../cluster/up.js';
+import type { Engine } from '../engine/engine.js';
+import { isRemote } from '../engine/locality.js';
+import type { PullPolicy } from '../image/docker-cli.js';
+import { ownImage, ownImageName } from '../image/own-image.js';
+import type { ClusterSettings, Publishable } from '../inventory/settings.js';
+import { initCluster } from '../setup/init.js';
 import { clusterJson, nodeTable } from './common/cluster-text.js';
 import {
   creationFlags,
@@ -21,6 +29,7 @@ import {
   readKeyFile,
 } from './common/creation.js';
 import { defineEngineCommand, requireCliDir } from './common/engine.js';
+import { announceEngine } from './common/engine-notice.js';
 
 const publishable: readonly Publishable[] = ['gossip', 'rpc'];
 
@@ -85,24 +94,24 @@ export const command = defineEngineCommand({
     const { args, flags, io } = context;
     const [name = '', image] = args;
     const { pull } = flags;
-    const { tools, engine } = session;
+    const { engine } = session;
     const settings: ClusterSettings = {
-      image: image ?? (await tools.ownImageName(requireCliDir(context))),
+      image: image ?? (await ownImageName(requireCliDir(context))),
       ...settingsIn(flags),
     };
-    const [encryptionKey] = await readKeyFile(session, flags['encrypt-key-file']);
+    const [encryptionKey] = await readKeyFile(flags['encrypt-key-file']);
     const rpcToken = settings.publish?.includes('rpc') ? tokenIn(io) : undefined;
     // The tserf image is built locally rather than pulled.
     const policy: PullPolicy = image === undefined ? 'missing' : pull;
     const imageOptions = { isRecreated: flags.recreate, pull: policy };
     if (flags['dry-run']) {
-      const steps = await tools.previewUp(engine, name, flags.n, settings, imageOptions);
+      const steps = await previewUp(engine, name, flags.n, settings, imageOptions);
       return planResult(image === undefined ? steps.map(asBuildStep) : steps);
     }
     const creation = creationOptions(context, session);
-    if (image === undefined)
-      await tools.ownImage(engine, { ...creation, tserf: requireCliDir(context) });
-    warnOfOpenPorts(io, settings);
+    if (image === undefined) await ownImage(engine, { ...creation, tserf: requireCliDir(context) });
+    warnOfPorts(io, engine, settings);
+    if (flags.recreate) announceEngine(io, engine.name, flags.progress);
 
     const options = {
       ...imageOptions,
@@ -114,8 +123,8 @@ export const command = defineEngineCommand({
     const { dir, n } = flags;
     const cluster =
       dir === undefined
-        ? await tools.clusterUp(engine, name, n, settings, options)
-        : (await tools.initCluster(engine, name, n, settings, { ...options, dir })).cluster;
+        ? await clusterUp(engine, name, n, settings, options)
+        : (await initCluster(engine, name, n, settings, { ...options, dir })).cluster;
     noteUnchanged(io, name, creation);
     const json = { ...clusterJson(cluster), steps: creation.steps.map(stepJson) };
     return { text: nodeTable(cluster.nodes), json };
@@ -154,13 +163,23 @@ function tokenIn({ env }: Io): string {
   );
 }
 
-function warnOfOpenPorts({ stderr }: Io, { publish, publishAddress }: ClusterSettings): void {
-  const isLocal = publishAddress === undefined || isLoopback(publishAddress);
-  if (publish === undefined || isLocal) return;
-  printLine(
-    stderr,
-    'Warning: other machines can connect to the published ports. Firewall rules in the INPUT chain do not apply to them; use the DOCKER-USER chain.',
-  );
+function warnOfPorts(
+  { stderr }: Io,
+  engine: Engine,
+  { publish, publishAddress }: ClusterSettings,
+): void {
+  if (publish === undefined) return;
+  if (publishAddress !== undefined && !isLoopback(publishAddress)) {
+    printLine(
+      stderr,
+      'Warning: other machines can connect to the published ports. Firewall rules in the INPUT chain do not apply to them; use the DOCKER-USER chain.',
+    );
+  } else if (isRemote(engine)) {
+    printLine(
+      stderr,
+      `Warning: the ports are published on the loopback address of ${engine.name}, not of this machine. Forward them with "ssh -L", or use -publish-address.`,
+    );
+  }
 }
 
 const asBuildStep = (step: PlannedStep) =>

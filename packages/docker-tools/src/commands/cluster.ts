@@ -7,6 +7,10 @@ import {
   yesFlag,
 } from '@tserf/command';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
+import { clusterHeal, clusterScale } from '../cluster/change.js';
+import { clusterDown } from '../cluster/down.js';
+import { previewDown, previewHeal, previewScale } from '../cluster/preview.js';
+import { findCluster, listClusters, requireCluster } from '../inventory/find.js';
 import { clusterJson, clusterTable, nodeTable } from './common/cluster-text.js';
 import {
   creationFlags,
@@ -14,17 +18,19 @@ import {
   dryRunFlag,
   noteUnchanged,
   planResult,
-  refreshSetup,
+  updateSetupFile,
 } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
+import { announceEngine } from './common/engine-notice.js';
 
 const ls = defineEngineCommand({
   usage: 'docker cluster ls [options]',
   description: 'Lists the clusters that tserf created on a Docker Engine.',
   isReadOnly: true,
-  async run(_, { tools, engine }) {
-    const clusters = await tools.listClusters(engine);
-    const text = clusters.length === 0 ? 'There are no clusters.' : clusterTable(clusters);
+  async run(_, { engine }) {
+    const clusters = await listClusters(engine);
+    const text =
+      clusters.length === 0 ? `There are no clusters on ${engine.name}.` : clusterTable(clusters);
     return { text, json: clusters.map(clusterJson) };
   },
 });
@@ -42,12 +48,14 @@ const scale = defineEngineCommand({
     const { args, flags, io } = context;
     const [name = ''] = args;
     const { n = 0 } = flags;
-    const { tools, engine } = session;
-    if (flags['dry-run']) return planResult(await tools.previewScale(engine, name, n));
+    const { engine } = session;
+    if (flags['dry-run']) return planResult(await previewScale(engine, name, n));
+    const { nodes } = await requireCluster(engine, name);
+    if (nodes.some(({ index }) => index > n)) announceEngine(io, engine.name, flags.progress);
     const options = creationOptions(context, session);
-    const cluster = await tools.clusterScale(engine, name, n, options);
+    const cluster = await clusterScale(engine, name, n, options);
     noteUnchanged(io, name, options);
-    await refreshSetup(session, name, io);
+    await updateSetupFile(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });
@@ -62,10 +70,10 @@ const heal = defineEngineCommand({
   async run(context, session) {
     const { args, flags, io } = context;
     const [name = ''] = args;
-    const { tools, engine } = session;
-    if (flags['dry-run']) return planResult(await tools.previewHeal(engine, name));
-    const cluster = await tools.clusterHeal(engine, name, creationOptions(context, session));
-    await refreshSetup(session, name, io);
+    const { engine } = session;
+    if (flags['dry-run']) return planResult(await previewHeal(engine, name));
+    const cluster = await clusterHeal(engine, name, creationOptions(context, session));
+    await updateSetupFile(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
 });
@@ -85,15 +93,16 @@ const down = defineEngineCommand({
     ...dryRunFlag,
   },
   examples: [['tserf docker cluster down lab -yes', 'Remove a cluster in a script.']],
-  async run({ args: [name = ''], flags, io }, { tools, engine, signal }) {
-    const found = await tools.findCluster(engine, name);
+  async run({ args: [name = ''], flags, io }, { engine, signal }) {
+    const found = await findCluster(engine, name);
     if (found === undefined)
-      return { text: `There is no cluster "${name}".`, json: { removed: 0 } };
-    if (flags['dry-run']) return planResult(await tools.previewDown(engine, name));
-    const question = `Remove the cluster "${name}" (containers: ${found.nodes.length})?`;
+      return { text: `There is no cluster "${name}" on ${engine.name}.`, json: { removed: 0 } };
+    if (flags['dry-run']) return planResult(await previewDown(engine, name));
+    const question = `Remove the cluster "${name}" (containers: ${found.nodes.length}) from ${engine.name}?`;
     if (!(await isConfirmed(io, question, flags.yes))) return 1;
+    if (flags.yes) announceEngine(io, engine.name, flags.progress);
     const options = { signal, timeoutMs: flags.timeout, onStep: stepPrinter(io, flags.progress) };
-    const removed = await tools.clusterDown(engine, name, options);
+    const removed = await clusterDown(engine, name, options);
     return { text: `Removed "${name}" (containers: ${removed}).`, json: { removed } };
   },
 });

@@ -2,7 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { defineCommand } from '@tserf/command';
 import { checksResult, runOperation } from '@tserf/command/operations';
 import { isOperationError } from '@tserf/core/internal';
-import { connect, engineFlags, loadDockerTools } from './common/engine.js';
+import { checkEngine, checkMachine } from '../engine/doctor.js';
+import { connect, engineFlags } from './common/engine.js';
 
 export const command = defineCommand({
   usage: 'docker doctor [options]',
@@ -12,15 +13,14 @@ export const command = defineCommand({
   async run(context) {
     const { io } = context;
     return runOperation(context, 'nothing has changed.', async () => {
-      const tools = await loadDockerTools();
-      const engine = await connect(tools, context)
-        .then(tools.checkEngine)
+      const engine = await connect(context)
+        .then(checkEngine)
         .catch((error) => {
           if (!isOperationError(error)) throw error;
           const { message, remedy } = error;
           return [{ isOk: false, text: message, remedy }];
         });
-      const machine = await tools.checkMachine({
+      const machine = await checkMachine({
         processStatus: await readFile('/proc/self/status', 'utf8').catch(() => ''),
         path: io.env['PATH'] ?? '',
       });

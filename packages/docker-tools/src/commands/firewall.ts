@@ -7,6 +7,7 @@ import {
   showValue,
 } from '@tserf/command';
 import { exitCodeOf, failOnFlag, findingTable } from '@tserf/command/operations';
+import { auditFirewall, firewallRules } from '../firewall/audit.js';
 import { defineEngineCommand } from './common/engine.js';
 
 const audit = defineEngineCommand({
@@ -15,8 +16,8 @@ const audit = defineEngineCommand({
     'Looks for gaps in container isolation. Evaluates the firewall rules for traffic within and between all networks, and reports the rule that allows it. Also checks published ports and settings, and tests whether agents accept unauthenticated RPC. Requires root, iptables and a local engine.',
   flags: { ...failOnFlag('medium') },
   isReadOnly: true,
-  async run({ flags }, { tools, engine }) {
-    const findings = await tools.auditFirewall(engine);
+  async run({ flags }, { engine }) {
+    const findings = await auditFirewall(engine);
     const json = findings.map((finding) => ({ ...finding }));
     return { text: findingTable(findings), json, exitCode: exitCodeOf(findings, flags['fail-on']) };
   },
@@ -31,9 +32,9 @@ const show = defineEngineCommand({
     ipv6: bool('Show the rules for IPv6.', false),
   },
   isReadOnly: true,
-  async run({ flags }, { tools, engine }) {
+  async run({ flags }, { engine }) {
     const kind = flags.ipv6 ? 'ipv6' : 'ipv4';
-    const { policies, rules, warning } = await tools.firewallRules(engine, flags.table, kind);
+    const { policies, rules, warning } = await firewallRules(engine, flags.table, kind);
     const ends = [...policies].map(([chain, policy]) => [chain, '-', `otherwise ${policy}`]);
     const rows = rules.map(({ chain, packets, text }) => [chain, packets, text]);
     const text = formatTable(['CHAIN', 'PACKETS', 'RULE'], [...rows, ...ends]);

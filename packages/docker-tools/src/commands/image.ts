@@ -1,4 +1,6 @@
 import { bool, commandTable, defineCommandGroup, list, text } from '@tserf/command';
+import { findPackage } from '../image/installed-packages.js';
+import { buildOwnImage } from '../image/own-image.js';
 import { defineEngineCommand, requireCliDir } from './common/engine.js';
 
 const build = defineEngineCommand({
@@ -23,11 +25,11 @@ const build = defineEngineCommand({
     ['tserf docker image build -plugins=@acme/pager', 'Add a plugin to the default image.'],
     ['tserf docker image build -base=registry.example/node:24-alpine', 'Use a private registry.'],
   ],
-  async run(context, { tools, engine, signal }) {
+  async run(context, { engine, signal }) {
     const { args, flags, io } = context;
-    const image = await tools.buildOwnImage(engine, {
+    const image = await buildOwnImage(engine, {
       tserf: requireCliDir(context),
-      plugins: [...flags.plugins, ...args].map((name) => tools.findPackage(process.cwd(), name)),
+      plugins: [...flags.plugins, ...args].map((name) => findPackage(process.cwd(), name)),
       base: flags.base,
       names: flags.t,
       signal,

@@ -1,5 +1,6 @@
 import type { Command } from '@tserf/command';
-import { commandTable, defineCommandGroup } from '@tserf/command';
+import { commandTable, defineCommandGroup, printLine } from '@tserf/command';
+import { splitGlobalOptions } from './common/docker-arguments.js';
 
 /**
  * The most common `docker` commands, listed for completion. Unlisted commands are forwarded as
@@ -51,7 +52,7 @@ const ownCommands = commandTable({
 const own = defineCommandGroup({
   name: 'docker',
   description: [
-    'Runs clusters of tserf or Serf in Docker containers, on this machine or another, and inspects their networks.',
+    'Runs clusters of tserf or Serf in Docker containers, and inspects their networks. It uses the same engine as the docker CLI.',
     'All other commands are forwarded to the docker CLI: "tserf docker run ..." is the same as "docker run ...". This includes "image" and "network", except for "image build -tserf" and "network ls".',
   ],
   usageCode: 2,
@@ -62,6 +63,16 @@ const forwarded: Command = {
   flags: {},
   help: async (args = []) => `This command is part of the docker CLI: docker ${args[0]} --help`,
   async run(args, { io }) {
+    const { command } = splitGlobalOptions(args);
+    // Docker has a "network ls" of its own, which can take these options.
+    if (command[0] !== 'network' && command.length > 0 && !shouldForward(command)) {
+      printLine(io.stderr, `Error: "tserf docker ${command[0]}" takes no options before its name`);
+      printLine(
+        io.stderr,
+        'What to do: to select an engine, set DOCKER_CONTEXT, or put -host last',
+      );
+      return 2;
+    }
     const { forwardToDocker } = await import('./common/forward.js');
     return forwardToDocker(args, io);
   },

@@ -1,4 +1,7 @@
 import { bool, text, toJson } from '@tserf/command';
+import { previewUp } from '../cluster/preview.js';
+import { initCluster } from '../setup/init.js';
+import { formatSetupDb } from '../setup/setup-db.js';
 import { clusterJson } from './common/cluster-text.js';
 import { creationFlags, creationOptions, noteUnchanged, planResult } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
@@ -22,15 +25,15 @@ export const command = defineEngineCommand({
   async run(context, session) {
     const { args, flags, io } = context;
     const [image = '', count = ''] = args;
-    const { tools, engine } = session;
+    const { engine } = session;
     const what = [engine, flags.name, Number(count), { image }] as const;
-    if (flags['dry-run']) return planResult(await tools.previewUp(...what));
+    if (flags['dry-run']) return planResult(await previewUp(...what));
     const creation = creationOptions(context, session);
     const options = { ...creation, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
-    const { cluster, setup } = await tools.initCluster(...what, options);
+    const { cluster, setup } = await initCluster(...what, options);
     noteUnchanged(io, flags.name, creation);
     const veths = new Map(setup.rows.map(({ node, veth }) => [node, veth]));
     const nodes = toJson(cluster.nodes.map((node) => ({ ...node, veth: veths.get(node.name) })));
-    return { text: tools.formatSetupDb(setup).trimEnd(), json: { ...clusterJson(cluster), nodes } };
+    return { text: formatSetupDb(setup).trimEnd(), json: { ...clusterJson(cluster), nodes } };
   },
 });

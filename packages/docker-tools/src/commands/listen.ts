@@ -12,7 +12,10 @@ import {
 } from '@tserf/command';
 import { formatJson, formatJsonLine } from '@tserf/command/experimental';
 import { after, OperationError } from '@tserf/core/internal';
-import type { CapturedPacket, GossipNote } from '../index.js';
+import { captureHeader } from '../listen/capture-reader.js';
+import { gossipText } from '../listen/gossip.js';
+import type { CapturedPacket } from '../listen/listen.js';
+import { listen } from '../listen/listen.js';
 import { readKeyFile } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
 
@@ -60,12 +63,12 @@ export const command = defineEngineCommand({
   async run(context, session) {
     const { args, flags, io } = context;
     const { network, filter } = flags;
-    const { tools, engine, signal } = session;
-    const keys = await readKeyFile(session, flags['key-file']);
+    const { engine, signal } = session;
+    const keys = await readKeyFile(flags['key-file']);
     const stdout = flags.w === '-' ? io.stderr : io.stdout;
     const isJson = flags.format === 'json';
     const end = new AbortController();
-    const capture = await tools.listen(
+    const capture = await listen(
       engine,
       { containers: args, isBetween: flags.between, network },
       { filter, keys, signal: AbortSignal.any([signal, end.signal]) },
@@ -76,13 +79,12 @@ export const command = defineEngineCommand({
     let file: Output | undefined;
     try {
       file = flags.w === undefined ? undefined : openOutput(io, flags.w);
-      file?.write(tools.captureHeader());
+      file?.write(captureHeader());
       printLine(io.stderr, `Listening on ${capture.interfaceName} (${capture.network}) …`);
       for await (const packet of capture.packets) {
         file?.write(packet.record);
         for (const type of typesOf(packet)) counts.set(type, (counts.get(type) ?? 0) + 1);
-        if (!flags.stats)
-          printLine(stdout, isJson ? packetJson(packet) : packetText(packet, tools.gossipText));
+        if (!flags.stats) printLine(stdout, isJson ? packetJson(packet) : packetText(packet));
         if (++packets === flags.count) break;
       }
     } finally {
@@ -113,10 +115,7 @@ function openOutput({ stdout }: Io, path: string): Output {
   }
 }
 
-function packetText(
-  { time, protocol, from, to, payload, gossip }: CapturedPacket,
-  gossipText: (note: GossipNote) => string,
-): string {
+function packetText({ time, protocol, from, to, payload, gossip }: CapturedPacket): string {
   const clock = time.toISOString().slice(11, 23);
   const notes = gossip.map((note) => showValue(gossipText(note)));
   const content = notes.length > 0 ? notes.join('; ') : `${payload.length} bytes`;

@@ -1,4 +1,8 @@
 import { bool, formatTable, text, toJson } from '@tserf/command';
+import type { Engine } from '../engine/engine.js';
+import { whyNotLocal } from '../engine/locality.js';
+import { mapContainers } from '../network/container-map.js';
+import { compareSetup, parseSetupDb } from '../setup/setup-db.js';
 import { defineEngineCommand } from './common/engine.js';
 import { readGivenFile } from './common/given-file.js';
 
@@ -22,11 +26,11 @@ export const command = defineEngineCommand({
     ],
   ],
   isReadOnly: true,
-  async run({ args: [cluster], flags }, { tools, engine }) {
-    const rows = await tools.mapContainers(engine, { isAll: flags.all, cluster });
+  async run({ args: [cluster], flags }, { engine }) {
+    const rows = await mapContainers(engine, { isAll: flags.all, cluster });
     if (flags.check !== undefined) {
       const file = await readGivenFile(flags.check, 'the file');
-      const changes = tools.compareSetup(tools.parseSetupDb(file), rows);
+      const changes = compareSetup(parseSetupDb(file), rows);
       const text = changes.join('\n') || `${flags.check} is up to date`;
       return { text, json: { changes }, exitCode: changes.length === 0 ? 0 : 1 };
     }
@@ -40,9 +44,15 @@ export const command = defineEngineCommand({
         row.veth,
       ]),
     );
-    const note = rows.some(({ address, veth }) => address !== undefined && veth === undefined)
-      ? 'Some interfaces are unknown: run this as root on the Docker host.'
-      : undefined;
+    const isComplete = rows.every(({ address, veth }) => address === undefined || veth);
+    const note = isComplete ? undefined : await unknownInterfacesText(engine);
     return { text: table, json: toJson(rows), note };
   },
 });
+
+async function unknownInterfacesText(engine: Engine): Promise<string> {
+  const reason = await whyNotLocal(engine);
+  return reason === undefined
+    ? 'Some interfaces are unknown: run this as root on the Docker host.'
+    : `The interfaces are unknown: the Docker Engine at ${engine.name} ${reason}.`;
+}

@@ -1,4 +1,5 @@
 import { commandTable, defineCommandGroup, formatTable, toJson } from '@tserf/command';
+import { listNetworks } from '../network/networks.js';
 import { defineEngineCommand } from './common/engine.js';
 
 const ls = defineEngineCommand({
@@ -6,8 +7,8 @@ const ls = defineEngineCommand({
   description:
     'Lists the networks of an engine. ICC shows whether containers in a network can reach each other, which gossip requires. INTERFACE is the network bridge on the Docker host.',
   isReadOnly: true,
-  async run(_, { tools, engine }) {
-    const networks = await tools.listNetworks(engine);
+  async run(_, { engine }) {
+    const networks = await listNetworks(engine);
     const rows = networks.map(({ name, driver, subnets, interfaceName, allowsTraffic }) => {
       const icc = interfaceName && (allowsTraffic ? 'on' : 'off');
       return [name, driver, subnets.join(', '), icc, interfaceName];

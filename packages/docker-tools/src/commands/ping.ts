@@ -1,4 +1,5 @@
 import { integer, toJson } from '@tserf/command';
+import { pingContainer } from '../network/ping.js';
 import { defineEngineCommand } from './common/engine.js';
 
 export const command = defineEngineCommand({
@@ -10,8 +11,8 @@ export const command = defineEngineCommand({
     ['tserf docker ping lab-001 lab-002', 'Check whether two nodes can reach each other.'],
   ],
   check: ({ flags }) => (flags.count < 1 ? '-count must be at least 1.' : undefined),
-  async run({ args: [from = '', to = ''], flags }, { tools, engine, signal }) {
-    const result = await tools.pingContainer(engine, from, to, { count: flags.count, signal });
+  async run({ args: [from = '', to = ''], flags }, { engine, signal }) {
+    const result = await pingContainer(engine, from, to, { count: flags.count, signal });
     const { address, sent, received, averageMs, reason } = result;
     const time = averageMs === undefined ? '' : `, ${averageMs.toFixed(2)} ms on average`;
     const text = `${from} > ${to} (${address}): ${received} of ${sent} pings answered${time}`;

@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Check } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from './engine.js';
+import { whyNotLocal } from './locality.js';
 
 /** The facts about the local machine that {@link checkMachine} examines. */
 export interface Machine {
@@ -17,8 +18,9 @@ export interface Machine {
 }
 
 /** Checks an engine's configuration for common problems. Rejects with `OperationError`. */
-export async function checkEngine(docker: Docker): Promise<readonly Check[]> {
+export async function checkEngine(docker: Engine): Promise<readonly Check[]> {
   const [version, info] = await Promise.all([docker.version(), docker.info()]);
+  const notLocal = await whyNotLocal(docker);
   const problems = [
     info.Driver === 'vfs' && 'the storage driver is vfs: every container copies its whole image',
     info.IPv4Forwarding === false &&
@@ -26,9 +28,14 @@ export async function checkEngine(docker: Docker): Promise<readonly Check[]> {
     info.BridgeNfIptables === false &&
       'isolation between containers (icc off) is not enforced: bridge-nf-call-iptables is off',
     ...((info.Warnings as readonly string[] | null) ?? []),
+    notLocal !== undefined &&
+      `listen, firewall and the interfaces in map need a local engine, but this one ${notLocal}`,
   ];
   return [
-    { isOk: true, text: `Docker ${version.Version}, API ${version.ApiVersion}, ${info.Driver}` },
+    {
+      isOk: true,
+      text: `Docker ${version.Version}, API ${version.ApiVersion}, ${info.Driver}, at ${docker.name}`,
+    },
     ...problems.filter((text) => typeof text === 'string').map((text) => ({ isOk: false, text })),
   ];
 }

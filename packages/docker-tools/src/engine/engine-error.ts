@@ -1,4 +1,10 @@
-import { isOperationError, OperationError, type OperationErrorCode } from '@tserf/core/internal';
+import {
+  errorText,
+  isOperationError,
+  OperationError,
+  type OperationErrorCode,
+} from '@tserf/core/internal';
+import type { Endpoint } from './endpoint.js';
 
 /** Returns the HTTP status of an engine error, or `undefined` for any other error. */
 export function statusOf(error: unknown): number | undefined {
@@ -21,7 +27,7 @@ export function unlessNotFound<Result>(request: Promise<Result>): Promise<Result
  */
 export function toOperationError(error: unknown): OperationError {
   if (isOperationError(error)) return error;
-  const { code = '', syscall = '', message } = error as NodeJS.ErrnoException;
+  const { code, message } = error as NodeJS.ErrnoException;
   const fail = (kind: OperationErrorCode, text: string, remedy?: string) =>
     new OperationError(kind, text, { cause: error, remedy });
 
@@ -32,19 +38,9 @@ export function toOperationError(error: unknown): OperationError {
   }
   if (name === 'AbortError') return fail('ABORTED', 'interrupted');
   if (statusOf(error) === undefined) {
-    const isConnecting = syscall === 'connect' || syscall === 'getaddrinfo';
-    if (isConnecting && (code === 'EACCES' || code === 'EPERM')) {
-      return fail(
-        'UNREACHABLE',
-        'no permission to use the Docker Engine',
-        'add yourself to the "docker" group, which is equivalent to root access, and log in again',
-      );
-    }
-    // Any other system error comes from the file system.
-    if (isConnecting || code === 'ECONNRESET' || code === 'EPIPE') {
-      const remedy = 'start Docker, or select another engine with -host or DOCKER_HOST';
-      return fail('UNREACHABLE', `cannot reach the Docker Engine (${message})`, remedy);
-    }
+    // A response was cut off. Any other system error comes from the file system.
+    if (code === 'ECONNRESET' || code === 'EPIPE')
+      return fail('UNREACHABLE', `lost the connection to the Docker Engine (${message})`);
     return fail('FAILED', message);
   }
 
@@ -64,6 +60,29 @@ export function toOperationError(error: unknown): OperationError {
   }
   if (statusOf(error) === 404) return fail('NOT_FOUND', reason);
   return fail(statusOf(error) === 409 ? 'CONFLICT' : 'FAILED', reason);
+}
+
+/** Converts the error of a request. Unless the engine has answered, it names that engine. */
+export function requestError(error: Error, endpoint: Endpoint): OperationError {
+  // Node.js throws a `TypeError` for a request that it can't send, such as one for the name "a b".
+  const isConnectionError =
+    statusOf(error) === undefined &&
+    !['OperationError', 'AbortError', 'TypeError'].includes(error.name);
+  if (!isConnectionError) return toOperationError(error);
+  const text = `cannot reach the Docker Engine at ${endpoint.name}: ${errorText(error)}`;
+  const remedy = connectionRemedy(error, endpoint);
+  return new OperationError('UNREACHABLE', text, { cause: error, remedy });
+}
+
+/** Gives advice only if the error shows its cause. */
+function connectionRemedy({ code }: NodeJS.ErrnoException, { route }: Endpoint) {
+  if (route.kind === 'cli') return undefined;
+  if (code === 'ENOENT' || code === 'ECONNREFUSED')
+    return 'nothing listens there: start that engine, or select another one';
+  if (route.kind !== 'socket' || (code !== 'EACCES' && code !== 'EPERM')) return undefined;
+  return /^(\/var)?\/run\/docker\.sock$/.test(route.path)
+    ? 'add yourself to the "docker" group, which is equivalent to root access, and log in again'
+    : `run this as a user who may open ${route.path}`;
 }
 
 /**

@@ -1,10 +1,7 @@
-import { readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { join } from 'node:path';
-import { OperationError } from '@tserf/core/internal';
-import Docker from 'dockerode';
-import { toOperationError } from './engine-error.js';
-import { watchedAgent } from './watched-agent.js';
+import { OperationError, withSignal } from '@tserf/core/internal';
+import type Docker from 'dockerode';
+import { type Endpoint, type EngineOptions, findEndpoint } from './endpoint.js';
+import { routedAgent, watchedAgent } from './watched-agent.js';
 
 /** Version 1.41 came with Docker 20.10, the oldest engine that the tests use. */
 const oldestApi = [1, 41] as const;
@@ -12,115 +9,63 @@ const oldestApi = [1, 41] as const;
 /** Timeout for requests that the engine should answer immediately. */
 const responseTimeoutMs = 15_000;
 
-export interface EngineOptions {
-  /** `unix:///path` or `tcp://host:port`. */
-  readonly host?: string;
-  /**
-   * A directory that contains `ca.pem`, `cert.pem` and `key.pem`. Enables TLS for TCP connections.
-   */
-  readonly certificates?: string;
+/** A `dockerode` client, which the functions of this package take as their first argument. */
+export interface Engine extends Docker {
+  /** The address, and what selected it, as in `ssh://ada@build-1 (context build)`. */
+  readonly name: string;
+  /** @internal */
+  readonly endpoint: Endpoint;
 }
 
 /**
- * Reads the connection options from Docker's standard environment variables, such as `DOCKER_HOST`.
- */
-export function engineIn(env: Readonly<Record<string, string | undefined>>): EngineOptions {
-  const { DOCKER_HOST: host, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH, DOCKER_CONFIG } = env;
-  const certificates =
-    DOCKER_CERT_PATH || DOCKER_CONFIG || join(env['HOME'] || homedir(), '.docker');
-  return { ...(host && { host }), ...(DOCKER_TLS_VERIFY && { certificates }) };
-}
-
-/**
- * Connects to a Docker Engine and returns the `dockerode` client that the functions of this package
- * take as their first argument.
+ * Connects to the Docker Engine that the `docker` CLI would use, given its contexts and variables
+ * such as `DOCKER_HOST`. Contexts, TLS and SSH require that CLI. There is nothing to close.
  *
- * @throws {OperationError} With code `UNREACHABLE` if the engine doesn't respond or is older than
- *   Docker 20.10, or `INVALID` if the address or the certificates are unusable.
+ * @throws {OperationError} With code `UNREACHABLE` if the engine doesn't respond, is older than
+ *   Docker 20.10, or needs the missing CLI. With `INVALID` if the CLI rejects its settings.
  * @example
  * ```ts
- * import { clusterDown, clusterUp, connectEngine, engineIn } from '@tserf/docker-tools';
+ * import { clusterDown, clusterUp, connectEngine } from '@tserf/docker-tools';
  *
- * const docker = await connectEngine(engineIn(process.env));
- * const cluster = await clusterUp(docker, 'lab', 3, { image: 'tserf:0.1.0' });
+ * const engine = await connectEngine();
+ * const cluster = await clusterUp(engine, 'lab', 3, { image: 'tserf:0.1.0' });
  * console.log(cluster.nodes.map((node) => node.address));
- * await clusterDown(docker, 'lab');
+ * await clusterDown(engine, 'lab');
  * ```
  */
-export async function connectEngine({
-  host = 'unix:///var/run/docker.sock',
-  certificates,
-}: EngineOptions = {}): Promise<Docker> {
-  const address = addressOf(host, certificates);
-  const timedClient = translateErrors(new Docker({ ...address, timeout: responseTimeoutMs }));
-  const version = await timedClient.version().catch(({ message, code, remedy }: OperationError) => {
-    throw new OperationError(code, `${host}: ${message}`, { remedy });
-  });
+export async function connectEngine(options: EngineOptions = {}): Promise<Engine> {
+  const endpoint = await findEndpoint(options);
+  // Imported lazily, because it is large, and the help of the commands doesn't need it.
+  const { createClient } = await import('./client.js');
+  // Pings have a client of their own, so that they don't wait for the requests that they watch.
+  const pinger = createClient(endpoint, routedAgent(endpoint));
+  const agent = watchedAgent(endpoint, () => promptly(pinger, 'ping'));
+  const engine = Object.assign(createClient(endpoint, agent), { name: endpoint.name, endpoint });
+  await checkVersion(engine);
+  return engine;
+}
+
+async function checkVersion(engine: Engine): Promise<void> {
+  const unusable = (reason: string, more?: { cause?: unknown; remedy?: string }) => {
+    const text = `cannot use the Docker Engine at ${engine.name}: ${reason}`;
+    return new OperationError('UNREACHABLE', text, more);
+  };
+  const version = await promptly<Partial<Docker.DockerVersion>>(engine, 'version').catch(
+    (error: OperationError) => {
+      throw error.code === 'UNREACHABLE' ? error : unusable(error.message, { cause: error });
+    },
+  );
+  if (typeof version.ApiVersion !== 'string') throw unusable('it reports no version');
   const [major = 0, minor = 0] = version.ApiVersion.split('.').map(Number);
   if (major < oldestApi[0] || (major === oldestApi[0] && minor < oldestApi[1])) {
-    throw new OperationError('UNREACHABLE', `${host}: Docker ${version.Version} is too old`, {
-      remedy: 'Docker 20.10 or later is required',
-    });
+    const remedy = 'Docker 20.10 or later is required';
+    throw unusable(`Docker ${version.Version} is too old`, { remedy });
   }
-  const watched = { ...address, agent: watchedAgent(address.protocol, () => timedClient.ping()) };
-  const engine = translateErrors(new Docker(watched));
-  environments.set(engine, {
-    DOCKER_HOST: host,
-    DOCKER_TLS_VERIFY: certificates === undefined ? '' : '1',
-    ...(certificates === undefined ? {} : { DOCKER_CERT_PATH: certificates }),
-  });
-  return engine;
 }
 
-/** Makes failed requests reject with `OperationError`. */
-function translateErrors(engine: Docker): Docker {
-  const { modem } = engine;
-  const dial = modem.dial.bind(modem);
-  modem.dial = (options, callback) =>
-    dial(options, (error, response) => callback?.(error && toOperationError(error), response));
-  return engine;
-}
-
-const environments = new WeakMap<Docker, Readonly<Record<string, string>>>();
-
-/** Returns the environment variables that point the `docker` CLI at the same engine. */
-export function environmentOf(engine: Docker): Readonly<Record<string, string>> {
-  return environments.get(engine) ?? {};
-}
-
-function addressOf(
-  host: string,
-  certificates: string | undefined,
-): Docker.DockerOptions & { readonly protocol: 'http' | 'https' } {
-  if (host.startsWith('unix://')) {
-    // Unless host and protocol are set, dockerode reads them from DOCKER_HOST and ignores the
-    // socket.
-    return { socketPath: host.slice('unix://'.length), host: undefined, protocol: 'http' };
-  }
-  const url = URL.canParse(host) ? new URL(host) : undefined;
-  if (url?.protocol !== 'tcp:' || url.hostname === '') {
-    throw new OperationError('INVALID', `invalid engine address: "${host}"`, {
-      remedy: 'examples: unix:///var/run/docker.sock, tcp://10.0.0.5:2376',
-    });
-  }
-  const address = { host: url.hostname, port: Number(url.port || (certificates ? 2376 : 2375)) };
-  if (certificates === undefined) return { ...address, protocol: 'http' };
-  const read = (file: string) => {
-    try {
-      return readFileSync(join(certificates, file));
-    } catch (error) {
-      const text = `cannot read the certificates for ${host}: ${(error as Error).message}`;
-      throw new OperationError('INVALID', text, {
-        cause: error,
-        remedy: 'set DOCKER_CERT_PATH to the directory with ca.pem, cert.pem and key.pem',
-      });
-    }
-  };
-  return {
-    ...address,
-    protocol: 'https',
-    ca: read('ca.pem'),
-    cert: read('cert.pem'),
-    key: read('key.pem'),
-  };
+/** Sends a request that the engine should answer immediately. */
+function promptly<Result>(client: Docker, request: 'ping' | 'version'): Promise<Result> {
+  // The types of dockerode lack the options of these two methods.
+  const send = client[request] as unknown as (options: object) => Promise<Result>;
+  return withSignal([], responseTimeoutMs, (abortSignal) => send.call(client, { abortSignal }));
 }

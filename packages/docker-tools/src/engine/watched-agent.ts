@@ -1,11 +1,22 @@
 import { Agent } from 'node:http';
-import { Agent as TlsAgent } from 'node:https';
+import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { OperationError } from '@tserf/core/internal';
+import { CliConnection } from './cli-connection.js';
+import type { Endpoint } from './endpoint.js';
 import { statusOf } from './engine-error.js';
 
 /** How often to ping an engine while requests are in flight. */
 const defaultIntervalMs = 15_000;
+
+/** Creates an HTTP agent that connects to this endpoint, whatever address a request has. */
+export function routedAgent(endpoint: Endpoint): Agent {
+  const { route } = endpoint;
+  const agent = new Agent({ keepAlive: route.kind === 'cli' });
+  agent.createConnection = () =>
+    route.kind === 'cli' ? new CliConnection(endpoint) : connect(route);
+  return agent;
+}
 
 /**
  * Creates the HTTP agent for engine requests. Some requests, such as image pulls, take a long time,
@@ -13,28 +24,27 @@ const defaultIntervalMs = 15_000;
  * the engine doesn't respond to it.
  */
 export function watchedAgent(
-  protocol: 'http' | 'https',
+  endpoint: Endpoint,
   ping: () => Promise<unknown>,
   intervalMs = defaultIntervalMs,
 ): Agent {
-  const agent = protocol === 'https' ? new TlsAgent() : new Agent();
+  const agent = routedAgent(endpoint);
   const connections = new Set<Duplex>();
   const check = async () => {
     try {
       await ping();
     } catch (cause) {
       if (statusOf(cause) !== undefined) return;
-      const error = new OperationError('UNREACHABLE', 'the Docker Engine has stopped responding', {
-        cause,
-        remedy: 'restart Docker, then rerun the command to resume',
-      });
+      const text = `the Docker Engine at ${endpoint.name} has stopped responding`;
+      const remedy = 'when it responds again, rerun the command to resume';
+      const error = new OperationError('UNREACHABLE', text, { cause, remedy });
       for (const connection of connections) connection.destroy(error);
     }
   };
   let timer: NodeJS.Timeout | undefined;
-  const connect = agent.createConnection.bind(agent);
+  const createConnection = agent.createConnection.bind(agent);
   agent.createConnection = (options, callback) => {
-    const connection = connect(options, callback);
+    const connection = createConnection(options, callback);
     if (!connection) return connection;
     connections.add(connection);
     timer ??= setInterval(check, intervalMs).unref();

@@ -1,8 +1,10 @@
 import { isIP } from 'node:net';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
+import { requireLocal } from '../engine/locality.js';
 import { hasInterface } from '../network/host-interfaces.js';
 import { listNetworks, type Network } from '../network/networks.js';
 import { auditContainer, auditRpc } from './containers.js';
@@ -15,7 +17,7 @@ import { type AddressKind, type RulesRead, readRules } from './read-rules.js';
  * between all networks, checks published ports and settings, and tests whether agents accept
  * unauthenticated RPC. Requires root, iptables and a local engine. Rejects with `OperationError`.
  */
-export async function auditFirewall(docker: Docker): Promise<readonly FirewallFinding[]> {
+export async function auditFirewall(docker: Engine): Promise<readonly FirewallFinding[]> {
   const networks = await localNetworks(docker);
   const info: EngineInfo = await docker.info();
   const containers = await inspectAll(docker);
@@ -39,7 +41,7 @@ export async function auditFirewall(docker: Docker): Promise<readonly FirewallFi
  * Rejects with `OperationError`.
  */
 export async function firewallRules(
-  docker: Docker,
+  docker: Engine,
   table: 'filter' | 'nat',
   kind: AddressKind,
 ): Promise<RulesRead> {
@@ -49,10 +51,12 @@ export async function firewallRules(
 }
 
 /** Lists the engine's bridge networks. Rejects if the engine isn't local. */
-async function localNetworks(docker: Docker): Promise<readonly Network[]> {
+async function localNetworks(docker: Engine): Promise<readonly Network[]> {
+  await requireLocal(docker, 'read the firewall rules');
   const networks = (await listNetworks(docker)).filter(({ driver }) => driver === 'bridge');
-  if (networks.every(({ interfaceName }) => hasInterface(docker, interfaceName))) return networks;
-  throw new OperationError('UNREACHABLE', 'the engine is not on this machine', {
+  if (networks.every(({ interfaceName }) => hasInterface(interfaceName))) return networks;
+  const text = `the bridges of the Docker Engine at ${docker.name} are not visible here`;
+  throw new OperationError('UNREACHABLE', text, {
     remedy: 'run this on the Docker host, where the firewall rules are',
   });
 }
@@ -140,7 +144,7 @@ export function auditNetwork(
   return findings;
 }
 
-async function inspectAll(docker: Docker): Promise<readonly Docker.ContainerInspectInfo[]> {
+async function inspectAll(docker: Engine): Promise<readonly Docker.ContainerInspectInfo[]> {
   const running = await docker.listContainers();
   // A container may be removed in the meantime.
   const found = await inParallel(running, 8, ({ Id }) =>

@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process';
 import { OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
-import { environmentOf } from '../engine/engine.js';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError, unlessNotFound } from '../engine/engine-error.js';
 
 /** Options for building or pulling an image. */
@@ -25,14 +24,14 @@ const keptCharacters = 4_096;
  * images. Rejects with an `OperationError` that contains the last line of output.
  */
 export async function runDocker(
-  docker: Docker,
+  docker: Engine,
   args: readonly string[],
   { signal, onOutput }: TransferOptions,
 ): Promise<void> {
   let printed = '';
   const child = spawn('docker', args, {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, ...environmentOf(docker) },
+    env: docker.endpoint.env,
     signal,
   });
   for (const output of [child.stdout, child.stderr]) {
@@ -55,7 +54,7 @@ export async function runDocker(
   throw new OperationError('FAILED', reason);
 }
 
-export async function hasImage(docker: Docker, image: string): Promise<boolean> {
+export async function hasImage(docker: Engine, image: string): Promise<boolean> {
   return (await unlessNotFound(docker.getImage(image).inspect())) !== undefined;
 }
 
@@ -64,21 +63,21 @@ export async function hasImage(docker: Docker, image: string): Promise<boolean> 
  * is `never`.
  */
 export async function needsDownload(
-  docker: Docker,
+  docker: Engine,
   image: string,
   pull: PullPolicy = 'missing',
 ): Promise<boolean> {
   if (pull === 'always') return true;
   if (await hasImage(docker, image)) return false;
   if (pull === 'missing') return true;
-  throw new OperationError('NOT_FOUND', `no image "${image}" found locally`, {
+  throw new OperationError('NOT_FOUND', `no image "${image}" on ${docker.name}`, {
     remedy: `docker pull ${image}`,
   });
 }
 
 /** Pulls an image. Rejects with `OperationError`. */
 export async function pullImage(
-  docker: Docker,
+  docker: Engine,
   image: string,
   options: TransferOptions,
 ): Promise<void> {
@@ -87,7 +86,7 @@ export async function pullImage(
   } catch (error) {
     const { code, message, remedy } = toOperationError(error);
     if (code !== 'FAILED') throw error;
-    const text = `no image "${image}" found locally, and docker cannot pull it: ${message}`;
+    const text = `no image "${image}" on ${docker.name}, and docker cannot pull it: ${message}`;
     throw new OperationError('NOT_FOUND', text, { cause: error, remedy });
   }
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
 import { labels } from '../inventory/find.js';
 import { hasImage, runDocker, type TransferOptions } from './docker-cli.js';
@@ -24,7 +24,7 @@ export interface OwnImageOptions extends TransferOptions {
 }
 
 /** Returns the name of the tserf image, after building it if the engine doesn't have it. */
-export async function ownImage(docker: Docker, options: OwnImageOptions): Promise<string> {
+export async function ownImage(docker: Engine, options: OwnImageOptions): Promise<string> {
   const name = await ownImageName(options.tserf);
   return (await hasImage(docker, name)) ? name : buildOwnImage(docker, options);
 }
@@ -33,7 +33,7 @@ export async function ownImage(docker: Docker, options: OwnImageOptions): Promis
  * Builds a tserf image with the `docker` CLI and returns its first tag. Only the base image is
  * pulled, if it is missing. Rejects with `OperationError`.
  */
-export async function buildOwnImage(docker: Docker, options: OwnImageOptions): Promise<string> {
+export async function buildOwnImage(docker: Engine, options: OwnImageOptions): Promise<string> {
   const { tserf, plugins = [], base = 'node:24-alpine', names = [] } = options;
   const [name = await ownImageName(tserf), ...more] = names;
   const context = await mkdtemp(join(tmpdir(), 'tserf-image-'));
@@ -43,7 +43,6 @@ export async function buildOwnImage(docker: Docker, options: OwnImageOptions): P
     const tags = [name, ...more].map((tag) => `--tag=${tag}`);
     const settings = [`--build-arg=BASE=${base}`, `--label=${labels.image}=true`];
     await runDocker(docker, ['build', '--force-rm', ...settings, ...tags, context], options);
-    return name;
   } catch (error) {
     const { code, message, remedy } = toOperationError(error);
     if (code === 'ABORTED' || code === 'UNREACHABLE') throw toOperationError(error);
@@ -56,6 +55,11 @@ export async function buildOwnImage(docker: Docker, options: OwnImageOptions): P
   } finally {
     await rm(context, { recursive: true, force: true });
   }
+  if (await hasImage(docker, name)) return name;
+  // A builder of Buildx can be anywhere, and may keep its result to itself.
+  throw new OperationError('FAILED', `docker built ${name}, but not on ${docker.name}`, {
+    remedy: 'select the builder of this engine; "docker buildx ls" lists them',
+  });
 }
 
 /** Returns the default image name for the `tserf` package installed in the given directory. */

@@ -1,5 +1,6 @@
 import { joinHostPort, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 import { type ClusterSettings, networkName, nodeName } from './settings.js';
 
@@ -51,7 +52,7 @@ export interface Cluster {
 }
 
 /** Lists all clusters on the engine, sorted by name. Rejects with `OperationError`. */
-export async function listClusters(docker: Docker): Promise<readonly Cluster[]> {
+export async function listClusters(docker: Engine): Promise<readonly Cluster[]> {
   return find(docker, labels.cluster);
 }
 
@@ -59,15 +60,15 @@ export async function listClusters(docker: Docker): Promise<readonly Cluster[]> 
  * Looks up a cluster. Returns `undefined` if none of its resources exist. Rejects with
  * `OperationError`.
  */
-export async function findCluster(docker: Docker, name: string): Promise<Cluster | undefined> {
+export async function findCluster(docker: Engine, name: string): Promise<Cluster | undefined> {
   return (await find(docker, `${labels.cluster}=${name}`))[0];
 }
 
 /** Looks up a cluster. Rejects with `OperationError` if none of its resources exist. */
-export async function requireCluster(docker: Docker, name: string): Promise<Cluster> {
+export async function requireCluster(docker: Engine, name: string): Promise<Cluster> {
   const cluster = await findCluster(docker, name);
   if (cluster !== undefined) return cluster;
-  throw new OperationError('NOT_FOUND', `no cluster "${name}"`, {
+  throw new OperationError('NOT_FOUND', `no cluster "${name}" on ${docker.name}`, {
     remedy: 'tserf docker cluster ls',
   });
 }
@@ -76,7 +77,7 @@ export async function requireCluster(docker: Docker, name: string): Promise<Clus
  * Like `requireCluster`, but also requires a container, whose label holds the cluster's settings.
  */
 export async function requireContainers(
-  docker: Docker,
+  docker: Engine,
   name: string,
 ): Promise<Cluster & { readonly settings: ClusterSettings }> {
   const { settings, ...cluster } = await requireCluster(docker, name);
@@ -88,28 +89,28 @@ export async function requireContainers(
 
 /** Inspects any container by name or ID. Rejects with `OperationError` if it doesn't exist. */
 export async function inspectContainer(
-  docker: Docker,
+  docker: Engine,
   name: string,
 ): Promise<Docker.ContainerInspectInfo> {
   // Don't send an empty name, which would make the engine list all containers.
   const found = name && (await unlessNotFound(docker.getContainer(name).inspect()));
   if (found) return found;
   const remedy = '"docker ps -a" lists all containers';
-  throw new OperationError('NOT_FOUND', `no container "${name}"`, { remedy });
+  throw new OperationError('NOT_FOUND', `no container "${name}" on ${docker.name}`, { remedy });
 }
 
 /**
  * Lists the names of the containers, networks and volumes that one {@link clusterUp} call created.
  * Rejects with `OperationError`.
  */
-export async function listCreated(docker: Docker, runId: string): Promise<readonly string[]> {
+export async function listCreated(docker: Engine, runId: string): Promise<readonly string[]> {
   const [cluster] = await find(docker, `${labels.run}=${runId}`);
   const { nodes = [], network, volume } = cluster ?? {};
   const names = [...nodes.map(({ name }) => name), network?.name, volume && `volume ${volume}`];
   return names.filter((name) => name !== undefined);
 }
 
-async function find(docker: Docker, label: string): Promise<readonly Cluster[]> {
+async function find(docker: Engine, label: string): Promise<readonly Cluster[]> {
   const filters = { label: [label] };
   const [containers, networks, { Volumes: volumes }] = await Promise.all([
     docker.listContainers({ all: true, filters }),

@@ -1,8 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { Keyring } from '@tserf/core/pure';
-import type Docker from 'dockerode';
 import { hasSecrets, readSecrets } from '../cluster/secrets.js';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
+import { requireLocal } from '../engine/locality.js';
 import { findCluster, labels } from '../inventory/find.js';
 import type { Frame } from './capture-reader.js';
 import { type GossipNote, readGossip } from './gossip.js';
@@ -19,7 +20,7 @@ export interface CapturedPacket extends Packet {
    * for other packets.
    */
   readonly gossip: readonly GossipNote[];
-  /** The packet as a pcap record, to be written after {@link captureHeader}. */
+  /** The packet as a pcap record, without the header of a pcap file. */
   readonly record: Uint8Array;
 }
 
@@ -45,12 +46,13 @@ const gossipPort = 7946;
  * `OperationError`.
  */
 export async function listen(
-  docker: Docker,
+  docker: Engine,
   target: ListenTarget,
   { filter = '', keys = [], signal }: ListenOptions = {},
 ): Promise<Capture> {
   const end = new AbortController();
   try {
+    await requireLocal(docker, 'capture packets');
     const point = await findListeningPoint(docker, target);
     const known = [...keys, ...(await clusterKeys(docker, point.network))];
     const filters = [filter, point.filter].filter((each) => each !== '');
@@ -92,7 +94,7 @@ async function* readPackets(
 }
 
 /** Returns the encryption key of the tserf cluster in this network, if it has one. */
-async function clusterKeys(docker: Docker, network: string): Promise<readonly Uint8Array[]> {
+async function clusterKeys(docker: Engine, network: string): Promise<readonly Uint8Array[]> {
   const filters = { network: [network], label: [labels.cluster] };
   const [container] = await docker.listContainers({ filters });
   if (container === undefined) return [];
@@ -104,7 +106,7 @@ async function clusterKeys(docker: Docker, network: string): Promise<readonly Ui
 
 /** Aborts `end` once all the containers have stopped. */
 async function abortWhenStopped(
-  docker: Docker,
+  docker: Engine,
   containers: readonly string[],
   end: AbortController,
 ) {

@@ -1,5 +1,5 @@
 import { OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { type MapRow, mapContainer } from '../network/container-map.js';
 import { hasInterface } from '../network/host-interfaces.js';
 import { findNetwork } from '../network/networks.js';
@@ -30,7 +30,7 @@ export interface ListeningPoint {
  * `OperationError`.
  */
 export async function findListeningPoint(
-  docker: Docker,
+  docker: Engine,
   { containers = [], network, isBetween = false }: ListenTarget,
 ): Promise<ListeningPoint> {
   const maps = await Promise.all(containers.map((each) => mapContainer(docker, each)));
@@ -42,7 +42,7 @@ export async function findListeningPoint(
     return { interfaceName: only.veth, network: name, filter: '' };
   }
   const interfaceName = await bridgeOf(docker, name);
-  if (!hasInterface(docker, interfaceName)) throw notLocalError(name);
+  if (!hasInterface(interfaceName)) throw notLocalError(name);
   const hosts = (direction: string) =>
     `(${rows.map(({ address }) => `${direction} host ${address}`).join(' or ')})`;
   const filter = isBetween ? `${hosts('src')} and ${hosts('dst')}` : hosts('');
@@ -83,7 +83,7 @@ function rowIn(network: string, rows: readonly MapRow[], container: string): Map
 }
 
 /** Returns the name of a network's bridge interface on the Docker host. */
-async function bridgeOf(docker: Docker, name: string): Promise<string> {
+async function bridgeOf(docker: Engine, name: string): Promise<string> {
   const network = await findNetwork(docker, name);
   if (network === undefined) throw new OperationError('NOT_FOUND', `no network "${name}"`);
   const { interfaceName, driver } = network;

@@ -1,6 +1,8 @@
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
+import { whyNotLocal } from '../engine/locality.js';
 import { type ClusterNode, inspectContainer, labels, requireCluster } from '../inventory/find.js';
 import { hostInterfaces } from './host-interfaces.js';
 
@@ -14,7 +16,7 @@ export interface MapRow {
   readonly address: string | undefined;
   readonly macAddress: string | undefined;
   /**
-   * The host side of the veth pair. `undefined` if the engine is remote or this process lacks
+   * The host side of the veth pair. `undefined` if the engine isn't local or this process lacks
    * permission to see it.
    */
   readonly veth: string | undefined;
@@ -29,14 +31,17 @@ export interface MapOptions {
 
 /** Lists containers with their addresses and host interfaces. Rejects with `OperationError`. */
 export async function mapContainers(
-  docker: Docker,
+  docker: Engine,
   { cluster, isAll = false }: MapOptions = {},
 ): Promise<readonly MapRow[]> {
   const label = cluster === undefined ? labels.cluster : `${labels.cluster}=${cluster}`;
   const filters = isAll && cluster === undefined ? {} : { label: [label] };
   const containers = await docker.listContainers({ all: true, filters });
   if (cluster !== undefined && containers.length === 0) await requireCluster(docker, cluster);
-  const rows = await inParallel(containers, 8, ({ Id }) => rowsOf(docker.getContainer(Id)));
+  const isLocal = (await whyNotLocal(docker)) === undefined;
+  const rows = await inParallel(containers, 8, ({ Id }) =>
+    rowsOf(docker.getContainer(Id), isLocal),
+  );
   return rows.flat().sort((a, b) => (a.node < b.node ? -1 : 1));
 }
 
@@ -44,9 +49,9 @@ export async function mapContainers(
  * Like `mapContainers`, for a single container by name or ID. Rejects with `OperationError` if it
  * doesn't exist.
  */
-export async function mapContainer(docker: Docker, name: string): Promise<readonly MapRow[]> {
+export async function mapContainer(docker: Engine, name: string): Promise<readonly MapRow[]> {
   const { Id } = await inspectContainer(docker, name);
-  return rowsOf(docker.getContainer(Id));
+  return rowsOf(docker.getContainer(Id), (await whyNotLocal(docker)) === undefined);
 }
 
 /**
@@ -60,12 +65,12 @@ export function vethOf(
   return map.find((row) => row.containerId === containerId && row.address === address)?.veth;
 }
 
-async function rowsOf(container: Docker.Container): Promise<MapRow[]> {
+async function rowsOf(container: Docker.Container, isLocal: boolean): Promise<MapRow[]> {
   try {
     for (;;) {
       const before = await container.inspect();
       const { Id, Name, State, NetworkSettings, HostConfig } = before;
-      const found = State.Running ? await hostInterfaces(State.Pid, Id) : undefined;
+      const found = isLocal && State.Running ? await hostInterfaces(State.Pid, Id) : undefined;
       // Retry if the container restarted in the meantime, because its interfaces have changed.
       if ((await container.inspect()).State.Pid !== State.Pid) continue;
       const node = Name.slice(1);

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type Docker from 'dockerode';
 
 const interfaces = 'sys/class/net';
 
@@ -98,11 +97,7 @@ async function readValue(path: string): Promise<string> {
   }
 }
 
-/**
- * Whether one of the engine's interfaces exists on this machine. Always false over TCP, because a
- * remote host may have interfaces with the same names.
- */
-export function hasInterface(docker: Docker, name: string | undefined): boolean {
-  const { socketPath } = docker.modem as { readonly socketPath?: string };
-  return socketPath !== undefined && existsSync(`/${interfaces}/${name}`);
+/** Whether this process can see an interface. In a container, it may not see those of the host. */
+export function hasInterface(name: string | undefined): boolean {
+  return existsSync(`/${interfaces}/${name}`);
 }

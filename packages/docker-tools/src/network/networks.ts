@@ -1,5 +1,6 @@
 import { Networks, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { unlessNotFound } from '../engine/engine-error.js';
 
 /** The prefix of Docker's bridge network options. */
@@ -28,7 +29,7 @@ export interface Network {
 }
 
 /** Lists the engine's networks, sorted by name. Rejects with `OperationError`. */
-export async function listNetworks(docker: Docker): Promise<readonly Network[]> {
+export async function listNetworks(docker: Engine): Promise<readonly Network[]> {
   const networks = await docker.listNetworks();
   return networks.map(networkOf).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -37,7 +38,7 @@ export async function listNetworks(docker: Docker): Promise<readonly Network[]> 
  * Looks up a network by name or ID. Returns `undefined` if it doesn't exist. Rejects with
  * `OperationError`.
  */
-export async function findNetwork(docker: Docker, name: string): Promise<Network | undefined> {
+export async function findNetwork(docker: Engine, name: string): Promise<Network | undefined> {
   const found = await unlessNotFound(docker.getNetwork(name).inspect());
   return found && networkOf(found);
 }
@@ -47,7 +48,7 @@ export async function findNetwork(docker: Docker, name: string): Promise<Network
  * engine detects the same conflicts, but it has no dry run and doesn't name the other network.
  * `except` is a network that is about to be removed.
  */
-export async function checkSubnet(docker: Docker, subnet: string, except?: string): Promise<void> {
+export async function checkSubnet(docker: Engine, subnet: string, except?: string): Promise<void> {
   if (!/^[\d.]+\/\d+$/.test(subnet) || !isNetwork(subnet)) {
     throw new OperationError('INVALID', `invalid subnet "${subnet}"`, {
       remedy: 'example: 172.30.0.0/24',

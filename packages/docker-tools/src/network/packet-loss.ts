@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { OperationError } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { ClusterNode } from '../inventory/find.js';
 import { isProcessOf } from './host-interfaces.js';
@@ -12,7 +12,7 @@ import { isProcessOf } from './host-interfaces.js';
  * on the Docker host. Rejects with `OperationError`.
  */
 export async function dropPackets(
-  docker: Docker,
+  docker: Engine,
   [one, other]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
   percent: number,
 ): Promise<void> {
@@ -23,7 +23,8 @@ export async function dropPackets(
   await inParallel(losses, 4, async ({ node, from }) => {
     const pid = await pidOf(docker, node);
     if (pid === undefined) {
-      throw new OperationError('UNREACHABLE', `cannot reach the network of ${node.name}`, {
+      const text = `cannot reach the network of ${node.name} on ${docker.name}`;
+      throw new OperationError('UNREACHABLE', text, {
         remedy: 'run this as root on the Docker host',
       });
     }
@@ -41,7 +42,7 @@ export async function dropPackets(
 }
 
 /** Removes all packet loss rules. */
-export async function restorePackets(docker: Docker, nodes: readonly ClusterNode[]): Promise<void> {
+export async function restorePackets(docker: Engine, nodes: readonly ClusterNode[]): Promise<void> {
   await inParallel(nodes, 4, async (node) => {
     const pid = await pidOf(docker, node);
     // Ignore errors: if the rules can't be changed now, none can have been added earlier either.
@@ -53,7 +54,7 @@ export async function restorePackets(docker: Docker, nodes: readonly ClusterNode
  * Returns the container's PID, or `undefined` if it isn't running or we can't enter its network
  * namespace.
  */
-async function pidOf(docker: Docker, { containerId }: ClusterNode): Promise<number | undefined> {
+async function pidOf(docker: Engine, { containerId }: ClusterNode): Promise<number | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const { Pid } = (await docker.getContainer(containerId).inspect()).State;
   return Pid !== 0 && (await isProcessOf(Pid, containerId)) ? Pid : undefined;

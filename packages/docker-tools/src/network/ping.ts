@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { OperationError, throwIfAborted } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { inspectContainer, labels } from '../inventory/find.js';
 import { findNetwork } from './networks.js';
 
@@ -26,7 +26,7 @@ export interface PingResult {
  * Both are given by name or ID. Rejects with `OperationError`.
  */
 export async function pingContainer(
-  docker: Docker,
+  docker: Engine,
   from: string,
   to: string,
   options: PingOptions = {},
@@ -56,7 +56,7 @@ export async function pingContainer(
   }
 }
 
-async function inspect(docker: Docker, name: string) {
+async function inspect(docker: Engine, name: string) {
   const { Id, Image, State, NetworkSettings } = await inspectContainer(docker, name);
   if (!State.Running) throw new OperationError('CONFLICT', `${name} is not running`);
   return { id: Id, image: Image, networks: NetworkSettings.Networks };
@@ -72,7 +72,7 @@ interface Source {
  * containers lack the capability to send pings. Returns its output.
  */
 async function runPing(
-  docker: Docker,
+  docker: Engine,
   { id, image }: Source,
   address: string,
   { count = 3, signal }: PingOptions,
@@ -112,7 +112,7 @@ export function readCounts(
   };
 }
 
-async function reasonFor(docker: Docker, shared: readonly string[]): Promise<string | undefined> {
+async function reasonFor(docker: Engine, shared: readonly string[]): Promise<string | undefined> {
   if (shared.length === 0) return 'they are in different networks, which Docker isolates';
   const networks = await Promise.all(shared.map((name) => findNetwork(docker, name)));
   const closed = networks.find((network) => network?.allowsTraffic === false);

@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { OperationError, readMetadata, type Step } from '@tserf/core/internal';
-import type Docker from 'dockerode';
 import { createCluster, type UpOptions } from '../cluster/up.js';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
+import { isRemote } from '../engine/locality.js';
 import type { Cluster } from '../inventory/find.js';
 import type { ClusterSettings } from '../inventory/settings.js';
 import type { Setup } from './setup-db.js';
@@ -23,13 +24,17 @@ export interface InitOptions extends UpOptions {
  * written, rolls back and rejects with `OperationError`.
  */
 export async function initCluster(
-  docker: Docker,
+  docker: Engine,
   name: string,
   nodes: number,
   settings: ClusterSettings,
   options: InitOptions,
 ): Promise<{ readonly cluster: Cluster; readonly setup: Setup }> {
   const { dir, hasEc2Names = false, runId = randomUUID() } = options;
+  if (hasEc2Names && isRemote(docker)) {
+    const text = `cannot read the EC2 metadata of the remote Docker Engine at ${docker.name}`;
+    throw new OperationError('INVALID', text, { remedy: 'run this on the Docker host' });
+  }
   let log: SetupLog;
   try {
     await checkSetupDir(dir);

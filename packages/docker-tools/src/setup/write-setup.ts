@@ -3,8 +3,9 @@ import { once } from 'node:events';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '@tserf/core/internal';
-import type Docker from 'dockerode';
+import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
+import { isRemote } from '../engine/locality.js';
 import { type Cluster, requireCluster } from '../inventory/find.js';
 import { mapContainers, vethOf } from '../network/container-map.js';
 import { formatSetupDate, formatSetupDb, parseSetupDb, type Setup } from './setup-db.js';
@@ -19,7 +20,7 @@ export interface Ec2Names {
 
 /** Writes a cluster's `setup.db` to a directory. */
 export async function writeSetup(
-  docker: Docker,
+  docker: Engine,
   cluster: Cluster,
   dir: string,
   { hostName, publicAddress }: Partial<Ec2Names> = {},
@@ -28,7 +29,7 @@ export async function writeSetup(
   const setup: Setup = {
     date: formatSetupDate(new Date()),
     hostName,
-    privateAddress: await ownAddress(),
+    privateAddress: isRemote(docker) ? undefined : await ownAddress(),
     publicAddress,
     rows: cluster.nodes.map((node) => ({
       index: node.index,
@@ -48,7 +49,7 @@ export async function writeSetup(
  * it can't be written.
  */
 export async function refreshSetup(
-  docker: Docker,
+  docker: Engine,
   name: string,
   { dir }: { readonly dir: string },
 ): Promise<string | undefined> {

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
-import type Docker from 'dockerode';
 import { expect, test } from 'vitest';
 import { expectedNodes, programOf, viewOf, waitForLeave } from '../../src/cluster/members.js';
+import type { Engine } from '../../src/engine/engine.js';
 
 test.each([
   [['serf', 'agent', '-node=agent'], ['serf']],
@@ -49,7 +49,7 @@ function engineSeeing(members: Record<string, string>) {
       inspect: async () => ({ ExitCode: 0 }),
     }),
   };
-  return { getContainer: () => container } as unknown as Docker;
+  return { getContainer: () => container } as unknown as Engine;
 }
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { previewUp } from '../../src/index.js';
+import { previewUp } from '../../src/cluster/preview.js';
 import { fakeEngine } from '../support/fake-engine.js';
 
 /** Returns the planned containers for one node of this image. */

@@ -1,8 +1,13 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { hostname, tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { invokeCommand, nonSnakeCaseKeys, recordIo } from '@tserf/command/testing';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { command as docker } from '../../src/commands/index.js';
+import { withoutCli } from '../support/fake-engine.js';
 
 const servers: ReturnType<typeof createServer>[] = [];
 afterEach(() => {
@@ -12,8 +17,20 @@ afterEach(() => {
 const id = '7093858e60e4'.padEnd(64, '0');
 const networks = { Networks: { 'tserf-lab': { IPAddress: '172.18.0.2' } } };
 
+const labels = { 'tserf.cluster': 'lab', 'tserf.settings': '{"image":"serf"}' };
+const twoNodes = [1, 2].map((index) => ({
+  Id: `${index}`.repeat(64),
+  State: 'running',
+  Ports: [],
+  Labels: { ...labels, 'tserf.index': `${index}` },
+  NetworkSettings: networks,
+}));
+
 /** A fake engine with one cluster container. It only serves read requests. */
-async function fakeEngine(more: Readonly<Record<string, unknown>> = {}): Promise<string> {
+async function fakeEngine(
+  more: Readonly<Record<string, unknown>> = {},
+  socket?: string,
+): Promise<string> {
   const answers: Readonly<Record<string, unknown>> = {
     '/version': { Version: '28.0.1', ApiVersion: '1.48' },
     '/networks': [],
@@ -54,12 +71,15 @@ async function fakeEngine(more: Readonly<Record<string, unknown>> = {}): Promise
     response.setHeader('content-type', 'application/json').end(JSON.stringify(answer ?? {}));
   });
   servers.push(server);
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await once(
+    server.listen(socket ? { path: socket } : { host: '127.0.0.1', port: 0 }),
+    'listening',
+  );
+  return socket ? `unix://${socket}` : `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 test('lists clusters', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
   expect(await invokeCommand(docker, ['cluster', 'ls'], { env })).toEqual({
     code: 0,
@@ -71,7 +91,7 @@ test('lists clusters', async () => {
 test.each(['cluster ls', 'cluster status lab', 'doctor', 'map', 'network ls'])(
   '%s -format=json prints keys in snake_case',
   async (line) => {
-    const env = { DOCKER_HOST: await fakeEngine() };
+    const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
     const { stdout } = await invokeCommand(docker, [...line.split(' '), '-format=json'], { env });
 
@@ -89,7 +109,7 @@ test('lists networks', async () => {
     IPAM: { Config: [{ Subnet: '172.30.0.0/24' }] },
     Options: { 'com.docker.network.bridge.enable_icc': 'false' },
   };
-  const env = { DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
 
   expect((await invokeCommand(docker, ['network', 'ls'], { env })).stdout).toBe(`\
 NETWORK  DRIVER  SUBNET         ICC  INTERFACE
@@ -105,17 +125,17 @@ test('does not show the local firewall for a remote engine', async () => {
     Driver: 'bridge',
     Options: { 'com.docker.network.bridge.name': 'lo' },
   };
-  const env = { DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/networks': [network] }) };
 
   expect(await invokeCommand(docker, ['firewall', 'show'], { env })).toMatchObject({
     code: 3,
     stdout: '',
-    stderr: expect.stringContaining('the engine is not on this machine'),
+    stderr: expect.stringContaining('(DOCKER_HOST) is reached over the network'),
   });
 });
 
 test('prints what it would do, and changes nothing', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
   const up = ['cluster', 'up', 'lab', 'serf', '-n=2', '-dry-run'];
   const create =
     'create lab-002 from serf: agent -node=lab-002 -retry-join=lab-001 -retry-interval=1s';
@@ -143,15 +163,7 @@ test('prints what it would do, and changes nothing', async () => {
 });
 
 test('chaos -dry-run lists the steps of a fault', async () => {
-  const labels = { 'tserf.cluster': 'lab', 'tserf.settings': '{"image":"serf"}' };
-  const containers = [1, 2].map((index) => ({
-    Id: `${index}`.repeat(64),
-    State: 'running',
-    Ports: [],
-    Labels: { ...labels, 'tserf.index': `${index}` },
-    NetworkSettings: networks,
-  }));
-  const env = { DOCKER_HOST: await fakeEngine({ '/containers/json': containers }) };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/containers/json': twoNodes }) };
   const chaos = ['cluster', 'chaos', 'lab'];
 
   const killed = await invokeCommand(docker, [...chaos, 'kill', 'lab-002', '-dry-run'], { env });
@@ -164,7 +176,7 @@ test('chaos -dry-run lists the steps of a fault', async () => {
 });
 
 test('rejects a second run with different settings, and lists the differences', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
   const { code, stderr } = await invokeCommand(
     docker,
@@ -182,7 +194,7 @@ test('rejects a second run with different settings, and lists the differences', 
 
 test('does not write secrets to an unrelated volume', async () => {
   const volumes = { Volumes: [{ Name: 'tserf-new', Labels: null }] };
-  const env = { DOCKER_HOST: await fakeEngine({ '/volumes': volumes }) };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/volumes': volumes }) };
   const up = ['cluster', 'up', 'new', 'serf', '-encrypt', '-dry-run'];
 
   expect(await invokeCommand(docker, up, { env })).toMatchObject({
@@ -192,7 +204,7 @@ test('does not write secrets to an unrelated volume', async () => {
 });
 
 test('published RPC needs a token', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
   const { code, stderr } = await invokeCommand(
     docker,
@@ -207,10 +219,10 @@ test('published RPC needs a token', async () => {
 });
 
 describe('without an engine', () => {
-  const env = { DOCKER_HOST: 'unix:///nonexistent.sock' };
+  const env = { ...withoutCli, DOCKER_HOST: 'unix:///nonexistent.sock' };
   const message =
-    'unix:///nonexistent.sock: cannot reach the Docker Engine (connect ENOENT /nonexistent.sock)';
-  const hint = 'start Docker, or select another engine with -host or DOCKER_HOST';
+    'cannot reach the Docker Engine at unix:///nonexistent.sock (DOCKER_HOST): connect ENOENT /nonexistent.sock';
+  const hint = 'nothing listens there: start that engine, or select another one';
 
   test('reports the error with a remedy', async () => {
     expect(await invokeCommand(docker, ['cluster', 'ls'], { env })).toEqual({
@@ -242,7 +254,7 @@ describe('without an engine', () => {
 });
 
 test('map -check reports a missing file like other errors', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
   const check = ['map', '-check=/nonexistent/setup.db', '-format=json'];
   const { code, stdout } = await invokeCommand(docker, check, { env });
@@ -262,7 +274,9 @@ test.each(['/version', '/containers/json'])(
     servers.push(server);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as AddressInfo;
-    const { io, signal, stderr } = recordIo({ env: { DOCKER_HOST: `tcp://127.0.0.1:${port}` } });
+    const { io, signal, stderr } = recordIo({
+      env: { ...withoutCli, DOCKER_HOST: `tcp://127.0.0.1:${port}` },
+    });
 
     const listing = docker.run(['cluster', 'ls'], { io });
     await vi.waitFor(() => expect(asked).toHaveBeenCalled(), 5_000);
@@ -276,7 +290,10 @@ test.each(['/version', '/containers/json'])(
 
 test('status -watch shows the cluster until the user quits, even if its agents do not respond', async () => {
   const size = { columns: 120, rows: 10 };
-  const { io, stdout, press } = recordIo({ size, env: { DOCKER_HOST: await fakeEngine() } });
+  const { io, stdout, press } = recordIo({
+    size,
+    env: { ...withoutCli, DOCKER_HOST: await fakeEngine() },
+  });
 
   const watching = docker.run(['cluster', 'status', 'lab', '-watch'], { io });
   await vi.waitFor(() => expect(stdout()).toMatch(/lab-001 +running .* 0 of 0/));
@@ -286,14 +303,79 @@ test('status -watch shows the cluster until the user quits, even if its agents d
 });
 
 test('removes a cluster only after confirmation', async () => {
-  const env = { DOCKER_HOST: await fakeEngine() };
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
 
   const { code, stderr } = await invokeCommand(docker, ['cluster', 'down', 'lab'], { env });
 
   expect(code).toBe(2);
   expect(stderr).toBe(
-    'Error: cannot ask for confirmation without a terminal: Remove the cluster "lab" (containers: 1)?\nWhat to do: Add -yes to confirm\n',
+    `Error: cannot ask for confirmation without a terminal: Remove the cluster "lab" (containers: 1) from ${env.DOCKER_HOST} (DOCKER_HOST)?\nWhat to do: Add -yes to confirm\n`,
   );
+});
+
+test.each([
+  'cluster down lab -yes',
+  'cluster up lab serf -recreate',
+  'cluster scale lab -n=1',
+  'cluster chaos lab kill lab-002',
+])('%s names the engine first', async (line) => {
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/containers/json': twoNodes }) };
+
+  const { stderr } = await invokeCommand(docker, line.split(' '), { env });
+
+  expect(stderr.split('\n')[0]).toBe(
+    `Using the Docker Engine at ${env.DOCKER_HOST} (DOCKER_HOST).`,
+  );
+});
+
+test('a missing cluster is reported with the engine that lacks it', async () => {
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/containers/json': [] }) };
+
+  for (const line of ['cluster ls', 'cluster down lab', 'cluster status lab']) {
+    const { stdout, stderr } = await invokeCommand(docker, line.split(' '), { env });
+    expect(stdout + stderr).toContain(` on ${env.DOCKER_HOST} (DOCKER_HOST)`);
+  }
+});
+
+describe('with an engine on another machine', () => {
+  // Unlike 127.0.0.1, this isn't known as a loopback address, but it leads to the fake engine.
+  const remote = async () => ({
+    ...withoutCli,
+    DOCKER_HOST: (await fakeEngine()).replace('127.0.0.1', '0.0.0.0'),
+  });
+
+  test('up warns that the published ports are not on this machine', async () => {
+    const up = ['cluster', 'up', 'new', 'serf', '-publish=gossip'];
+
+    const { stderr } = await invokeCommand(docker, up, { env: await remote() });
+
+    expect(stderr).toMatch(/^Warning: .* loopback address of tcp:\S+ \(DOCKER_HOST\), not of this/);
+  });
+
+  test('init does not record the EC2 metadata of this machine', async () => {
+    const init = ['init', 'serf', '1', '-ec2-metadata', '-dir=/nonexistent'];
+
+    expect(await invokeCommand(docker, init, { env: await remote() })).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('cannot read the EC2 metadata of the remote Docker Engine'),
+    });
+  });
+});
+
+test.each([
+  [{ Name: 'not-this-one' }, 'runs on the machine "not-this-one"'],
+  [{ Name: hostname(), SecurityOptions: ['name=rootless'] }, 'is rootless'],
+])('a local socket with %j does not make the network local', async (info, reason) => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-engine-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const socket = join(dir, 'docker.sock');
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/info': info }, socket) };
+
+  for (const line of ['firewall show', 'firewall audit', 'listen -network=bridge', 'map']) {
+    const { code, stderr } = await invokeCommand(docker, line.split(' '), { env });
+    expect(stderr).toContain(`the Docker Engine at unix://${socket} (DOCKER_HOST) ${reason}`);
+    expect(code).toBe(line === 'map' ? 0 : 3);
+  }
 });
 
 test.each([

@@ -53,6 +53,38 @@ test.each([
   expect(code).toBe(0);
 });
 
+test.each([
+  ['rm -f web', true],
+  ['--context far system prune', true],
+  ['compose -f shop.yaml down', true],
+  ['run --rm alpine rm /tmp/x', false],
+  ['context rm far', false],
+])('before "%s", the engine is named: %s', async (line, isNamed) => {
+  const env = withDocker(`case "$*" in
+  "--context far context inspect"*) echo far ssh://ada:secret@far ;;
+  "context inspect"*) echo near unix:///near.sock ;;
+esac`);
+
+  const { stderr } = await invokeCommand(docker, line.split(' '), { env });
+
+  const name = line.includes('far')
+    ? 'ssh://ada@far (context far)'
+    : 'unix:///near.sock (context near)';
+  expect(stderr).toBe(isNamed ? `Using the Docker Engine at ${name}.\n` : '');
+});
+
+test.each(['--context far cluster ls', '-host=ssh://far init serf 3', '-D image build -tserf'])(
+  '"%s" is refused, since docker would not run the command of tserf',
+  async (line) => {
+    expect(
+      await invokeCommand(docker, line.split(' '), { env: withDocker('exit 42') }),
+    ).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('set DOCKER_CONTEXT'),
+    });
+  },
+);
+
 test('help for a forwarded command refers to docker', async () => {
   expect(await docker.help(['run'])).toMatch(/docker run --help/);
 });

@@ -1,8 +1,8 @@
 import type { View } from '@tserf/command/terminal';
 import { noColors } from '@tserf/command/terminal';
 import { expect, test } from 'vitest';
+import type { ClusterStatus, NodeStatus } from '../../src/cluster/status.js';
 import { renderStatus } from '../../src/commands/common/watch-status.js';
-import type { ClusterStatus, NodeStatus } from '../../src/index.js';
 
 const size = { columns: 120, rows: 24 };
 

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type Docker from 'dockerode';
 import { expect, test } from 'vitest';
-import { checkEngine, checkMachine } from '../../src/index.js';
+import { checkEngine, checkMachine } from '../../src/engine/doctor.js';
+import type { Engine } from '../../src/engine/engine.js';
 
 test('reports what is missing and which command needs it', async () => {
   const path = mkdtempSync(join(tmpdir(), 'tserf-path-'));
@@ -14,18 +14,21 @@ test('reports what is missing and which command needs it', async () => {
     Warnings: ['WARNING: No swap limit support'],
   };
   const docker = {
+    name: 'ssh://far',
+    endpoint: { route: { kind: 'cli' } },
     version: async () => ({ Version: '28.0.1', ApiVersion: '1.48' }),
     info: async () => info,
-  } as unknown as Docker;
+  } as unknown as Engine;
 
   const machine = { path, processStatus: '' };
   const checks = [...(await checkEngine(docker)), ...(await checkMachine(machine))];
   rmSync(path, { recursive: true });
 
   expect(checks.map(({ isOk, text }) => `${isOk} ${text}`)).toEqual([
-    'true Docker 28.0.1, API 1.48, vfs',
+    'true Docker 28.0.1, API 1.48, vfs, at ssh://far',
     'false the storage driver is vfs: every container copies its whole image',
     'false WARNING: No swap limit support',
+    'false listen, firewall and the interfaces in map need a local engine, but this one is reached over the network',
     'false no permission: map needs CAP_SYS_PTRACE, listen needs CAP_NET_RAW, firewall needs CAP_NET_ADMIN (root usually has all of them)',
     'false docker is missing; "tserf docker run" needs it',
     'true tcpdump is installed',

@@ -1,6 +1,6 @@
 import { OperationError } from '@tserf/core/internal';
 import { expect, test } from 'vitest';
-import { toOperationError } from '../../src/engine/engine-error.js';
+import { requestError, toOperationError } from '../../src/engine/engine-error.js';
 
 /** Creates the error that dockerode throws for an error response. */
 function answer(statusCode: number, message: string): Error {
@@ -13,9 +13,11 @@ const system = (code: string, syscall = 'connect') =>
   Object.assign(new Error(`${syscall} ${code}`), { code, syscall });
 
 test.each([
-  [system('ENOENT'), 'UNREACHABLE', 'cannot reach the Docker Engine (connect ENOENT)'],
-  [system('EACCES'), 'UNREACHABLE', 'no permission to use the Docker Engine'],
-  [system('ECONNRESET', 'read'), 'UNREACHABLE', 'cannot reach the Docker Engine (read ECONNRESET)'],
+  [
+    system('ECONNRESET', 'read'),
+    'UNREACHABLE',
+    'lost the connection to the Docker Engine (read ECONNRESET)',
+  ],
   [system('ENOSPC', 'write'), 'FAILED', 'write ENOSPC'],
   [answer(404, 'No such container: x'), 'NOT_FOUND', 'No such container: x'],
   [answer(409, 'name is in use'), 'CONFLICT', 'name is in use'],
@@ -61,4 +63,19 @@ test('leaves an already converted error unchanged', () => {
   const error = new OperationError('TIMEOUT', 'too late');
 
   expect(toOperationError(error)).toBe(error);
+});
+
+test.each([
+  ['ENOENT', '/run/docker.sock', expect.stringContaining('nothing listens there')],
+  ['EACCES', '/var/run/docker.sock', expect.stringContaining('the "docker" group')],
+  ['EACCES', '/home/ada/docker.sock', 'run this as a user who may open /home/ada/docker.sock'],
+  ['ECONNRESET', '/run/docker.sock', undefined],
+])('%s at %s names the engine, with advice only if the cause is known', (code, path, remedy) => {
+  const endpoint = { host: '', name: 'NAME', env: {}, route: { kind: 'socket', path } } as const;
+
+  expect(requestError(system(code), endpoint)).toMatchObject({
+    code: 'UNREACHABLE',
+    message: `cannot reach the Docker Engine at NAME: connect ${code}`,
+    remedy,
+  });
 });

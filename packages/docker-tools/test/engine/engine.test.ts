@@ -1,70 +1,50 @@
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterEach, expect, test, vi } from 'vitest';
-import { connectEngine, engineIn } from '../../src/index.js';
-
-const servers: ReturnType<typeof createServer>[] = [];
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close();
-  vi.unstubAllEnvs();
-});
-
-/** A fake engine that only reports its version. */
-async function engineOf(version: object): Promise<string> {
-  const server = createServer((_, response) => {
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(version));
-  });
-  servers.push(server);
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-test('connects to an engine that is new enough', async () => {
-  const host = await engineOf({ Version: '28.0.1', ApiVersion: '1.48' });
-
-  expect(await connectEngine({ host })).toBeDefined();
-});
-
-test('connects to the given socket regardless of DOCKER_HOST', async () => {
-  const other = await engineOf({ Version: '28.0.1', ApiVersion: '1.48' });
-  vi.stubEnv('DOCKER_HOST', other);
-
-  await expect(connectEngine({ host: 'unix:///nonexistent.sock' })).rejects.toMatchObject({
-    code: 'UNREACHABLE',
-    message: expect.stringContaining('connect ENOENT /nonexistent.sock'),
-  });
-});
-
-test('rejects an engine that is too old', async () => {
-  const host = await engineOf({ Version: '17.03', ApiVersion: '1.27' });
-
-  await expect(connectEngine({ host })).rejects.toMatchObject({
-    code: 'UNREACHABLE',
-    message: `${host}: Docker 17.03 is too old`,
-  });
-});
-
-test.each(['docker.example', 'http://127.0.0.1:2375', 'tcp://'])(
-  'rejects the address %s',
-  async (host) => {
-    await expect(connectEngine({ host })).rejects.toMatchObject({ code: 'INVALID' });
-  },
-);
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { findEndpoint } from '../../src/engine/endpoint.js';
+import { fakeEngine, withoutCli } from '../support/fake-engine.js';
 
 test.each([
-  [{ DOCKER_CERT_PATH: '/certificates' }, undefined],
-  [{ DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: '/certificates' }, '/certificates'],
-  [{ DOCKER_TLS_VERIFY: '1', DOCKER_CONFIG: '/config' }, '/config'],
-  [{ DOCKER_TLS_VERIFY: '1', HOME: '/home/ada' }, '/home/ada/.docker'],
-])('with %j, certificates are in %s', (env, certificates) => {
-  expect(engineIn(env).certificates).toBe(certificates);
+  [{ Version: '17.03', ApiVersion: '1.27' }, 'Docker 17.03 is too old'],
+  [{}, 'it reports no version'],
+  [Buffer.from('<html>'), 'it reports no version'],
+])('rejects an engine whose version is %j', async (version, reason) => {
+  await expect(fakeEngine({ 'GET /version': version })).rejects.toMatchObject({
+    code: 'UNREACHABLE',
+    message: expect.stringMatching(`^cannot use the Docker Engine at tcp://\\S+: ${reason}$`),
+  });
 });
 
-test('does not connect without the certificates that TLS needs', async () => {
-  const host = await engineOf({ Version: '28.0.1', ApiVersion: '1.48' });
+// test/docker/engines.test.ts covers the setups that have the CLI.
+describe('without the docker CLI', () => {
+  function find(variables: object, config = '') {
+    const dir = mkdtempSync(join(tmpdir(), 'tserf-config-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    writeFileSync(join(dir, 'config.json'), config);
+    return findEndpoint({ env: { ...withoutCli, DOCKER_CONFIG: dir, ...variables } });
+  }
 
-  await expect(connectEngine({ host, certificates: '/nonexistent' })).rejects.toMatchObject({
-    code: 'INVALID',
-    message: expect.stringContaining('/nonexistent/ca.pem'),
+  test.each([
+    [{}, { kind: 'socket', path: '/var/run/docker.sock' }],
+    [{ DOCKER_CONTEXT: 'default' }, { kind: 'socket', path: '/var/run/docker.sock' }],
+    [{ DOCKER_HOST: 'tcp://[::1]' }, { kind: 'tcp', host: '::1', port: 2375 }],
+    [{ DOCKER_HOST: 'tcp://socket_proxy:80' }, { kind: 'tcp', host: 'socket_proxy', port: 80 }],
+  ])('%j leads to %j', async (variables, route) => {
+    expect((await find(variables)).route).toEqual(route);
+  });
+
+  test('an address is shown without its password', async () => {
+    await expect(find({ DOCKER_HOST: 'ssh://ada:secret@far' })).rejects.toThrow(
+      'the Docker Engine at ssh://ada@far (DOCKER_HOST) needs the docker CLI',
+    );
+  });
+
+  test('a damaged config.json is neither ignored nor quoted', async () => {
+    await expect(find({}, '{"auths": secret')).rejects.toThrow(/json selects: invalid JSON$/);
+  });
+
+  test('an empty address does not select the default engine', async () => {
+    await expect(findEndpoint({ host: '', env: withoutCli })).rejects.toThrow('is empty');
   });
 });

@@ -1,7 +1,7 @@
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import Docker from 'dockerode';
 import { expect, onTestFinished, test } from 'vitest';
+import { createClient } from '../../src/engine/client.js';
 import { watchedAgent } from '../../src/engine/watched-agent.js';
 
 /** A fake engine that only responds to `GET /_ping`, and only while `isAlive` is set. */
@@ -18,10 +18,11 @@ async function slowEngine() {
     server.close();
   });
   const { port } = server.address() as AddressInfo;
-  const address = { protocol: 'http', host: '127.0.0.1', port } as const;
-  const prompt = new Docker({ ...address, timeout: 1_000 });
-  const watched = { ...address, agent: watchedAgent('http', () => prompt.ping(), 20) };
-  return { docker: new Docker(watched), state, waiting };
+  const route = { kind: 'tcp', host: '127.0.0.1', port } as const;
+  const endpoint = { host: `tcp://127.0.0.1:${port}`, name: 'NAME', env: {}, route };
+  const ping = () =>
+    fetch(`http://127.0.0.1:${port}/_ping`, { signal: AbortSignal.timeout(1_000) });
+  return { docker: createClient(endpoint, watchedAgent(endpoint, ping, 20)), state, waiting };
 }
 
 test('a slow request does not fail while the engine responds to pings', async () => {
@@ -47,7 +48,7 @@ test('all requests fail when the engine has stopped responding', async () => {
 
   const error = expect.objectContaining({
     code: 'UNREACHABLE',
-    message: 'the Docker Engine has stopped responding',
+    message: 'the Docker Engine at NAME has stopped responding',
   });
   expect(await answers).toEqual([1, 2, 3].map(() => ({ status: 'rejected', reason: error })));
 });

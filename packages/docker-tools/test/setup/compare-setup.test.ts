@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { compareSetup } from '../../src/index.js';
+import { compareSetup } from '../../src/setup/setup-db.js';
 
 const idOf = (index: number) => `${index}`.repeat(64);
 

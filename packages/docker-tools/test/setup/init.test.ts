@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { initCluster } from '../../src/index.js';
+import { initCluster } from '../../src/setup/init.js';
 import { fakeEngine } from '../support/fake-engine.js';
 
 const id = '1'.repeat(64);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatSetupDb, parseSetupDb, type Setup } from '../../src/index.js';
+import { formatSetupDb, parseSetupDb, type Setup } from '../../src/setup/setup-db.js';
 
 const setup: Setup = {
   date: '20170530-120501',

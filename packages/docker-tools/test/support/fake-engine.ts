@@ -1,9 +1,12 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import type Docker from 'dockerode';
 import { onTestFinished } from 'vitest';
-import { connectEngine } from '../../src/index.js';
+import type { Engine } from '../../src/engine/engine.js';
+import { connectEngine } from '../../src/engine/engine.js';
+
+/** An environment in which `docker` isn't installed. */
+export const withoutCli = { PATH: '/nonexistent', HOME: '/nonexistent' };
 
 interface ReceivedRequest {
   /** For example, `POST /build`. */
@@ -13,7 +16,7 @@ interface ReceivedRequest {
 }
 
 export interface FakeEngine {
-  readonly docker: Docker;
+  readonly docker: Engine;
   readonly requests: readonly ReceivedRequest[];
 }
 
@@ -36,7 +39,7 @@ export async function fakeEngine(given: Readonly<Record<string, unknown>>): Prom
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
-  const docker = await connectEngine({ host: `tcp://127.0.0.1:${port}` });
+  const docker = await connectEngine({ host: `tcp://127.0.0.1:${port}`, env: withoutCli });
   requests.length = 0;
   return { docker, requests };
 }

@@ -1,11 +1,6 @@
 import { formatTable, type JsonValue, toJson } from '@tserf/command';
-import type {
-  Cluster,
-  ClusterNode,
-  ClusterStatus,
-  NodeStatus,
-  PublishedPort,
-} from '../../index.js';
+import type { ClusterStatus, NodeStatus } from '../../cluster/status.js';
+import type { Cluster, ClusterNode, PublishedPort } from '../../inventory/find.js';
 
 /** Shortens a container ID the way `docker ps` does. */
 const shortId = ({ containerId }: ClusterNode) => containerId.slice(0, 12);

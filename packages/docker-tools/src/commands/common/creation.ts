@@ -2,7 +2,10 @@ import type { CommandContext, Io, JsonValue, Result } from '@tserf/command';
 import { bool, duration, type FlagTable, printLine, showValue } from '@tserf/command';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { Step } from '@tserf/core/internal';
-import type { PlannedStep, UpOptions } from '../../index.js';
+import { parseKeys } from '../../cluster/keys.js';
+import type { PlannedStep } from '../../cluster/preview.js';
+import type { UpOptions } from '../../cluster/up.js';
+import { refreshSetup } from '../../setup/write-setup.js';
 import type { EngineSession } from './engine.js';
 import { readGivenFile } from './given-file.js';
 
@@ -58,12 +61,12 @@ export function noteUnchanged({ stderr }: Io, name: string, { steps }: CreationO
 }
 
 /** Updates the cluster's `setup.db` in the working directory, if there is one. */
-export async function refreshSetup(
-  { tools, engine }: EngineSession,
+export async function updateSetupFile(
+  { engine }: EngineSession,
   cluster: string,
   { stderr }: Io,
 ): Promise<void> {
-  const path = await tools.refreshSetup(engine, cluster, { dir: '.' });
+  const path = await refreshSetup(engine, cluster, { dir: '.' });
   if (path !== undefined) printLine(stderr, `Updated ${path}.`);
 }
 
@@ -81,10 +84,7 @@ export function planResult(steps: readonly PlannedStep[]): Result {
 }
 
 /** Reads the encryption keys from a file, primary key first. Returns none if no path is given. */
-export async function readKeyFile(
-  { tools }: EngineSession,
-  path: string | undefined,
-): Promise<readonly Uint8Array[]> {
+export async function readKeyFile(path: string | undefined): Promise<readonly Uint8Array[]> {
   if (path === undefined) return [];
-  return tools.parseKeys(await readGivenFile(path, 'the keys'));
+  return parseKeys(await readGivenFile(path, 'the keys'));
 }

@@ -5,25 +5,23 @@ import type { CommandEnvironment, SharedFlagsDefinition } from '@tserf/command/e
 import { defineCommandWithSharedFlags } from '@tserf/command/experimental';
 import { runOperation } from '@tserf/command/operations';
 import { OperationError, within } from '@tserf/core/internal';
+import { connectEngine, type Engine } from '../../engine/engine.js';
+import { listCreated } from '../../inventory/find.js';
 
 /** Flags shared by all commands that talk to a Docker Engine. */
 export const engineFlags = commonFlags({
   host: text(
     'URL',
-    'The Docker Engine, such as tcp://10.0.0.5:2376. Default: $DOCKER_HOST, or the local engine.',
+    'The Docker Engine, such as ssh://ada@build-1. Default: the one that docker uses.',
   ),
   ...formatFlag,
 });
-
-type Tools = typeof import('../../index.js');
-type Engine = Awaited<ReturnType<Tools['connectEngine']>>;
 
 /** This timeout is short, because a user who interrupts a command twice doesn't want to wait. */
 const listTimeoutMs = 2_000;
 
 /** The context passed to a command that talks to an engine. */
 export interface EngineSession {
-  readonly tools: Tools;
   readonly engine: Engine;
   /** Aborted by SIGINT and SIGTERM. */
   readonly signal: AbortSignal;
@@ -46,25 +44,19 @@ export function defineEngineCommand<const T extends FlagTable>(
 ): Command {
   return defineCommandWithSharedFlags(definition, engineFlags, (context) => {
     const runId = randomUUID();
-    let listCreated = async (): Promise<readonly string[]> => [];
+    let created = async (): Promise<readonly string[]> => [];
     const leftovers = async () => {
-      const created = await within(listTimeoutMs, listCreated(), []).catch(() => []);
-      if (created.length === 0) return '"docker ps -a" shows the remaining containers.';
-      return `these resources remain: ${created.join(', ')}`;
+      const names = await within(listTimeoutMs, created(), []).catch(() => []);
+      if (names.length === 0) return '"docker ps -a" shows the remaining containers.';
+      return `these resources remain: ${names.join(', ')}`;
     };
     return runOperation(context, leftovers, async (signal) => {
-      const tools = await loadDockerTools();
-      const engine = await untilInterrupted(connect(tools, context), signal);
-      listCreated = () => tools.listCreated(engine, runId);
-      const running = definition.run(context, { tools, engine, signal, runId });
+      const engine = await untilInterrupted(connect(context), signal);
+      created = () => listCreated(engine, runId);
+      const running = definition.run(context, { engine, signal, runId });
       return definition.isReadOnly ? untilInterrupted(running, signal) : running;
     });
   });
-}
-
-/** Loads the library lazily, because help and completion don't need it. */
-export function loadDockerTools(): Promise<Tools> {
-  return import('../../index.js');
 }
 
 function untilInterrupted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
@@ -75,14 +67,8 @@ function untilInterrupted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /** Connects to the engine selected by the flags or the environment. */
-export function connect(
-  tools: Tools,
-  { flags: { host }, io }: CommandContext<typeof engineFlags>,
-): Promise<Engine> {
-  return tools.connectEngine({
-    ...tools.engineIn(io.env),
-    ...(host === undefined ? {} : { host }),
-  });
+export function connect({ flags, io }: CommandContext<typeof engineFlags>): Promise<Engine> {
+  return connectEngine({ host: flags.host, env: io.env });
 }
 
 /** The directory of the running `tserf` package, from which the image for containers is built. */

@@ -4,6 +4,9 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import type { Io } from '@tserf/command';
 import { printLine } from '@tserf/command';
+import { contextName, currentContext } from '../../engine/endpoint.js';
+import { isDestructive, splitGlobalOptions } from './docker-arguments.js';
+import { announceEngine } from './engine-notice.js';
 
 /** The exit code that shells use for "command not found". */
 const notFound = 127;
@@ -16,6 +19,7 @@ const forwardedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', '
  * code.
  */
 export async function forwardToDocker(args: readonly string[], io: Io): Promise<number> {
+  await announceIfDestructive(args, io);
   const docker = spawn('docker', args, { stdio: 'inherit', env: io.env });
   // A terminal sends keyboard signals to both processes, so forwarding them would deliver them
   // twice.
@@ -37,4 +41,12 @@ export async function forwardToDocker(args: readonly string[], io: Io): Promise<
   } finally {
     for (const stop of stops) stop();
   }
+}
+
+async function announceIfDestructive(args: readonly string[], io: Io): Promise<void> {
+  const { options, command } = splitGlobalOptions(args);
+  if (!isDestructive(command)) return;
+  // If the CLI is missing or has no engine, running it is about to report that.
+  const context = await currentContext(io.env, options).catch(() => undefined);
+  if (context !== undefined) announceEngine(io, contextName(context, io.env));
 }

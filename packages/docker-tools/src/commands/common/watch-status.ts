@@ -1,6 +1,6 @@
 import type { Paint, ScreenSize, View } from '@tserf/command/terminal';
 import { type Cell, joinCells } from '@tserf/command/terminal';
-import type { ClusterStatus, NodeStatus } from '../../index.js';
+import type { ClusterStatus, NodeStatus } from '../../cluster/status.js';
 import { type PacketRate, statusTable } from './cluster-text.js';
 
 /** Renders the full screen, truncated to the terminal size. */
