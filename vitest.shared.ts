@@ -10,6 +10,8 @@ import { isAfter, runs } from './tools/test/runs.mjs';
 
 // Nx sets this, and it would change the output of the processes that tests start.
 delete process.env['FORCE_COLOR'];
+// npm passes this on from our .npmrc, but tests must install packages as users do.
+delete process.env['npm_config_ignore_scripts'];
 process.env['TMPDIR'] = testTempDir();
 // A command that finds no agent must not fall back to the developer's real cluster.
 process.env['TSERF_CLUSTER_FILE'] = 'none';

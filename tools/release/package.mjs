@@ -45,7 +45,7 @@ const run = (command, ...args) => execFileSync(command, args, { cwd: dir, stdio:
 const { copyInstalledPackages } = await import('@tserf/docker-tools/installed-packages');
 const parts = ['cli', 'docker-tools', 'aws-tools'].map((name) => join(root, 'packages', name));
 await copyInstalledPackages(parts, join(dir, 'tserf'));
-// Remove the optional native addon, which npm compiled for the build machine.
+// Remove the optional native addon, in case an npm that ran install scripts has compiled it.
 rmSync(join(dir, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
   recursive: true,
   force: true,

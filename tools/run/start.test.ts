@@ -1,10 +1,11 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
 import { killAll, Running } from '../../test/harness/processes.ts';
-import { isInstalled } from '../build/setup.mjs';
+import { install, isInstalled, root } from '../build/setup.mjs';
 
 afterEach(killAll);
 
@@ -45,5 +46,20 @@ test('`npm start` and `npm test` install only packages that are missing or at th
   expect(await installed({ [yaml]: { version: '2.9.1' } })).toBe(true);
   expect(await installed({ [yaml]: { version: '2.9.0' } })).toBe(false);
   expect(await installed({})).toBe(false);
+  await rm(dir, { recursive: true });
+});
+
+test.each([
+  ['a clone runs no install scripts, which would compile C++', true],
+  ['the projects of tests still run theirs', false],
+])('%s', async (_, isClone) => {
+  const dir = await mkdtemp(join(tmpdir(), 'tserf-'));
+  const manifest = { scripts: { install: 'echo > compiled' } };
+  await writeFile(join(dir, 'package.json'), JSON.stringify(manifest));
+  if (isClone) await copyFile(join(root, '.npmrc'), join(dir, '.npmrc'));
+
+  install(dir);
+
+  expect(existsSync(join(dir, 'compiled'))).toBe(!isClone);
   await rm(dir, { recursive: true });
 });
