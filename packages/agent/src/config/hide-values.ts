@@ -26,8 +26,12 @@ export function namingReferences(message: string, value: SourceValue | undefined
 /** Replaces the values of references in an error that is about none of them in particular. */
 export function hideValues(message: string, references: readonly Resolved[]): string {
   let hidden = message;
-  for (const { text, value } of references)
-    if (value.length >= distinctiveLength) hidden = splitAt(hidden, value).join(text);
+  for (const { text, value } of references) {
+    // An error about an address may quote only its port.
+    const [, port = ''] = /^[^:/]*:([^:/]+)$/.exec(value) ?? [];
+    for (const part of [value, port])
+      if (part.length >= distinctiveLength) hidden = splitAt(hidden, part).join(text);
+  }
   return hidden;
 }
 

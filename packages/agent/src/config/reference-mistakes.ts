@@ -2,8 +2,8 @@
 import { embeddedReference, literalsIn, parseReference, referencesIn } from './references.js';
 import type { Problem, SourceValue } from './source-tree.js';
 
-/** `$NAME` or `$(NAME)` as a whole value, or `${NAME…` anywhere. */
-export const variablePattern = /^\$(\(\w+\)|[A-Z_][A-Z\d_]*)$|\$\{[A-Za-z_]\w*[:}-]/;
+/** `$NAME` or `$(…)` as a whole value, or `${NAME…` anywhere. */
+export const variablePattern = /^\$(\(.+\)|[A-Za-z_]\w*)\s*$|\$\{[A-Za-z_]\w*[:}-]/;
 
 /** Reports the values that are only `${…}` without being references, and references as keys. */
 export function invalidReferences(root: SourceValue): Problem[] {

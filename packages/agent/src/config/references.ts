@@ -21,7 +21,7 @@ export function parseReference(text: string): Referent | undefined {
 export const referencePattern = /^\$\{(?:env:([A-Za-z_]\w*)|file:([^{}\n]+))\}$/;
 
 /** Matches what was probably meant as a reference, but is only part of a value. */
-export const embeddedReference = /\$\{(?:env:[A-Za-z_]\w*|file:[./~][^{}\n]*)\}/;
+export const embeddedReference = /\$\{(?:env:[A-Za-z_]\w*|file:[A-Za-z_./~][^{}\n]*)\}/;
 
 /**
  * Replaces each reference with its value. One that cannot be resolved keeps its text. Values are

@@ -30,6 +30,8 @@ export interface AwsOptions {
    * again only if the role's session expires. After a wrong code, connect again.
    */
   readonly askMfaCode?: ((device: string) => Promise<string>) | undefined;
+  /** Stops a `credential_process`. Each function has a signal of its own for its requests. */
+  readonly signal?: AbortSignal | undefined;
   /** Maximum number of attempts for a throttled or failed request. Defaults to 5. */
   readonly maxAttempts?: number | undefined;
   /** Socket inactivity timeout. Defaults to 30 seconds. */
@@ -100,6 +102,7 @@ export function connectAws(options: AwsOptions = {}): Aws {
   const credentials = credentialProvider(source, {
     setup,
     askMfaCode: options.askMfaCode,
+    signal: options.signal,
     region: ownRegion,
     clientConfig,
   });

@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { OperationError } from '@tserf/core/internal';
+import { errorCode, OperationError } from '@tserf/core/internal';
+import { split } from 'shlex';
 import * as z from 'zod';
 import type { AwsCredentials } from '../config/credential-source.js';
 
@@ -18,13 +19,17 @@ const outputSchema = z.object({
  * standard input, for which it would wait forever with the SDK's provider. Errors quote neither the
  * command nor its output, which may contain secrets.
  */
-export async function runCredentialProcess(command: string): Promise<AwsCredentials> {
+export async function runCredentialProcess(
+  command: string,
+  stop: AbortSignal | undefined,
+): Promise<AwsCredentials> {
   const failed = (problem: string) =>
     new OperationError('FAILED', `its credential_process ${problem}`, {
       remedy: 'run that command yourself to see why',
     });
-  const child = spawn(command, { shell: true, stdio: ['inherit', 'pipe', 'ignore'] });
-  const [output, [status, signal]] = await Promise.all([text(child.stdout), once(child, 'close')]);
+  const { output, status, signal } = await run(command, stop).catch((error) => {
+    throw failed(`cannot be started: ${errorCode(error) ?? 'its quotes are unbalanced'}`);
+  });
   if (status !== 0) throw failed(`ended with ${signal ?? `exit status ${status}`}`);
   let parsed: z.output<typeof outputSchema>;
   try {
@@ -40,4 +45,21 @@ export async function runCredentialProcess(command: string): Promise<AwsCredenti
     ...(sessionToken && { sessionToken }),
     ...(expiration && { expiration }),
   };
+}
+
+/** The AWS CLI uses no shell, so `$NAME` stays as it is. Windows splits a command line itself. */
+async function run(command: string, stop: AbortSignal | undefined) {
+  const shell = process.platform === 'win32';
+  const [program = '', ...args] = shell ? [command] : split(command);
+  const child = spawn(program, args, { shell, stdio: ['inherit', 'pipe', 'ignore'], signal: stop });
+  try {
+    const [output, [status, signal]] = await Promise.all([
+      text(child.stdout),
+      once(child, 'close'),
+    ]);
+    return { output, status, signal };
+  } finally {
+    // After an abort, its own children may keep the pipe open.
+    child.stdout.destroy();
+  }
 }

@@ -7,7 +7,7 @@ import {
   fromTemporaryCredentials,
   fromWebToken,
 } from '@aws-sdk/credential-providers';
-import { OperationError, shellWord } from '@tserf/core/internal';
+import { OperationError, shellWord, throwIfAborted } from '@tserf/core/internal';
 import type { AwsCredentials, CredentialSource, RoleSource } from '../config/credential-source.js';
 import type { Setup } from '../config/setup.js';
 import { toOperationError } from './aws-error.js';
@@ -16,6 +16,7 @@ import { runCredentialProcess } from './credential-process.js';
 export interface CredentialContext {
   readonly setup: Setup;
   readonly askMfaCode: ((device: string) => Promise<string>) | undefined;
+  readonly signal: AbortSignal | undefined;
   region(): Promise<string>;
   /** Returns the options for a client of a service that issues credentials. */
   clientConfig(service: 'sts' | 'sso' | 'signin'): object;
@@ -92,7 +93,10 @@ async function fetchCredentials(
         clientConfig: { ...clientConfig('signin'), region: await region() },
       })().catch(fail);
     case 'process':
-      return runCredentialProcess(source.command).catch(fail);
+      return runCredentialProcess(source.command, context.signal).catch((error) => {
+        throwIfAborted(context.signal);
+        return fail(error);
+      });
     case 'container':
       // `fromHttp` itself throws if it doesn't accept the URL.
       return (async () => fromHttp({})())().catch(fail);
@@ -143,7 +147,8 @@ async function mfaCodeFor(
 }
 
 /** The instance's role is also the last resort, so its absence means that nothing is set up. */
-async function instanceCredentials({ env, profile }: Setup): Promise<AwsCredentials> {
+async function instanceCredentials(setup: Setup): Promise<AwsCredentials> {
+  const { env, profile } = setup;
   const missing = (problem: string, cause?: unknown) =>
     new OperationError(
       'UNREACHABLE',
@@ -152,9 +157,22 @@ async function instanceCredentials({ env, profile }: Setup): Promise<AwsCredenti
     );
   if (env['AWS_EC2_METADATA_DISABLED']?.toLowerCase() === 'true')
     throw missing('AWS_EC2_METADATA_DISABLED is set');
+  refuseOtherMetadataService(setup);
   return fromInstanceMetadata()().catch((error) => {
     throw missing('this is not an EC2 instance with a role', error);
   });
+}
+
+/** The SDK takes the service's address from the profile that `AWS_PROFILE` names, and no other. */
+function refuseOtherMetadataService({ env, profile, profiles }: Setup): void {
+  const ofSdk = profiles.get(env['AWS_PROFILE'] || 'default');
+  for (const key of ['ec2_metadata_service_endpoint', 'ec2_metadata_service_endpoint_mode']) {
+    if (env[`AWS_${key.toUpperCase()}`]) return;
+    if (profile.settings.get(key) === ofSdk?.settings.get(key)) continue;
+    const text = `the AWS SDK cannot use the ${key} of the profile "${profile.name}"`;
+    const remedy = `set AWS_PROFILE=${shellWord(profile.name)}`;
+    throw new OperationError('INVALID', text, { remedy });
+  }
 }
 
 function failure(source: CredentialSource, error: unknown): OperationError {

@@ -44,5 +44,12 @@ export function parseIni(text: string, file: string): ReadonlyMap<string, Sectio
       previous = { key, indent };
     }
   }
-  return sections;
+  return withDefaults(sections);
+}
+
+/** Every section inherits from `[DEFAULT]`, which is not the same as the profile `[default]`. */
+function withDefaults(sections: ReadonlyMap<string, Section>): ReadonlyMap<string, Section> {
+  const defaults = sections.get('DEFAULT') ?? [];
+  const others = [...sections].filter(([title]) => title !== 'DEFAULT');
+  return new Map(others.map(([title, own]) => [title, new Map([...defaults, ...own])]));
 }

@@ -23,6 +23,15 @@ test.each(setups)('%s has the same effect as with the AWS CLI', async (_, setup,
 
 test.each<readonly [string, UserSetup, RegExp]>([
   ["boto's keys", botoSetup, /keys in .*\.boto are in a format/],
+  [
+    'a metadata service that the SDK would ignore',
+    {
+      config: '[profile p]\nregion = eu-west-1\nec2_metadata_service_endpoint = {url}',
+      env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: undefined },
+      flags: { profile: 'p' },
+    },
+    /cannot use the ec2_metadata_service_endpoint .*\n.*AWS_PROFILE=p/,
+  ],
   ['an empty AWS_REGION', { env: { AWS_REGION: '' } }, /invalid region name ""/],
   [
     'an SSO profile whose name the SDK cannot read',
@@ -34,6 +43,14 @@ test.each<readonly [string, UserSetup, RegExp]>([
 
   expect((await invokeCommand(command, ['ls', ...flags])).stderr).toMatch(reason);
   expect(calls).toEqual([]);
+});
+
+test('an abort stops a credential_process', async () => {
+  await use({ config: '[default]\nregion = eu-west-1\ncredential_process = sleep 100' });
+
+  const listing = listInstances(connectAws({ signal: AbortSignal.timeout(100) }));
+
+  await expect(listing).rejects.toMatchObject({ code: 'ABORTED' });
 });
 
 test('configured endpoints can be turned off', async () => {
@@ -81,6 +98,7 @@ describe('a role with MFA', () => {
     ['654321\r', 3, /invalid MFA one time pass code \(AccessDenied\)\n$/],
     ['12\r', 2, /six digits/],
     ['\x03', 130, /interrupted/],
+    ['\x04', 130, /interrupted/],
   ])('fails after the answer %j', async (keys, expected, reason) => {
     const { code, stderr, calls } = await answering(keys, 'limits');
 

@@ -320,6 +320,28 @@ export const setups: readonly Row[] = [
     'p eu-west-1',
   ],
   [
+    'a credential_process with characters that a shell would act on',
+    profile('credential_process = sh {home}/key "a"$HOME#&b', {
+      files: { key: `printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "s"}' "$1"` },
+    }),
+    'a$HOME#&b eu-west-1',
+  ],
+  [
+    'a credential_process that does not exist',
+    profile('credential_process = no-such-program --token=hunter2'),
+    /credential_process cannot be started: ENOENT/,
+  ],
+  [
+    'keys that a profile inherits from [DEFAULT]',
+    profile('', { credentials: `[DEFAULT]\n${keys('inherited')}[p]\n` }),
+    'inherited eu-west-1',
+  ],
+  [
+    'a region that a profile inherits from [DEFAULT]',
+    { config: `[DEFAULT]\nregion = eu-west-2\n[default]\n${keys('default')}` },
+    'default eu-west-2',
+  ],
+  [
     'a credential_process that fails',
     profile('credential_process = false --token=hunter2'),
     /credential_process ended with exit status 1/,

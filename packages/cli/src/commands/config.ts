@@ -30,6 +30,10 @@ const configCheck = defineCommand({
       'Check files meant for another machine, without verifying interfaces, addresses, host names or referenced files.',
       false,
     ),
+    strict: bool(
+      "Fail if a reference has no value. Use this where the command has the agent's user and environment, as in a hook.",
+      false,
+    ),
     with: text('FILE', 'Check as if this file were added, replacing any file with the same name.'),
   },
   examples: [
@@ -45,6 +49,7 @@ const configCheck = defineCommand({
     const { checkConfigFiles } = await import('@tserf/agent');
     const reports = await checkConfigFiles(args, {
       isForOtherHost: flags.elsewhere,
+      isStrict: flags.strict,
       newFile: flags.with,
     });
     for (const { file, problems, warnings, notes, unresolvedCount, unchecked } of reports) {

@@ -28,7 +28,7 @@ handlers:
     with:
       files:
         - path: ${systemConfigDir}/*.yaml
-          validate: ${deployedTserf} config check -with={} ${systemConfigDir}
+          validate: ${deployedTserf} config check -strict -with={} ${systemConfigDir}
           reload: tserf unit restart tserf
           health:
             command: ${health}
@@ -39,9 +39,9 @@ handlers:
         tserf:
           dir: ${releasesDir}
           # Refuses a version that rejects this node's configuration.
-          before: ./tserf config check ${systemConfigDir}
+          before: ./tserf config check -strict ${systemConfigDir}
           # Checks again, because "before" runs neither for a restart nor when a change is undone.
-          after: ./tserf config check ${systemConfigDir} && tserf unit restart tserf
+          after: ./tserf config check -strict ${systemConfigDir} && tserf unit restart tserf
           health:
             command: ${health}
             timeout: 20s

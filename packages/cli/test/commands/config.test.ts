@@ -81,12 +81,17 @@ test('config check -elsewhere exits with 2 when it could not check the options o
   });
 });
 
-test('config check says how many references it has not checked', async () => {
+test('config check says how many references it has not checked, and with -strict it fails', async () => {
   const file = await write('1.yaml', `rpc_auth: \${env:TSERF_TEST_UNSET}`);
 
   expect(await run(['config', 'check', file])).toMatchObject({
     code: 0,
     stdout: `${file}: ok (1 reference not checked)\n`,
+  });
+  expect(await run(['config', 'check', '-strict', file])).toEqual({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining('cannot be resolved: the variable is not set'),
   });
 });
 

@@ -3,7 +3,7 @@ import { printLine } from '../output/output.js';
 
 /**
  * Asks for one line on the terminal, without showing what is typed. Resolves to `undefined` after
- * Ctrl-C, if `signal` is aborted, or if standard input is not a terminal.
+ * Ctrl-C or Ctrl-D, if `signal` is aborted, or if standard input is not a terminal.
  */
 export async function askHidden(
   { onKey, stderr }: Io,
@@ -22,7 +22,7 @@ export async function askHidden(
     const cancel = () => finish(undefined);
     const stop = onKey((key) => {
       if (key === '\x7f' || key === '\b') typed.pop();
-      else if (key === '\x03') cancel();
+      else if (key === '\x03' || key === '\x04') cancel();
       else if (key === '\r' || key === '\n') finish(typed.join(''));
       else typed.push(key);
     });

@@ -81,23 +81,39 @@ export class AddressWatch {
   }
 
   async #check(): Promise<void> {
-    const { world, move, defaultInterface } = this.#parts;
+    const { world, move } = this.#parts;
     const addresses = this.#addressesIfMissing();
-    if (addresses === undefined) return this.#enter('present');
+    if (addresses === undefined) {
+      this.#enter('present');
+      return this.#returnToFirstInterface();
+    }
     this.#lastMissedMs = world.nowMs();
     if (this.#state === 'present') return this.#enter('missing');
     if (move === undefined) return this.#enter('gone');
 
-    const replacement = replacementAddress({
-      ...this.#first,
-      lost: this.#advertised,
-      addresses,
-      defaultInterface: await defaultInterface(addresses),
-    });
+    const replacement = await this.#replacementAmong(addresses);
     if (replacement === undefined) return this.#enter('gone');
-    this.#advertised = replacement;
-    move(replacement);
+    this.#moveTo(replacement);
     this.#enter('present');
+  }
+
+  /** A second network that stood in during an outage may not reach the other members at all. */
+  async #returnToFirstInterface(): Promise<void> {
+    const { firstInterface } = this.#first;
+    if (this.#advertised.interface === firstInterface) return;
+    const replacement = await this.#replacementAmong(this.#addresses() ?? []);
+    if (replacement?.interface === firstInterface) this.#moveTo(replacement);
+  }
+
+  async #replacementAmong(addresses: readonly NetworkAddress[]) {
+    const defaultInterface = await this.#parts.defaultInterface(addresses);
+    const lost = this.#advertised;
+    return replacementAddress({ ...this.#first, lost, addresses, defaultInterface });
+  }
+
+  #moveTo(address: NetworkAddress): void {
+    this.#advertised = address;
+    this.#parts.move?.(address);
   }
 
   #enter(state: 'present' | 'missing' | 'gone'): void {
@@ -109,10 +125,14 @@ export class AddressWatch {
 
   /** Returns the machine's addresses if the advertised one is known not to be among them. */
   #addressesIfMissing(): readonly NetworkAddress[] | undefined {
+    const addresses = this.#addresses();
+    const isPresent = addresses?.some(({ address }) => address === this.#advertised.address);
+    return isPresent ? undefined : addresses;
+  }
+
+  #addresses(): readonly NetworkAddress[] | undefined {
     try {
-      const addresses = this.#parts.networkAddresses();
-      const isPresent = addresses.some(({ address }) => address === this.#advertised.address);
-      return isPresent ? undefined : addresses;
+      return this.#parts.networkAddresses();
     } catch (error) {
       // Listing them needs a socket, and the process may have no file descriptor left.
       if (error instanceof AddressError) return undefined;

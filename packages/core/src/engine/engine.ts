@@ -155,7 +155,7 @@ export class Engine {
   #move(to: NetworkAddress): void {
     if (this.#node.state !== 'alive') return;
     const { host, port } = this.#own;
-    const text = `memberlist: Advertising ${joinHostPort(to.address, port)} (private address of interface ${to.interface}), because ${host} is gone`;
+    const text = `memberlist: Advertising ${joinHostPort(to.address, port)} (private address of interface ${to.interface}) instead of ${host}`;
     this.#shell.log.write({ level: 'INFO', text });
     this.#shell.feed({ type: 'move', address: addressBytes(to.address, 'mapped') });
     // The members that this node lists as failed get no gossip from it.

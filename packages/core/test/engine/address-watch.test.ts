@@ -10,7 +10,11 @@ function setUp({ host = '10.0.0.5', canMove = true } = {}) {
   const happened: string[] = [];
   const networkAddresses = () => {
     if (machine.hosts instanceof Error) throw machine.hosts;
-    return machine.hosts.map((address) => ({ interface: 'eth0', address, prefixBits: 24 }));
+    return machine.hosts.map((address) => ({
+      interface: address.startsWith('192.168.') ? 'wlan0' : 'eth0',
+      address,
+      prefixBits: 24,
+    }));
   };
   const network = { addresses: networkAddresses(), defaultInterface: 'eth0' };
   const watch = AddressWatch.start(host, network, {
@@ -20,7 +24,8 @@ function setUp({ host = '10.0.0.5', canMove = true } = {}) {
     },
     report: (address, isGone) => happened.push(`${address} is ${isGone ? 'gone' : 'there'}`),
     networkAddresses,
-    defaultInterface: async () => 'eth0',
+    // The first address has the default route.
+    defaultInterface: async (addresses) => addresses[0]?.interface,
     move: canMove ? ({ address }) => happened.push(`move to ${address}`) : undefined,
     failed: (error) => happened.push(String(error)),
   });
@@ -54,6 +59,17 @@ test('without a usable address, it reports that until it has the old one or a ne
     'move to 10.0.0.6',
     '10.0.0.6 is there',
   ]);
+});
+
+test('a node that has moved to another network returns when the first has the default route again', async () => {
+  const { happened, have } = setUp();
+
+  await have(['192.168.8.100']);
+  await have(['192.168.8.100', '10.0.0.5']);
+  expect(happened).toEqual(['move to 192.168.8.100']);
+  await have(['10.0.0.5', '192.168.8.100']);
+
+  expect(happened).toEqual(['move to 192.168.8.100', 'move to 10.0.0.5']);
 });
 
 test('an address that is back by the next check changes nothing', async () => {

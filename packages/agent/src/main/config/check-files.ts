@@ -51,6 +51,8 @@ export interface CheckFilesOptions {
    * provide, such as `operators`, is only a warning. Default: `isForOtherHost`.
    */
   readonly hasOtherFiles?: boolean;
+  /** This process has the agent's user and environment, so an unresolved reference is a problem. */
+  readonly isStrict?: boolean;
   /** A file to check as if it had been added to the configuration directory. */
   readonly newFile?: string | undefined;
 }
@@ -74,8 +76,9 @@ interface Finding {
  */
 export async function checkConfigFiles(
   paths: readonly string[],
-  { isForOtherHost = false, hasOtherFiles = isForOtherHost, newFile }: CheckFilesOptions = {},
+  options: CheckFilesOptions = {},
 ): Promise<FileReport[]> {
+  const { isForOtherHost = false, hasOtherFiles = isForOtherHost, isStrict, newFile } = options;
   const format = agentFormat(isForOtherHost ? 'read' : 'check');
   const present = await readConfigFiles(paths, format);
   const read = newFile ? await withFile(present, newFile, format) : present;
@@ -114,10 +117,11 @@ export async function checkConfigFiles(
     const textsOf = (kind: ReturnType<typeof kindOf>) => [
       ...new Set(own.filter((finding) => kindOf(finding) === kind).map(({ text }) => text)),
     ];
-    const unresolved = layer === undefined ? [] : unresolvedIn(layer, 'was not checked');
+    const missing = layer && isStrict ? unresolvedIn(layer, 'cannot be resolved') : [];
+    const unresolved = layer && !isStrict ? unresolvedIn(layer, 'was not checked') : [];
     reports.push({
       file,
-      problems: [...(error?.problems ?? []), ...textsOf('problem')],
+      problems: [...(error?.problems ?? []), ...missing, ...textsOf('problem')],
       warnings: [
         ...(layer === undefined ? [] : await fileWarnings(file, layer, isForOtherHost)),
         ...(layer === withOperators ? roleProblems.map((text) => `${file}: ${text}`) : []),

@@ -28,7 +28,7 @@ function secretsAndUrlsIn(value: SourceValue | undefined): SourceValue[] {
   if (value?.type === 'list') return value.items.flatMap(secretsAndUrlsIn);
   if (value?.type !== 'map') return [];
   return value.entries.flatMap(({ key, value }) =>
-    value.type === 'scalar' && (key === 'url' || secretOption.test(key))
+    value.type === 'scalar' && (key === 'url' || key === 'topic' || secretOption.test(key))
       ? value
       : secretsAndUrlsIn(value),
   );

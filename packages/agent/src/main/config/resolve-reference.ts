@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expandHome, systemErrorText } from '@tserf/core/internal';
@@ -39,7 +40,8 @@ async function fromFile(path: string): Promise<Resolution> {
     // The file may hold a script, or the name of a plugin.
     const refusal = rootRefusal(path);
     if (refusal !== undefined) return unresolved(refusal);
-    // Read as a stream, because a pipe or a device has no size and may never end.
+    // Opening a pipe may block forever, and with it every later reload.
+    if (!(await stat(path)).isFile()) return unresolved(`${path} is not a regular file`);
     bytes = await buffer(createReadStream(path, { end: sizeLimitBytes }));
   } catch (error) {
     return unresolved(`cannot read ${path}: ${systemErrorText(error)}`);

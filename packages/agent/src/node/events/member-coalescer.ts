@@ -64,9 +64,10 @@ export class MemberCoalescer {
     const byType = new Map<MemberEventType, SerfMember[]>();
     for (const [name, { type: latest, member }] of this.#latest) {
       const before = this.#delivered.get(name);
-      const isSame = latest === before?.type && latest !== 'member-update';
-      if (isSame && (latest !== 'member-join' || !hasChanged(before.member, member))) continue;
-      const type = isSame ? 'member-update' : latest;
+      const wasAlive = before?.type === 'member-join' || before?.type === 'member-update';
+      const isUpdate = latest === 'member-join' && wasAlive && hasChanged(before.member, member);
+      const type = isUpdate ? 'member-update' : latest;
+      if (type === before?.type && type !== 'member-update') continue;
       if (type === 'member-reap') this.#delivered.delete(name);
       else this.#delivered.set(name, { type, member });
       const members = byType.get(type);

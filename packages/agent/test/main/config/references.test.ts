@@ -1,4 +1,5 @@
 // @module-tag ci
+import { execFileSync } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -167,6 +168,9 @@ describe('an agent', () => {
     ['rpc_auth: ${file:${env:PATH}}', 'this value is not a valid reference'],
     ['rpc_auth: ${vault:token}', 'this value is not a valid reference'],
     ['rpc_auth: $TOKEN', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: $token', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: $(cat /run/token)', "'rpc_auth' looks like a variable, but isn't expanded"],
+    ['rpc_auth: |\n  ${file:token}\n', "'rpc_auth' looks like a variable, but isn't expanded"],
     ['rpc_auth: $(TOKEN)', "'rpc_auth' looks like a variable, but isn't expanded"],
     ['rpc_auth: ${env:A}${env:B}', "'rpc_auth' looks like a variable, but isn't expanded"],
     ['rpc_auth: $${TOKEN}', "'rpc_auth' looks like a variable, but isn't expanded"],
@@ -181,6 +185,12 @@ describe('an agent', () => {
 
     expect(error).toContain(message);
     expect(error).not.toContain('hunter2');
+  });
+
+  test.runIf(hasUsers)('does not wait for a pipe', async () => {
+    execFileSync('mkfifo', [join(dir, 'pipe')]);
+
+    expect(await errorOf('rpc_auth: ${file:pipe}')).toContain('pipe is not a regular file');
   });
 
   test('refuses a token that a client would read differently from the same file', async () => {
@@ -292,6 +302,12 @@ describe('an error names the reference instead of its value', () => {
     expect(problems).toHaveLength(2);
     for (const problem of problems) expect(problem).toContain('${env:SECRET}');
     expect(problems.join()).not.toMatch(/hunter|99999/);
+  });
+
+  test('also if that part is taken for a port', async () => {
+    vi.stubEnv('VALUE', 'admin:correcthorse');
+
+    expect(await errorOf('bind: ${env:VALUE}')).toContain('tcp/${env:VALUE}');
   });
 
   test('and still gives the reason', async () => {

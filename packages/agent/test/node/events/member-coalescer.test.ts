@@ -100,9 +100,9 @@ describe('a flush returns', () => {
     expect(coalescer.flush()).toEqual([{ type: 'member-update', members: [changed] }]);
   });
 
-  test('an update for a member that leaves and comes back at another address', () => {
+  test.each(['join', 'update'])('an update for a member that moves after its %s', (latest) => {
     const coalescer = new MemberCoalescer(periods);
-    flush(coalescer, 'join:a');
+    flush(coalescer, `${latest}:a`);
     const moved = { ...member('a'), port: 7947, endpoint: { host: '127.0.0.1', port: 7947 } };
 
     coalescer.add({ type: 'member-leave', members: [member('a')] }, 0);

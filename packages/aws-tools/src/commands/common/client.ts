@@ -71,7 +71,10 @@ async function connect(
     profile: flags.profile,
     endpoint: flags['endpoint-url'],
     maxAttempts: flags['max-attempts'],
-    askMfaCode: io.onKey && ((device) => askMfaCode(io, device, signal)),
+    // A question that nobody sees would look like a hang.
+    askMfaCode:
+      io.onKey && io.stderr.isTTY ? (device) => askMfaCode(io, device, signal) : undefined,
+    signal,
   });
   const nameAccount = async () =>
     printLine(io.stderr, showText(await tools.describeAccount(aws, signal)));
