@@ -112,7 +112,8 @@ export class AgentServices {
       // The change has offered its version, although the `down` tag takes a few more checks to go,
       // or maintenance keeps the node drained.
       const isOffered = before?.isDrained && declared?.isDrained === false && !isOnStandby(before);
-      if (isOffered && (entry.state?.isDown || this.#isDrained(entry)) && entry.service.isHealthy)
+      const isHeldBack = entry.state?.isDown || (this.#isNodeDrained && !isDrained(entry));
+      if (isOffered && isHeldBack && entry.service.isHealthy)
         this.#agent.machine.world.switches.gotTraffic(entry.service, entry.service.active);
       if (declared?.condition === 'changing' && declared.isDrained)
         monitor.takingOut(entry.service, plugin);
