@@ -2,10 +2,21 @@
 // @module-tag serial
 // @module-tag needs/docker
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+} from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { docker } from '../harness/docker.ts';
 import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
@@ -238,6 +249,62 @@ describe('chaos', () => {
 
     expect(await chaos.exited).toBe(130);
     expect(docker('inspect', '-f', '{{.State.Status}}', one)).toBe('running');
+  });
+});
+
+describe('when a connection to the engine breaks', () => {
+  /** Forwards TCP to the engine. `isLost` picks the requests whose response is cut off. */
+  async function forward(isLost: (request: string) => boolean = () => false) {
+    const clients = new Set<Socket>();
+    const server = createServer((client) => {
+      const engine = connect('/var/run/docker.sock');
+      clients.add(client);
+      client.on('data', (bytes) => {
+        if (isLost(String(bytes)))
+          engine
+            .unpipe(client)
+            .once('data', () => client.destroy())
+            .resume();
+      });
+      for (const side of [client, engine]) side.on('error', () => {});
+      client.pipe(engine).pipe(client);
+      client.on('close', () => engine.destroy());
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const cut = () => {
+      for (const client of clients) client.destroy();
+    };
+    const stop = () => {
+      server.close();
+      cut();
+    };
+    onTestFinished(stop);
+    return { host: `-host=tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, cut, stop };
+  }
+
+  test('up also rolls back what it has created without hearing of it', async () => {
+    const { host } = await forward((request) => request.includes(`/create?name=${one}`));
+
+    const { code, stderr } = await cli('cluster', 'up', name, serfImage, '-n=2', host);
+
+    expect(stderr).toMatch(new RegExp(`Rolled back: .*${one}`));
+    expect(code).toBe(3);
+  });
+
+  test.each([
+    ['cut', /lost the connection to the log of /, 'running'],
+    ['stop', /the fault may still be in place/, 'paused'],
+  ] as const)('chaos gives no result, and repairs if it can: %s', async (end, message, state) => {
+    await succeed('cluster', 'up', name, serfImage, '-n=2');
+    const forwarder = await forward();
+    const chaos = start('cluster', 'chaos', name, 'pause', one, forwarder.host);
+    await chaos.printed(/^pause /m);
+
+    forwarder[end]();
+
+    expect(await chaos.exited).toBe(3);
+    await chaos.printed(message);
+    expect(docker('inspect', '-f', '{{.State.Status}}', one)).toBe(state);
   });
 });
 

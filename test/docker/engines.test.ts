@@ -13,10 +13,11 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connectEngine, listClusters } from '@tserf/docker-tools';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
+import { eventually } from '../harness/eventually.ts';
 import { runInProcess } from '../harness/in-process.ts';
-import { killAll, run } from '../harness/processes.ts';
+import { killAll, processesWith, Running, run } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-engines-'));
@@ -219,6 +220,42 @@ test('tserf keeps running while a request is pending in the CLI, and then exits'
     stdout: `There are no clusters on ${ssh} (context remote).\n`,
     stderr: '',
   });
+});
+
+test('an interrupted command leaves no connection to a stalled engine', async () => {
+  const stalled = createServer();
+  const host = await listenOnPort(stalled);
+  const command = new Running(tserf.command, [...tserf.before, 'docker', 'cluster', 'ls'], {
+    ...base,
+    DOCKER_HOST: host,
+  });
+  // Like a frozen engine, it doesn't react to the end of a request.
+  stalled.removeAllListeners('connection');
+  const [connection] = await once(stalled, 'connection');
+  onTestFinished(() => connection.destroy());
+  expect(processesWith(host)).toHaveLength(2);
+
+  command.signal('SIGINT');
+
+  expect(await command.exited).toBe(130);
+  await eventually(() => expect(processesWith(host)).toEqual([]), {
+    withinMs: 10_000,
+    everyMs: 100,
+  });
+});
+
+test.each([
+  ['directly', { PATH: at('empty') }],
+  ['through the CLI', {}],
+])('a response that is cut off is an error, %s', async (_, env) => {
+  const server = createServer((_request, response) => {
+    response.writeHead(200, { 'content-length': 100 }).write('{', () => response.socket?.end());
+  });
+  const host = await listenOnPort(server);
+
+  await expect(connectEngine({ host, env: { ...base, ...env } })).rejects.toThrow(
+    /^cannot reach the Docker Engine at .*: aborted/,
+  );
 });
 
 // dockerode reads the variables of the real process, which the table above leaves alone.

@@ -73,9 +73,12 @@ export async function rehearseFailure(
     if (keepsFault) return { ...result, recoveredMs: undefined };
     return { ...result, recoveredMs: await recover(docker, name, watch, options) };
   } catch (error) {
-    // Report the original error even if the repair also fails.
-    await repairNodes(docker, name).catch(() => {});
-    throw toOperationError(error);
+    const failure = toOperationError(error);
+    await repairNodes(docker, name).catch(() => {
+      const remedy = `the fault may still be in place: run "tserf docker cluster heal ${name}"`;
+      throw new OperationError(failure.code, failure.message, { cause: error, remedy });
+    });
+    throw failure;
   } finally {
     watch.end();
   }

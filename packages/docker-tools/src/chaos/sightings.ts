@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
+import { OperationError } from '@tserf/core/internal';
 import type { Engine } from '../engine/engine.js';
 import type { ClusterNode } from '../inventory/find.js';
 
@@ -20,12 +21,13 @@ const statuses: Readonly<Record<string, Sighting['status']>> = {
 
 /**
  * Follows the agents' logs and reports status changes as they happen. Polling would add load to the
- * agents and miss short failures. Requires a log level of INFO or lower.
+ * agents and miss short failures. Requires a log level of INFO or lower. `onLoss` is called if a log is cut off.
  */
 export async function followSightings(
   docker: Engine,
   nodes: readonly ClusterNode[],
   onSighting: (sighting: Sighting) => void,
+  onLoss: (error: OperationError) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const follow = async ({ name, containerId }: ClusterNode) => {
@@ -33,8 +35,12 @@ export async function followSightings(
     const log = await docker.getContainer(containerId).logs({ ...options, follow: true });
     const text = new PassThrough();
     docker.modem.demuxStream(log, text, text);
-    // Aborting the signal makes the stream emit an error.
-    log.on('error', () => {}).on('close', () => text.end());
+    log.on('close', () => text.end());
+    // The log of a container that stops ends without an error.
+    log.on('error', (cause) => {
+      const message = `lost the connection to the log of ${name}, so the result would be incomplete`;
+      if (!signal.aborted) onLoss(new OperationError('UNREACHABLE', message, { cause }));
+    });
     createInterface({ input: text }).on('line', (line) => {
       const seen = readSighting(line);
       if (seen !== undefined) onSighting({ observer: name, ...seen });

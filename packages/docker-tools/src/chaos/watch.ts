@@ -17,6 +17,7 @@ export class Watch {
   readonly #end = new AbortController();
   readonly #onSighting: (sighting: TimedSighting) => void;
   #startedMs = performance.now();
+  #loss: Error | undefined;
 
   /** Resolves once the logs of all agents are being followed. */
   static async start(
@@ -27,7 +28,10 @@ export class Watch {
     const watch = new Watch(onSighting);
     const agents = nodes.filter(({ state }) => state === 'running' || state === 'paused');
     try {
-      await followSightings(docker, agents, (sighting) => watch.add(sighting), watch.#end.signal);
+      const onLoss = (error: Error) => {
+        watch.#loss ??= error;
+      };
+      await followSightings(docker, agents, (seen) => watch.add(seen), onLoss, watch.#end.signal);
     } catch (error) {
       watch.end();
       throw error;
@@ -83,13 +87,14 @@ export class Watch {
     return [...this.#latest.values()].some(({ status }) => status !== 'alive');
   }
 
-  /** Waits up to `withinMs` for `condition` to become true. */
+  /** Waits up to `withinMs` for `condition` to become true. Rejects if a log has been cut off. */
   async until(condition: () => boolean, withinMs: number, signal?: AbortSignal): Promise<void> {
     const deadlineMs = this.elapsedMs + withinMs;
-    while (!condition() && this.elapsedMs < deadlineMs) {
+    while (this.#loss === undefined && !condition() && this.elapsedMs < deadlineMs) {
       await pause(20, signal);
       throwIfAborted(signal);
     }
+    if (this.#loss !== undefined) throw this.#loss;
   }
 
   end(): void {

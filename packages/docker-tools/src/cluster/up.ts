@@ -9,7 +9,7 @@ import {
   pullImage,
   type TransferOptions,
 } from '../image/docker-cli.js';
-import { type Cluster, findCluster, labels } from '../inventory/find.js';
+import { type Cluster, findCluster, findCreated, labels } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
 import { waitForMembers } from './converge.js';
@@ -82,6 +82,7 @@ export async function createCluster<T>(
     return await finish(await waitUntilJoined(run));
   } catch (error) {
     const { code, message, remedy } = toOperationError(error);
+    if (code === 'UNREACHABLE') await addUnconfirmed(docker, runId, created);
     if (options.keepsOnFailure === true) {
       throw new OperationError(code, message, {
         cause: error,
@@ -100,6 +101,19 @@ export async function createCluster<T>(
       left: left.map((each) => each.name),
     });
   }
+}
+
+/** The engine may have created something whose response was lost. */
+async function addUnconfirmed(docker: Engine, runId: string, created: Resources): Promise<void> {
+  // If the engine is still unreachable, the rollback says so.
+  const found = await findCreated(docker, runId).catch(() => undefined);
+  const add = (known: Resources['containers'], id: string, name: string) => {
+    if (!known.some((each) => each.id === id)) known.push({ id, name });
+  };
+  for (const { containerId, name } of found?.nodes ?? [])
+    add(created.containers, containerId, name);
+  if (found?.network) add(created.networks, found.network.id, found.network.name);
+  if (found?.volume) add(created.volumes, found.volume, found.volume);
 }
 
 /** The state of one `clusterUp` call. */

@@ -17,12 +17,14 @@ export class CliConnection extends Duplex {
   readonly #child: ChildProcessWithoutNullStreams;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor({ env }: Pick<Endpoint, 'env'>) {
-    super();
+  constructor({ env, signal }: Pick<Endpoint, 'env' | 'signal'>) {
+    // Otherwise, an idle connection that the engine has closed would be used again.
+    super({ allowHalfOpen: false });
     // In a process group of its own, it survives Ctrl-C, so that an interrupted command still learns
     // what its last requests have created, and can roll that back.
     const detached = process.platform !== 'win32';
-    const child = spawn('docker', ['system', 'dial-stdio'], { env, detached });
+    const options = { env, detached, signal, killSignal: 'SIGKILL' } as const;
+    const child = spawn('docker', ['system', 'dial-stdio'], options);
     this.#child = child;
     let hasResponded = false;
     let printed = '';

@@ -12,6 +12,11 @@ export interface EngineOptions {
   readonly host?: string | undefined;
   /** The environment in which `docker` would run. Defaults to that of this process. */
   readonly env?: Environment | undefined;
+  /**
+   * Ends the `docker` processes that carry the connections. They normally end by themselves, but one
+   * whose engine has stalled would outlive this process.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The engine that the `docker` CLI has selected. */
@@ -23,6 +28,7 @@ export interface Endpoint {
   /** Keeps the CLI with this engine, even if someone runs `docker context use` in the meantime. */
   readonly env: Environment;
   readonly route: Route;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** How to connect: directly, or through the CLI, which knows about TLS and SSH. */
@@ -47,7 +53,8 @@ const inspectTimeoutMs = 15_000;
  * Asks the `docker` CLI which engine it would use. Without the CLI, accepts only setups in which
  * there is no doubt about that. Rejects with `OperationError`.
  */
-export async function findEndpoint({ host, env = process.env }: EngineOptions): Promise<Endpoint> {
+export async function findEndpoint(options: EngineOptions): Promise<Endpoint> {
+  const { host, env = process.env, signal } = options;
   if (host === '') throw new OperationError('INVALID', 'the address of the Docker Engine is empty');
   const chosen = host === undefined ? env : pinned(env, { name: 'default', host });
   const inspected = await currentContext(chosen);
@@ -56,7 +63,8 @@ export async function findEndpoint({ host, env = process.env }: EngineOptions): 
   const route =
     socketRoute(context.host) ??
     (inspected === undefined ? tcpRoute(context.host, name, chosen) : { kind: 'cli' });
-  return { host: context.host, name, env: pinned(chosen, context), route };
+  await refuseRouting(context.host, name, chosen);
+  return { host: context.host, name, env: pinned(chosen, context), route, signal };
 }
 
 /**
@@ -74,9 +82,13 @@ export async function currentContext(
       env,
       timeout: inspectTimeoutMs,
     });
-    const [, name, host] = /^(\S+) (\w+:\/\/.*)$/.exec(stdout.trim()) ?? [];
+    const [, name, host] = /^(\S+) (\w+:\/\/\S.*)$/m.exec(stdout) ?? [];
     if (name !== undefined && host !== undefined) return { name, host };
-    reason = '"docker context inspect" printed no address';
+    // Podman's `docker` has no contexts.
+    const given = env['DOCKER_HOST'];
+    if (given?.startsWith('unix://')) return { name: 'default', host: given };
+    reason =
+      '"docker context inspect" printed no address (for Podman, set DOCKER_HOST to its socket)';
   } catch (error) {
     const { code, stderr } = error as NodeJS.ErrnoException & { readonly stderr?: string };
     if (code === 'ENOENT') return undefined;
@@ -109,19 +121,42 @@ function pinned(env: Environment, { name, host }: Context): Environment {
 async function contextWithoutCli(env: Environment): Promise<Context> {
   const host = env['DOCKER_HOST'];
   if (host) return { name: 'default', host };
-  const name = env['DOCKER_CONTEXT'] || (await configuredContext(env)) || 'default';
+  const name = env['DOCKER_CONTEXT'] || (await readSettings(env)).currentContext || 'default';
   if (name !== 'default') throw missingCliError(`the Docker context "${name}"`);
   return { name, host: standardHost };
 }
 
-async function configuredContext(env: Environment): Promise<string | undefined> {
+/**
+ * A proxy may choose the engine by a request's path or headers. The CLI adds those to its own
+ * requests, but not to the ones that it passes on.
+ */
+async function refuseRouting(host: string, name: string, env: Environment): Promise<void> {
+  if (!host.startsWith('tcp://')) return;
+  const refuse = (what: string) =>
+    new OperationError('INVALID', `cannot reach the Docker Engine at ${name} with ${what}`, {
+      remedy: 'select an address that needs neither a path nor headers, such as ssh://HOST',
+    });
+  if (/^tcp:\/\/[^/]*\/./.test(host)) throw refuse('a path');
+  if (env['DOCKER_CUSTOM_HEADERS']) throw refuse('DOCKER_CUSTOM_HEADERS');
+  // The CLI ignores a file that it can't read. Old versions wrote their User-Agent into it.
+  const { HttpHeaders } = await readSettings(env).catch((): CliSettings => ({}));
+  if (Object.keys(HttpHeaders ?? {}).some((header) => header.toLowerCase() !== 'user-agent'))
+    throw refuse('the HttpHeaders of config.json');
+}
+
+interface CliSettings {
+  readonly currentContext?: string;
+  readonly HttpHeaders?: object | null;
+}
+
+async function readSettings(env: Environment): Promise<CliSettings> {
   const dir = env['DOCKER_CONFIG'] || join(env['HOME'] || homedir(), '.docker');
   const path = join(dir, 'config.json');
   try {
-    return JSON.parse((await readFile(path, 'utf8')).trim() || '{}').currentContext;
+    return JSON.parse((await readFile(path, 'utf8')).trim() || '{}') ?? {};
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
+    if (code === 'ENOENT' || code === 'ENOTDIR') return {};
     // The message of a syntax error quotes the file, which holds the passwords of registries.
     const text = `cannot tell which Docker context ${path} selects: ${code ?? 'invalid JSON'}`;
     throw new OperationError('INVALID', text, { remedy: 'repair the file, or set DOCKER_HOST' });

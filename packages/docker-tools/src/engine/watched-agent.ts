@@ -1,4 +1,4 @@
-import { Agent } from 'node:http';
+import { Agent, type ClientRequest } from 'node:http';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { OperationError } from '@tserf/core/internal';
@@ -9,10 +9,22 @@ import { statusOf } from './engine-error.js';
 /** How often to ping an engine while requests are in flight. */
 const defaultIntervalMs = 15_000;
 
+/** The types of Node.js lack the method with which a request asks its agent for a connection. */
+type RequestAgent = Agent & { addRequest(request: ClientRequest, options: object): void };
+
 /** Creates an HTTP agent that connects to this endpoint, whatever address a request has. */
 export function routedAgent(endpoint: Endpoint): Agent {
   const { route } = endpoint;
-  const agent = new Agent({ keepAlive: route.kind === 'cli' });
+  const agent = new Agent({ keepAlive: route.kind === 'cli' }) as RequestAgent;
+  const addRequest = agent.addRequest.bind(agent);
+  agent.addRequest = (request, options) => {
+    // dockerode only listens for the errors of a request, and would wait forever for the rest of a
+    // response that is cut off.
+    request.once('response', (response) =>
+      response.once('error', (error) => request.emit('error', error)),
+    );
+    addRequest(request, options);
+  };
   agent.createConnection = () =>
     route.kind === 'cli' ? new CliConnection(endpoint) : connect(route);
   return agent;

@@ -104,10 +104,14 @@ export async function inspectContainer(
  * Rejects with `OperationError`.
  */
 export async function listCreated(docker: Engine, runId: string): Promise<readonly string[]> {
-  const [cluster] = await find(docker, `${labels.run}=${runId}`);
-  const { nodes = [], network, volume } = cluster ?? {};
+  const { nodes = [], network, volume } = (await findCreated(docker, runId)) ?? {};
   const names = [...nodes.map(({ name }) => name), network?.name, volume && `volume ${volume}`];
   return names.filter((name) => name !== undefined);
+}
+
+/** Looks up the part of a cluster that one `clusterUp` call has created. */
+export async function findCreated(docker: Engine, runId: string): Promise<Cluster | undefined> {
+  return (await find(docker, `${labels.run}=${runId}`))[0];
 }
 
 async function find(docker: Engine, label: string): Promise<readonly Cluster[]> {

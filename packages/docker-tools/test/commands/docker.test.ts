@@ -317,6 +317,7 @@ test.each([
   'cluster down lab -yes',
   'cluster up lab serf -recreate',
   'cluster scale lab -n=1',
+  'cluster down lab -yes -progress=none',
   'cluster chaos lab kill lab-002',
 ])('%s names the engine first', async (line) => {
   const env = { ...withoutCli, DOCKER_HOST: await fakeEngine({ '/containers/json': twoNodes }) };
@@ -326,6 +327,15 @@ test.each([
   expect(stderr.split('\n')[0]).toBe(
     `Using the Docker Engine at ${env.DOCKER_HOST} (DOCKER_HOST).`,
   );
+});
+
+test('with -progress=json, the engine is named as a step', async () => {
+  const env = { ...withoutCli, DOCKER_HOST: await fakeEngine() };
+  const down = ['cluster', 'down', 'lab', '-yes', '-progress=json'];
+
+  const [first = ''] = (await invokeCommand(docker, down, { env })).stderr.split('\n');
+
+  expect(JSON.parse(first)).toMatchObject({ subject: `${env.DOCKER_HOST} (DOCKER_HOST)` });
 });
 
 test('a missing cluster is reported with the engine that lacks it', async () => {

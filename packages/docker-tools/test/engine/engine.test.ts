@@ -48,3 +48,32 @@ describe('without the docker CLI', () => {
     await expect(findEndpoint({ host: '', env: withoutCli })).rejects.toThrow('is empty');
   });
 });
+
+describe('with a docker CLI', () => {
+  function find(printed: string, variables: object, config = '') {
+    const dir = mkdtempSync(join(tmpdir(), 'tserf-config-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    writeFileSync(join(dir, 'config.json'), config);
+    writeFileSync(join(dir, 'docker'), `#!/bin/sh\necho '${printed}'\n`, { mode: 0o755 });
+    return findEndpoint({ env: { PATH: dir, DOCKER_CONFIG: dir, ...variables } });
+  }
+
+  test.each([
+    ['tcp://far:2375/staging', {}, '', 'a path'],
+    ['tcp://far:2375', { DOCKER_CUSTOM_HEADERS: 'Stage=a' }, '', 'DOCKER_CUSTOM_HEADERS'],
+    ['tcp://far:2375', {}, '{"HttpHeaders":{"Stage":"a"}}', 'the HttpHeaders'],
+  ])('%s is refused if a proxy may choose the engine: %j %s', async (host, env, config, what) => {
+    await expect(find(`far ${host}`, env, config)).rejects.toThrow(`(context far) with ${what}`);
+  });
+
+  test('the User-Agent that old versions have saved is no obstacle', async () => {
+    const config = '{"HttpHeaders":{"User-Agent":"Docker-Client/19.03"}}';
+
+    expect((await find('far tcp://far:2375', {}, config)).route).toEqual({ kind: 'cli' });
+  });
+
+  test('one without contexts, such as that of Podman, needs a socket to be named', async () => {
+    await expect(find('', {})).rejects.toThrow('set DOCKER_HOST');
+    expect((await find('', { DOCKER_HOST: 'unix:///p.sock' })).host).toBe('unix:///p.sock');
+  });
+});

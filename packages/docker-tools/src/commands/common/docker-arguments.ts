@@ -1,5 +1,5 @@
 /** The global options of the `docker` CLI that take the next word as their value. */
-const optionWithValue = /^(-[cHl]|--?(config|context|host|log-level|tls(cacert|cert|key)))$/;
+const optionWithValue = /^(-D?[cHl]|--?(config|context|host|log-level|tls(cacert|cert|key)))$/;
 
 const destructiveCommands = ['rm', 'rmi', 'remove', 'kill', 'prune', 'down'];
 

@@ -1,7 +1,8 @@
 import { type Io, printLine, showValue } from '@tserf/command';
+import { stepPrinter } from '@tserf/command/operations';
 
 /** Names the engine before a command destroys something without asking. */
-export function announceEngine({ stderr }: Io, name: string, progress = 'auto'): void {
-  if (progress === 'auto' || progress === 'plain')
-    printLine(stderr, `Using the Docker Engine at ${showValue(name)}.`);
+export function announceEngine(io: Io, name: string, progress?: string): void {
+  if (progress === 'json') stepPrinter(io, progress)({ name: 'engine', subject: name, tookMs: 0 });
+  else printLine(io.stderr, `Using the Docker Engine at ${showValue(name)}.`);
 }

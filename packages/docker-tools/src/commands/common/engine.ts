@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import type { Command, CommandContext } from '@tserf/command';
 import { commonFlags, type FlagTable, formatFlag, text } from '@tserf/command';
 import type { CommandEnvironment, SharedFlagsDefinition } from '@tserf/command/experimental';
@@ -50,12 +51,15 @@ export function defineEngineCommand<const T extends FlagTable>(
       if (names.length === 0) return '"docker ps -a" shows the remaining containers.';
       return `these resources remain: ${names.join(', ')}`;
     };
+    const ended = new AbortController();
+    // Each connection adds a listener.
+    setMaxListeners(0, ended.signal);
     return runOperation(context, leftovers, async (signal) => {
-      const engine = await untilInterrupted(connect(context), signal);
+      const engine = await untilInterrupted(connect(context, ended.signal), signal);
       created = () => listCreated(engine, runId);
       const running = definition.run(context, { engine, signal, runId });
       return definition.isReadOnly ? untilInterrupted(running, signal) : running;
-    });
+    }).finally(() => ended.abort());
   });
 }
 
@@ -67,8 +71,11 @@ function untilInterrupted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /** Connects to the engine selected by the flags or the environment. */
-export function connect({ flags, io }: CommandContext<typeof engineFlags>): Promise<Engine> {
-  return connectEngine({ host: flags.host, env: io.env });
+export function connect(
+  { flags, io }: CommandContext<typeof engineFlags>,
+  signal?: AbortSignal,
+): Promise<Engine> {
+  return connectEngine({ host: flags.host, env: io.env, signal });
 }
 
 /** The directory of the running `tserf` package, from which the image for containers is built. */
