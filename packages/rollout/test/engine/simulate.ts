@@ -153,7 +153,7 @@ class Simulation {
         const started = client.update(service, version, { starts: true, plan: { batch: '50%' } });
         return world.finish(endOf(client.follow(started)));
       };
-      if (asksForDeploy(end)) end = await deploy();
+      if (asksForDeploy(end) || this.#hasLostAllVersions(service)) end = await deploy();
       // If all nodes are new, they may all reject the app's file, and then its secrets.
       for (let count = 0; count < 2 && end?.result === 'failed'; count += 1) {
         const resource = awaitedResource(end);
@@ -166,6 +166,13 @@ class Simulation {
     }
     await this.#followAdviceOnKeys();
     await this.#settle();
+  }
+
+  /** Every machine that knew a version may have been recreated. A replay may still restore a stop. */
+  #hasLostAllVersions(service: string): boolean {
+    return this.#world.machines.every(
+      ({ agent }) => agent?.engines.get('deploy')?.parts.store.newest(service) === undefined,
+    );
   }
 
   /**
