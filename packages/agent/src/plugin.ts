@@ -80,7 +80,7 @@ export type { ClusterStatus, InventoryNode } from './status/protocol.js';
 export { httpRequest } from './http-client/client.js';
 export { HttpError, type HttpErrorCode } from './http-client/http-error.js';
 export type { HttpRequestOptions, HttpResponse } from './http-client/types.js';
-export { httpUrl } from './http-client/url-credentials.js';
+export { httpUrl } from './http-client/url-schema.js';
 export { redactUrl } from './http-client/urls.js';
 
 // State on disk.

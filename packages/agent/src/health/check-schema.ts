@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
 import { localPath } from '../config/path-schema.js';
 import { headerName, headerValue } from '../http-client/headers-schema.js';
-import { httpUrl } from '../http-client/url-credentials.js';
+import { httpUrl } from '../http-client/url-schema.js';
 import { addressAsUrl } from './address-as-url.js';
 import { expectedStatusSchema } from './expected-status.js';
 

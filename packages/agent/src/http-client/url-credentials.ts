@@ -1,7 +1,5 @@
 // See docs/guides/proxies.md, "Credentials in URLs".
 
-import { z } from 'zod';
-
 export const ambiguousUrl =
   'is ambiguous: percent-encode @ / ? and # in its credentials, and @ in its path (%40 %2F %3F %23)';
 
@@ -30,11 +28,3 @@ export function escapeCredentials(url: string): string | undefined {
   const isUnusual = /^[^?]*[^/]@/s.test(`${path}@`);
   return isUnusual && !obviousHost.test(authority) ? undefined : url;
 }
-
-/** A schema for an `http` or `https` URL. It applies {@link escapeCredentials}. */
-export const httpUrl = z
-  .string()
-  .regex(/^https?:\/\/./, { error: 'must be http://… or https://…', abort: true })
-  .refine((url) => escapeCredentials(url) !== undefined, { error: ambiguousUrl, abort: true })
-  .overwrite((url) => escapeCredentials(url) ?? url)
-  .refine((url) => URL.canParse(url), 'is not a valid URL');
