@@ -10,7 +10,7 @@ import { haproxyScripts } from './scripts.ts';
 test.each(Object.entries(haproxyScripts))(
   'a random run can reach the case that %s',
   (_, episodes) => {
-    for (const [index, { outcome: _outcome, ...episode }] of episodes.entries()) {
+    for (const [index, { outcome: _outcome, via: _via, ...episode }] of episodes.entries()) {
       const model = afterSuccessOf(episodes.slice(0, index));
       expect(canBeDrawn(episode, model, `v${index + 1}`), JSON.stringify(episode)).toBe(true);
     }
@@ -35,7 +35,7 @@ function afterSuccessOf(episodes: readonly Episode[]): Model {
 
 function canBeDrawn(episode: Episode, model: Model, version: string): boolean {
   const random = new RandomSource(1);
-  for (let draws = 0; draws < 50_000; draws += 1) {
+  for (let draws = 0; draws < 200_000; draws += 1) {
     const { via: _, ...drawn } = randomEpisode(random, model, version);
     if (isDeepStrictEqual(drawn, episode)) return true;
   }

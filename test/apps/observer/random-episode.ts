@@ -1,11 +1,12 @@
 import type { RandomSource } from '@tserf/simulator';
 import type { Command, Episode, Fault, Release, Rollout } from './episode.ts';
 import { desiredOn, isSound, type Model, previousOn } from './model.ts';
-import { beyondLeaseMs, provingOutageMs, withinLeaseMs } from './timing.ts';
+import { beyondLeaseMs, provingOutageMs, untilExit, withinLeaseMs } from './timing.ts';
 
 /** Chooses what happens next. `version` names the new release, if there is one. */
 export function randomEpisode(random: RandomSource, model: Model, version: string): Episode {
   const servers = [...model.versions.keys()];
+  const others = servers.filter((node) => node !== model.balancer);
   const via = random.pick([model.balancer, model.balancer, ...servers]);
   const rollout = () => randomRollout(random, model, version);
   const when = () =>
@@ -19,6 +20,19 @@ export function randomEpisode(random: RandomSource, model: Model, version: strin
     [1, () => ({ command: rollout(), ...faultBeforehand(random, model) })],
     [3, () => ({ via, command: rollout(), ...interruptedHook(random, servers) })],
     [1, () => randomOutage(random, model)],
+    // Visitors are still served without agents, but tserf knows less about them.
+    [
+      others.length > 0 ? 1 : 0,
+      () => ({
+        via: random.pick(others),
+        command: rollout(),
+        disturbance: { type: 'kill-agent', nodes: [model.balancer], ...untilExit },
+      }),
+    ],
+    [
+      others.length > 0 ? 1 : 0,
+      () => ({ disturbance: { type: 'kill-agent', nodes: others, forMs: provingOutageMs } }),
+    ],
     [
       2 + 4 * model.inMaintenance.length,
       () => ({ via, command: randomMaintenance(random, model) }),

@@ -1,6 +1,6 @@
 // Sequences in which it is easy to report something untrue, or to do harm.
 import type { Episode } from './episode.ts';
-import { provingOutageMs, withinLeaseMs } from './timing.ts';
+import { provingOutageMs, untilExit, withinLeaseMs } from './timing.ts';
 
 export type Scripts = Readonly<Record<string, readonly ScriptedEpisode[]>>;
 
@@ -8,8 +8,6 @@ export interface ScriptedEpisode extends Episode {
   /** How the command must end. Default: with success. After a refusal, it may have no result. */
   readonly outcome?: 'failure' | 'refusal' | 'either';
 }
-
-const untilExit = { forMs: 90_000, endsAtExit: true };
 
 /** Each starts with `v0` on three servers. */
 export const haproxyScripts: Scripts = {

@@ -15,6 +15,9 @@ export const healthInterval = '500ms';
 export const withinLeaseMs = 22_000;
 export const beyondLeaseMs = 32_000;
 
+/** A fault of this length lasts as long as the command. */
+export const untilExit = { forMs: 90_000, endsAtExit: true };
+
 /** A starved agent gets this share of each second. */
 export const starvedCpuPercent = 3;
 
