@@ -27,9 +27,7 @@ export interface RehearsalOptions extends RecoveryOptions {
   readonly lossPercent?: number;
   /** How long to keep the fault if not all other nodes detect it. Defaults to 30 seconds. */
   readonly lastsMs?: number;
-  /**
-   * Leaves the fault in place. Use {@link clusterHeal} to repair it later.
-   */
+  /** Leaves the fault in place. Use {@link clusterHeal} to repair it later. */
   readonly keepsFault?: boolean;
 }
 

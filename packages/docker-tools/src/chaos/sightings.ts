@@ -21,7 +21,8 @@ const statuses: Readonly<Record<string, Sighting['status']>> = {
 
 /**
  * Follows the agents' logs and reports status changes as they happen. Polling would add load to the
- * agents and miss short failures. Requires a log level of INFO or lower. `onLoss` is called if a log is cut off.
+ * agents and miss short failures. Requires a log level of INFO or lower. `onLoss` is called if a
+ * log is cut off.
  */
 export async function followSightings(
   docker: Engine,

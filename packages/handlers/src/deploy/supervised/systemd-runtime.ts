@@ -140,7 +140,7 @@ export class SystemdRuntime implements Runtime {
     try {
       await this.#build(settings, step, 'install');
     } catch (error) {
-      await this.#freeDisk(settings).catch(reasonOf);
+      await this.#freeDisk(settings).catch((cause) => this.#warnOfCleanup(settings, cause));
       throw error;
     }
   }
@@ -163,7 +163,9 @@ export class SystemdRuntime implements Runtime {
     const results = await this.#dependencies.usedBy(version);
     await this.#jobs(settings).replace(() =>
       this.#build(settings, step, 'repair').catch(async (error) => {
-        await this.#dependencies.detach(version, results).catch(reasonOf);
+        await this.#dependencies
+          .detach(version, results)
+          .catch((cause) => this.#warnOfCleanup(settings, cause));
         throw error;
       }),
     );
@@ -392,6 +394,12 @@ export class SystemdRuntime implements Runtime {
     if (!(await this.#units.isDiskNearlyFull())) return;
     await this.delete(release);
     await this.prune();
+  }
+
+  /** The command reports why the build failed, so a second failure is only logged. */
+  #warnOfCleanup({ version }: Release, error: unknown): void {
+    const { log, name } = this.#context;
+    log.warn(`${name} ${version}: cannot clean up after the failed build: ${reasonOf(error)}`);
   }
 
   async #run(
