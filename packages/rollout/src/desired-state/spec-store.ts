@@ -76,6 +76,8 @@ export class SpecStore {
   readonly #untrusted = new Map<string, RejectedSpec>();
   /** Why it has rejected a version of each resource, whichever nodes that was for. */
   readonly #rejectedVersions = new Map<string, string>();
+  /** The newest spec that it has rejected and that ends stops, whichever nodes that was for. */
+  readonly #rejectedStarts = new Map<string, RejectedSpec>();
   #digest: string | undefined;
   /** The digest of the specs that are on disk. */
   #savedDigest: string | undefined;
@@ -222,6 +224,12 @@ export class SpecStore {
     return reported !== undefined && reported.atMs > endedMs ? reported : undefined;
   }
 
+  /** Returns a spec that this node has rejected, and that may have ended a stop on other members. */
+  rejectedEndOf(stop: Spec): RejectedSpec | undefined {
+    const start = this.#rejectedStarts.get(stop.resource);
+    return start && endsStop(start.spec, stop) ? start : undefined;
+  }
+
   #isEnded(stop: Spec): boolean {
     return this.allOf(stop.resource).some((spec) => endsStop(spec, stop));
   }
@@ -310,10 +318,8 @@ export class SpecStore {
     if (code === 'clock-skew' || spec.atMs > this.#host.clockMs()) return;
     if (hasVersion(spec) && this.#rejectedVersions.size < rejectedLimit)
       this.#rejectedVersions.set(spec.resource, message);
-    if (!(await this.#isTarget(spec))) return;
-    const other = this.#untrusted.get(spec.resource)?.spec;
-    if (other ? compare(spec, other) > 0 : this.#untrusted.size < rejectedLimit)
-      this.#untrusted.set(spec.resource, { spec, message });
+    if (startedMsOf(spec) !== undefined) keepNewest(this.#rejectedStarts, { spec, message });
+    if (await this.#isTarget(spec)) keepNewest(this.#untrusted, { spec, message });
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {
@@ -336,6 +342,13 @@ export class SpecStore {
     this.#audited.add(spec.id);
     await this.#verifier.record(spec, 'refused', reason);
   }
+}
+
+function keepNewest(byResource: Map<string, RejectedSpec>, found: RejectedSpec): void {
+  const { spec } = found;
+  const other = byResource.get(spec.resource)?.spec;
+  if (other ? compare(spec, other) > 0 : byResource.size < rejectedLimit)
+    byResource.set(spec.resource, found);
 }
 
 function assignsVersions(spec: Spec): boolean {

@@ -8,6 +8,7 @@ import {
   type Member,
   type RolloutHost,
 } from '../host/host.js';
+import { stopOrStartText } from '../protocol/activation.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
@@ -104,7 +105,7 @@ export async function clusterStatus(
     const lines = expected.flatMap(
       (node) => lineOf(parts, facts, node, answers.get(node.name)) ?? [],
     );
-    const warned = withUnusedVersion(parts, resource, lines);
+    const warned = withUnusedVersion(parts, resource, withRejectedStart(parts, stop, lines));
     const nodes = (await withRemovedSigners(parts, resource, warned)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
     );
@@ -163,10 +164,23 @@ function withUnusedVersion(
   const forAll = store.of(resource).findLast(isForAll);
   if (forAll === undefined || lines.some(({ desired }) => desired === forAll.version)) return lines;
   const warning = `new nodes may get ${forAll.version}, until the next "tserf ${host.kind.command}" without -to`;
-  return lines.map((line) => ({
-    ...line,
-    warning: line.warning === undefined ? warning : clipReason(`${line.warning}; ${warning}`),
-  }));
+  return lines.map((line) => withWarning(line, warning));
+}
+
+/** Explains why nodes don't follow this member's stop: it has rejected the start that they have. */
+function withRejectedStart(
+  { store }: EngineParts,
+  stop: Spec | undefined,
+  lines: readonly NodeStatus[],
+): readonly NodeStatus[] {
+  const start = stop && store.rejectedEndOf(stop);
+  if (start === undefined) return lines;
+  return lines.map((line) => (line.isCurrent ? line : withWarning(line, stopOrStartText(start))));
+}
+
+function withWarning(line: NodeStatus, text: string): NodeStatus {
+  const warning = line.warning === undefined ? text : clipReason(`${line.warning}; ${text}`);
+  return { ...line, warning };
 }
 
 function whyUnreachable(host: RolloutHost, { name, status }: Member): string {

@@ -6,6 +6,7 @@ import type { HistoryStore } from '../history/history-store.js';
 import type { ManagedService, RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
+import { stopOrStartText } from '../protocol/activation.js';
 import { rejected } from '../protocol/authorize.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
@@ -333,24 +334,18 @@ export class Executors {
    * @param rollout The rollout that asks, which may end that stop.
    */
   #waitForRejectedStop(resource: string, rollout: Spec | undefined): string | undefined {
-    const isInForce = (spec: Spec) => spec.type === 'stop' && !(rollout && endsStop(rollout, spec));
-    return this.#stopOrStartAgain(resource, isInForce);
+    const stop = this.#store.untrusted.find(
+      ({ spec }) => spec.resource === resource && spec.type === 'stop',
+    );
+    return stop && !(rollout && endsStop(rollout, stop.spec)) ? stopOrStartText(stop) : undefined;
   }
 
   /** Warns that the nodes may disagree about a stop, because its signer or that of its end is untrusted. */
   async #rejectedStopOrStart({ name, stop }: Executor): Promise<string | undefined> {
-    const rejection = stop && (await this.#parts.verifier.rejection(stop));
-    if (rejection?.code === 'unauthorized') return stopOrStartText(rejection);
-    return this.#stopOrStartAgain(name, (spec) =>
-      stop === undefined ? spec.type === 'stop' : endsStop(spec, stop),
-    );
-  }
-
-  #stopOrStartAgain(resource: string, isRelevant: (spec: Spec) => boolean): string | undefined {
-    const untrusted = this.#store.untrusted.find(
-      ({ spec }) => spec.resource === resource && isRelevant(spec),
-    );
-    return untrusted && stopOrStartText(untrusted);
+    if (stop === undefined) return this.#waitForRejectedStop(name, undefined);
+    const rejection = await this.#parts.verifier.rejection(stop);
+    const cause = rejection?.code === 'unauthorized' ? rejection : this.#store.rejectedEndOf(stop);
+    return cause && stopOrStartText(cause);
   }
 
   /** An action that this node doesn't know may overrule the desired version, so the node waits. */
@@ -441,10 +436,6 @@ export class Executors {
       resource.refuses(desired).catch(reasonOf)
     );
   }
-}
-
-function stopOrStartText({ message }: { readonly message: string }): string {
-  return clipReason(`it must be stopped or started again: ${message}`);
 }
 
 function stopProblemOf({ stop, failure }: Executor): string | undefined {

@@ -2,6 +2,7 @@
 
 import type { ServiceStop } from '@tserf/agent/experimental';
 import { rejected } from './authorize.js';
+import { clipReason } from './limits.js';
 import type { Rejection } from './messages.js';
 import { isSame, type Version, type VersionSpec } from './spec.js';
 
@@ -39,6 +40,11 @@ export function activationRejection(
   const remedy = `repeat the "tserf ${command}" that uploaded it, with a trusted key${stop === undefined ? '' : ' and -start'}`;
   const text = `${spec.version} must be rolled out again (${remedy}): ${distrust.message}`;
   return rejected('unauthorized', text);
+}
+
+/** The advice for nodes that may disagree about a stop, because some of them reject a signer. */
+export function stopOrStartText({ message }: { readonly message: string }): string {
+  return clipReason(`it must be stopped or started again: ${message}`);
 }
 
 function stoppedText(resource: string, { by, atMs }: ServiceStop): string {

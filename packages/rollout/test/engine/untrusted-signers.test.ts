@@ -244,6 +244,39 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect((await nodes())[1]?.warning).toBeUndefined();
   });
 
+  test.for(['start', 'deploy'])(
+    'a member without the app that has missed its %s says why it shows a stop',
+    async (verb) => {
+      const cluster = await startCluster();
+      const { world, clock, web, ops, client, nodes } = cluster;
+      await world.finish(client.operator.stop('shop'));
+      await clock.run(20 * second);
+      ops.crash();
+      await clock.run(30 * second);
+      const bobs = Object.assign(new Client(web[0]), { signer: bob });
+      await world.finish(
+        bobs.follow(
+          verb === 'start' ? bobs.start('shop') : bobs.update('shop', '2', { starts: true }),
+        ),
+      );
+      distrust(cluster, bob);
+
+      ops.start();
+      await clock.run(minute);
+      const advised = {
+        isCurrent: false,
+        warning: expect.stringMatching(`it must be stopped or started again.*${reason}`),
+      };
+      expect(await nodes()).toMatchObject([advised, advised]);
+
+      await world.finish(client.follow(client.update('shop', '3', { starts: true })));
+      expect((await nodes()).map(({ stop, warning }) => stop ?? warning)).toEqual([
+        undefined,
+        undefined,
+      ]);
+    },
+  );
+
   test('the nodes that have its stop ask for another, since a new coordinator rejects it', async () => {
     const cluster = await startCluster();
     const { world, clock, ops, bobs, nodes } = cluster;
