@@ -8,7 +8,7 @@ import { clipReason } from '../protocol/limits.js';
 import type { VersionSpec } from '../protocol/spec.js';
 import type { Ports } from './change-machine.js';
 
-type OverlapPlan =
+export type OverlapPlan =
   | { readonly ports: Ports }
   /** There is no impact to name if the resource can never overlap, or has no visitors. */
   | { readonly ports?: undefined; readonly impact?: Impact };
@@ -60,7 +60,7 @@ async function planNow(
   return from === undefined ? {} : { ports: { from, to: plan.port } };
 }
 
-function inPlace(type: 'restart' | 'slow-balancer', obstacle: string): OverlapPlan {
+export function inPlace(type: 'restart' | 'slow-balancer', obstacle: string): OverlapPlan {
   return { impact: { type, obstacle: clipReason(obstacle) } };
 }
 

@@ -22,7 +22,7 @@ import {
 import { ChangeDowntime } from './downtime.js';
 import { uninterrupted } from './interruptions.js';
 import type { ChangeJournal } from './journal.js';
-import { foreseeImpact, impactOf, planOverlap } from './overlap.js';
+import { foreseeImpact, impactOf, inPlace, type OverlapPlan, planOverlap } from './overlap.js';
 import { type Destination, ResourceCalls } from './resource-calls.js';
 import { Spare } from './spare.js';
 
@@ -177,13 +177,23 @@ export class ResourceChanger {
     if (ports) return { mode: 'overlap', phase: 'switch', ports };
     // Any other step belongs to a rollout that already expects a restart.
     const waiting = mustOverlap || context.isReconciling ? context : undefined;
-    const plan = await planOverlap(this.#host, resource, spec, waiting);
+    const possible = await planOverlap(this.#host, resource, spec, waiting);
+    const plan = course.direction === 'back' ? await this.#ifRecordable(possible) : possible;
     // A step that was declined would be sent again.
     if (signal.aborted) throw new HaltedError('untouched');
     const position = firstPosition({ ports: plan.ports, mustOverlap });
     if (position !== 'declined') return position;
     const reason = 'the new version can no longer start beside the old one';
     throw new DeclinedError(reason, impactOf(resource, plan));
+  }
+
+  /** After a crash, the node would not know of an unrecorded instance, and publish a dead port. */
+  async #ifRecordable(plan: OverlapPlan): Promise<OverlapPlan> {
+    if (plan.ports === undefined) return plan;
+    return this.#journal.assertWritable().then(
+      () => plan,
+      (error) => inPlace('restart', `it cannot record a second instance: ${reasonOf(error)}`),
+    );
   }
 
   async #drive(change: Change, context: ChangeContext, event: ChangeEvent): Promise<void> {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
-import { runningCluster } from './world/cluster.js';
+import { runningCluster, setWaits } from './world/cluster.js';
 
 /** Deploys version 2 on a single server, up to the middle of its health wait. */
 async function deployAlone() {
@@ -66,6 +66,8 @@ test('a rollback that cannot be recorded runs a command that restarts the agent 
 test('after a crash, a node ends up on the port that an unrecorded undo has returned to', async () => {
   const { world, clock, web, client, latest } = await runningCluster(1, { overlapping: ['shop'] });
   const app = web[0].service();
+  // The old instance is still running when the undo begins.
+  setWaits(web, { drainMs: 20 * second });
   const rollout = await world.finish(client.update('shop', '2', { plan: { pauseMs: minute } }));
   await world.until(() => latest()?.pausedUntilMs);
   web[0].exhaustDisk();
@@ -75,5 +77,31 @@ test('after a crash, a node ends up on the port that an unrecorded undo has retu
   web[0].crash(second);
   await clock.run(minute);
 
+  expect(app.pool?.moves).toEqual(['2', '1']);
   expect([app.visited?.version, app.isServing]).toEqual(['1', true]);
 });
+
+test.for(['overlapping', 'in place'])(
+  'the undo of a change that was %s starts no instance that it cannot record',
+  async (way) => {
+    const cluster = await runningCluster(1, { overlapping: ['shop'] });
+    const { world, clock, web, client, latest } = cluster;
+    const app = web[0].service();
+    if (way === 'in place') app.obstacle = 'its port changes';
+    const plan = { pauseMs: 2 * minute };
+    const rollout = await world.finish(client.update('shop', '2', { plan }));
+    await world.until(() => latest()?.pausedUntilMs);
+    await clock.run(30 * second);
+    app.obstacle = undefined;
+    const { port } = app.active;
+    web[0].exhaustDisk();
+    await world.finish(client.operator.control('cancel', 'shop', rollout));
+    await clock.run(minute);
+
+    web[0].crash(second);
+    await clock.run(minute);
+
+    expect(app.visited).toMatchObject({ version: '1', port });
+    expect(app.isServing).toBe(true);
+  },
+);
