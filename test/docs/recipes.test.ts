@@ -338,6 +338,13 @@ function testReleases(heading: string, app: string, features: readonly Feature[]
       await expect(stylesheetOf(1)).rejects.toThrow('error: 404');
     });
 
+  if (features.includes('install'))
+    test('reuses its dependencies for a release with the same settings', async () => {
+      expect(await server.run(`tserf deploy ${app} 3.1 ./${app}`)).toContain("skipped 'install'");
+
+      await expectRelease(3);
+    });
+
   test('brings the old code and settings back with a rollback', async () => {
     await server.run(`tserf deploy rollback ${app} 2`);
 
@@ -360,14 +367,6 @@ function testReleases(heading: string, app: string, features: readonly Feature[]
     await expectNoWriteError(app);
     expect(await server.run(`tserf deploy status ${app} -verify`)).toContain('in sync');
   });
-
-  if (features.includes('install'))
-    test('reuses its dependencies for a release with the same settings', async () => {
-      expect(await server.run(`tserf deploy ${app} 3.1 ./${app}`)).toContain("skipped 'install'");
-
-      await expectRelease(3);
-      await server.run(`tserf deploy rollback ${app} 2`);
-    });
 }
 
 function testAccessLog(app: string, healthPath: string, readLog = `tserf logs ${app}`): void {
