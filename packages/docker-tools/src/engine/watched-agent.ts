@@ -15,18 +15,17 @@ type RequestAgent = Agent & { addRequest(request: ClientRequest, options: object
 /** Creates an HTTP agent that connects to this endpoint, whatever address a request has. */
 export function routedAgent(endpoint: Endpoint): Agent {
   const { route } = endpoint;
-  const agent = new Agent({ keepAlive: route.kind === 'cli' }) as RequestAgent;
-  const addRequest = agent.addRequest.bind(agent);
-  agent.addRequest = (request, options) => {
-    // dockerode only listens for the errors of a request, and would wait forever for the rest of a
-    // response that is cut off.
-    request.once('response', (response) =>
-      response.once('error', (error) => request.emit('error', error)),
-    );
-    addRequest(request, options);
-  };
+  const agent = new Agent({ keepAlive: route.kind === 'cli' });
   agent.createConnection = () =>
     route.kind === 'cli' ? new CliConnection(endpoint) : connect(route);
+  // dockerode only listens for the errors of a request, and would wait forever for the rest of a
+  // response that is cut off.
+  onRequest(agent, (request) =>
+    request.once('response', (response) =>
+      response.once('error', (error) => request.emit('error', error)),
+    ),
+  );
+  discardConnectionsOnError(agent);
   return agent;
 }
 
@@ -68,4 +67,30 @@ export function watchedAgent(
     });
   };
   return agent;
+}
+
+/**
+ * Keeps an agent from reusing the connections that were open when a request failed. Whatever broke
+ * one has probably broken the others, but they may not show it yet, and the repair or rollback that
+ * follows would fail on them.
+ */
+function discardConnectionsOnError(agent: Agent): void {
+  const discarded = new WeakSet<Duplex>();
+  const keepSocketAlive = agent.keepSocketAlive.bind(agent);
+  agent.keepSocketAlive = (connection) => !discarded.has(connection) && keepSocketAlive(connection);
+  onRequest(agent, (request) =>
+    request.once('error', () => {
+      for (const idle of Object.values(agent.freeSockets).flat()) idle?.destroy();
+      for (const busy of Object.values(agent.sockets).flat()) if (busy) discarded.add(busy);
+    }),
+  );
+}
+
+/** Calls `listener` with each request of an agent, before the request is sent. */
+function onRequest(agent: Agent, listener: (request: ClientRequest) => void): void {
+  const addRequest = (agent as RequestAgent).addRequest.bind(agent);
+  (agent as RequestAgent).addRequest = (request, options) => {
+    listener(request);
+    addRequest(request, options);
+  };
 }

@@ -1,8 +1,11 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import type { AddressInfo, Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { createClient } from '../../src/engine/client.js';
-import { watchedAgent } from '../../src/engine/watched-agent.js';
+import { routedAgent, watchedAgent } from '../../src/engine/watched-agent.js';
 
 /** A fake engine that only responds to `GET /_ping`, and only while `isAlive` is set. */
 async function slowEngine() {
@@ -51,4 +54,86 @@ test('all requests fail when the engine has stopped responding', async () => {
     message: 'the Docker Engine at NAME has stopped responding',
   });
   expect(await answers).toEqual([1, 2, 3].map(() => ({ status: 'rejected', reason: error })));
+});
+
+describe('connections through the docker CLI', () => {
+  /** A fake engine behind a fake CLI. It answers pings at once, and leaves the rest to the test. */
+  async function remoteEngine() {
+    const connections: Socket[] = [];
+    const dead = new Set<Socket>();
+    const waiting: ServerResponse[] = [];
+    const server = createServer((request, response) => {
+      if (dead.has(request.socket)) request.socket.destroy();
+      else if (request.url === '/_ping') response.end('OK');
+      else waiting.push(response);
+    }).on('connection', (socket) => connections.push(socket));
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const { port } = server.address() as AddressInfo;
+    const dir = mkdtempSync(join(tmpdir(), 'tserf-cli-'));
+    const relay = `process.stdin.pipe(net.connect(${port}, "127.0.0.1")).pipe(process.stdout)`;
+    const script = `#!/bin/sh\nexec '${process.execPath}' -e '${relay}'\n`;
+    writeFileSync(join(dir, 'docker'), script, { mode: 0o755 });
+    const route = { kind: 'cli' } as const;
+    const endpoint = { host: 'ssh://far', name: 'NAME', env: { PATH: dir }, route };
+    const agent = routedAgent(endpoint);
+    onTestFinished(() => {
+      agent.destroy();
+      server.close();
+      rmSync(dir, { recursive: true });
+    });
+    const docker = createClient(endpoint, agent);
+
+    /** Sends a request, and resolves once the engine has received it. */
+    const begin = async () => {
+      const answer = docker.info();
+      await expect.poll(() => waiting.length, { timeout: 10_000 }).toBe(1);
+      return { answer, response: waiting.pop() as ServerResponse };
+    };
+    /** The client only finds out that a connection is dead when it next uses it. */
+    const breakSilently = () => {
+      for (const connection of connections) dead.add(connection);
+    };
+    return { docker, connections, begin, breakSilently };
+  }
+
+  test('are reused, also after the engine has rejected a request', async () => {
+    const { docker, connections, begin } = await remoteEngine();
+    const rejected = await begin();
+    rejected.response.writeHead(500).end();
+    await expect(rejected.answer).rejects.toMatchObject({ code: 'FAILED' });
+
+    await docker.ping();
+
+    expect(connections).toHaveLength(1);
+  });
+
+  test.each([
+    ['before', () => {}],
+    ['during', (response: ServerResponse) => response.write('{')],
+  ])('are not reused if they were idle when another broke %s its response', async (_, send) => {
+    const { docker, begin, breakSilently } = await remoteEngine();
+    const broken = await begin();
+    await docker.ping();
+
+    breakSilently();
+    send(broken.response);
+    broken.response.socket?.end();
+
+    await expect(broken.answer).rejects.toMatchObject({ code: 'UNREACHABLE' });
+    expect(String(await docker.ping())).toBe('OK');
+  });
+
+  test('are not reused if their response was still on its way when another broke', async () => {
+    const { docker, begin, breakSilently } = await remoteEngine();
+    const broken = await begin();
+    const late = await begin();
+
+    breakSilently();
+    broken.response.destroy();
+    await expect(broken.answer).rejects.toMatchObject({ code: 'UNREACHABLE' });
+    late.response.end('{}');
+    await late.answer;
+
+    expect(String(await docker.ping())).toBe('OK');
+  });
 });
