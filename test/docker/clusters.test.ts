@@ -304,7 +304,17 @@ describe('when a connection to the engine breaks', () => {
 
     expect(await chaos.exited).toBe(3);
     await chaos.printed(message);
-    expect(docker('inspect', '-f', '{{.State.Status}}', one)).toBe(state);
+    expect(docker('inspect', '-f', '{{.State.Status}}', one), chaos.stderr).toBe(state);
+  });
+
+  test('chaos warns of a fault that the engine has not confirmed', async () => {
+    await succeed('cluster', 'up', name, serfImage, '-n=2');
+    const { host } = await forward((request) => request.includes('/kill'));
+
+    const { code, stderr } = await cli('cluster', 'chaos', name, 'kill', one, host);
+
+    expect(stderr).toContain(`may still be in place: run "tserf docker cluster heal ${name}"`);
+    expect(code).toBe(3);
   });
 });
 

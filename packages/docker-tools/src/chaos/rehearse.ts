@@ -64,7 +64,7 @@ export async function rehearseFailure(
   const { cluster, chosen, others } = await chooseNodes(docker, name, nodes);
   const watch = await Watch.start(docker, cluster.nodes, onSighting);
   try {
-    await injectFault(docker, fault, [chosen, others], options);
+    await injectFault(docker, name, fault, [chosen, others], options);
     const detectedMs = () => watch.detectedMs(others.map(nameOf), chosen.map(nameOf));
     await watch.until(() => detectedMs() !== undefined, lastsMs, signal);
     const result = { detectedMs: detectedMs(), sightings: watch.sightings };
@@ -73,8 +73,7 @@ export async function rehearseFailure(
   } catch (error) {
     const failure = toOperationError(error);
     await repairNodes(docker, name).catch(() => {
-      const remedy = `the fault may still be in place: run "tserf docker cluster heal ${name}"`;
-      throw new OperationError(failure.code, failure.message, { cause: error, remedy });
+      throw withHealRemedy(failure, name);
     });
     throw failure;
   } finally {
@@ -160,6 +159,7 @@ function runningNode({ name, nodes }: Cluster, nodeName: string): ClusterNode {
 
 async function injectFault(
   docker: Engine,
+  cluster: string,
   fault: Fault,
   [chosen, others]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
   { lossPercent = 30, ...options }: RehearsalOptions,
@@ -177,7 +177,15 @@ async function injectFault(
       fault === 'pause' ? container.pause() : container.kill(),
     );
   };
-  await inParallel(chosen, chosen.length, inject);
+  await inParallel(chosen, chosen.length, inject).catch((error: OperationError) => {
+    // The engine may carry out a request whose response was lost, even after the repair.
+    throw error.code === 'UNREACHABLE' ? withHealRemedy(error, cluster) : error;
+  });
+}
+
+function withHealRemedy(cause: OperationError, cluster: string): OperationError {
+  const remedy = `the fault may still be in place: run "tserf docker cluster heal ${cluster}"`;
+  return new OperationError(cause.code, cause.message, { cause, remedy });
 }
 
 async function recover(
