@@ -31,7 +31,7 @@ test('docs/guides/aws.md works as printed', async () => {
     {
       page: 'docs/guides/aws.md',
       given: `${startMoto}
-        mkdir packed; touch packed/tserf-0.1.0.tgz
+        mkdir packed; touch packed/tserf-0.2.0.tgz
         mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
         curl --silent --fail --output moto.txt \\
           --header 'Authorization: AWS4-HMAC-SHA256 ${credential}, SignedHeaders=host, Signature=0' \\

@@ -28,7 +28,7 @@ export interface Engine extends Docker {
  * import { clusterDown, clusterUp, connectEngine } from '@tserf/docker-tools';
  *
  * const engine = await connectEngine();
- * const cluster = await clusterUp(engine, 'lab', 3, { image: 'tserf:0.1.0' });
+ * const cluster = await clusterUp(engine, 'lab', 3, { image: 'tserf:0.2.0' });
  * console.log(cluster.nodes.map((node) => node.address));
  * await clusterDown(engine, 'lab');
  * ```
