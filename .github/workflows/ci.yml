@@ -36,8 +36,9 @@ jobs:
     env:
       ARGUMENTS: ${{ matrix.arguments }}
     steps:
+      # The upgrade tests build the released commits from the history.
       - uses: actions/checkout@v5
-        with: { persist-credentials: false }
+        with: { persist-credentials: false, fetch-depth: 0 }
       - uses: actions/setup-go@v6
         with: { go-version: "1.26", cache: false }
       # Compose and Kubernetes come from conda-forge.
@@ -61,7 +62,8 @@ jobs:
           --volume "$(go env GOROOT):/opt/go:ro" --env ARGUMENTS
           --volume /tmp/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro
           node:20-bookworm
-          bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
+          bash -c 'git config --global --add safe.directory /tserf && git config --global --add safe.directory /tserf/.git &&
+          PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
 
   # Runs the Windows tests natively. The weekly run has them under Wine.
   windows:

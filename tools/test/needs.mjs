@@ -2,6 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { root as repository } from '../build/setup.mjs';
+import { releasedCommits } from '../release/released-commits.mjs';
 import {
   awsCliPath,
   bunPath,
@@ -66,6 +68,12 @@ export const needs = {
     }) ?? dockerEngine(),
   go: () => programs({ go: 'golang-go' }),
   haproxy: () => programs({ haproxy: 'haproxy' }),
+  // The released commits, which a shallow clone lacks.
+  history: () =>
+    succeeds(
+      ['git', '-C', repository, 'rev-list', '--no-walk', ...releasedCommits, '--'],
+      "fetch the repository's whole history: git fetch --unshallow",
+    ),
   kubernetes: () =>
     files([join(kubernetesDir, 'kubelet'), '/usr/lib/cni/bridge'], 'run .ci/install weekly'),
   // Machines on a switch whose firewall injects faults.

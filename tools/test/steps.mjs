@@ -40,6 +40,7 @@ export const steps = {
       faults: ['test/apps/faults'],
       observer: ['test/apps/observer'],
       servers: ['test/servers'],
+      upgrades: ['test/upgrades'],
       guides: ['test/docs'],
       // Other tests would distort its measurements.
       'dashboard-speed': ['test/dashboard/speed.test.ts'],
