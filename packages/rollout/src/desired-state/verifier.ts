@@ -12,7 +12,7 @@ import { rejected } from '../protocol/authorize.js';
 import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
 import { type Signed, signedText } from '../protocol/envelope.js';
 import type { Rejection } from '../protocol/messages.js';
-import { readVersionSpec } from '../protocol/read-spec.js';
+import { readVersionSpec, understoodFields } from '../protocol/read-spec.js';
 import {
   type DryRunSpec,
   hasSameTargets,
@@ -64,7 +64,8 @@ export class Verifier {
 
   /** Checks that this node understands everything that a spec requires, apart from its content. */
   unsupported(spec: Spec | DryRunSpec): Rejection | undefined {
-    if (spec.type !== 'unknown') return this.#unsupported(spec.envelope.spec, spec);
+    if (spec.type !== 'unknown')
+      return this.#unsupported(spec.envelope.spec, understoodFields(spec));
     const action = `the action '${printable(spec.signedType)}'`;
     return rejected('unsupported', unsupportedText(this.#host.self.name, action));
   }
@@ -163,7 +164,11 @@ export class Verifier {
   }
 
   #expected(spec: Spec | DryRunSpec): Expected {
-    return { ...this.#subject(spec), understood: spec, check: () => this.#missingEvidence(spec) };
+    return {
+      ...this.#subject(spec),
+      understood: understoodFields(spec),
+      check: () => this.#missingEvidence(spec),
+    };
   }
 
   async #verify(spec: Spec | DryRunSpec): Promise<Verdict> {

@@ -1,8 +1,9 @@
-// Parses specs, which may come from a hostile member or from a later version of tserf.
+// Parses specs, which may come from a hostile member or from another version of tserf.
 
 import { readJson } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 import { type Envelope, envelopeSchema, specIdOf } from './envelope.js';
+import { convertFlagSpec, signedFlagSpec } from './flag-specs.js';
 import { envelopeLimitBytes, jsonBytes, nameSchema } from './limits.js';
 import { tolerantPlanSchema } from './plan.js';
 import {
@@ -59,7 +60,8 @@ export function readSpec(envelope: Envelope | undefined): Spec | undefined {
       readJson(specSchema, command) ??
       // The node won't act on such a spec, because it requires what is replaced here.
       (readJson(requiresPlanSchema, command) && readJson(tolerantSpecSchema, command)) ??
-      readJson(unknownSpecSchema, command),
+      readJson(unknownSpecSchema, command) ??
+      convertFlagSpec(command),
   );
 }
 
@@ -78,6 +80,11 @@ export function readRolloutSpec(envelope: Envelope | undefined): RolloutSpec | u
 /** Like `readSpec`, for a dry run. */
 export function readDryRun(envelope: Envelope): DryRunSpec | undefined {
   return parse(envelope, (command) => readJson(dryRunSpecSchema, command));
+}
+
+/** Returns what this node has understood of the signed text, to compare with its `requires`. */
+export function understoodFields(spec: Spec | DryRunSpec): object {
+  return signedFlagSpec(spec.envelope.spec.command) ?? spec;
 }
 
 function parse<Fields extends object>(
