@@ -11,7 +11,11 @@ import {
 import type { MessageReply } from '../protocol/messages.js';
 
 /** @public Exported for the test of recorded formats. */
-export const historyFormat = listFormat({ version: 1, kind: 'cache', entry: historyEntrySchema });
+export const historyFormat = listFormat({
+  version: 1,
+  kind: 'cache',
+  entry: historyEntrySchema.transform(withoutPlaceholder),
+});
 
 const entriesLimit = 500;
 
@@ -60,4 +64,10 @@ export class HistoryStore {
   get #entries(): readonly HistoryEntry[] {
     return this.#file.value;
   }
+}
+
+/** Earlier entries have a made-up version, such as `current`, for the actions that have none. */
+function withoutPlaceholder({ version, ...entry }: HistoryEntry): HistoryEntry {
+  const hasNone = ['restart', 'start', 'stop', 'forget', 'remove', 'purge'].includes(entry.action);
+  return hasNone ? entry : { ...entry, version };
 }

@@ -12,6 +12,7 @@ import {
   type RolloutRef,
   recoveryReasons,
 } from './change-machine.js';
+import { convertJournal } from './earlier-journals.js';
 import { changingPhases, phaseStates, uninterrupted } from './interruptions.js';
 
 /** Identifies the spec and step that a change belongs to. */
@@ -91,7 +92,7 @@ export type SavedJournal = z.output<typeof journalSchema> | undefined;
 export const journalFormat: StateFormat<SavedJournal> = {
   version: 1,
   kind: 'record',
-  schema: journalSchema,
+  schema: z.preprocess(convertJournal, journalSchema),
   empty: undefined,
   remedy: 'move it away and restart the agent, which then installs the desired version again',
 };

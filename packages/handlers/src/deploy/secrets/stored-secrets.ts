@@ -47,7 +47,7 @@ export type StoredSecrets = Readonly<z.output<typeof storedSchema>>;
 export const storedSecretsFormat: StateFormat<StoredSecrets> = {
   version: 1,
   kind: 'cache',
-  schema: storedSchema,
+  schema: z.preprocess(withHistory, storedSchema),
   empty: { restartsApp: false, history: 'blank' },
 };
 
@@ -72,4 +72,10 @@ export function withSecrets(
     }[cause],
     history: next === undefined ? history : 'has-held-values',
   };
+}
+
+/** An earlier file has a flag in place of `history`, and exists only once the app was prepared. */
+function withHistory(data: unknown): unknown {
+  const { hasHeldValues, ...fields } = Object(data);
+  return { history: hasHeldValues ? 'has-held-values' : 'has-prepared-app', ...fields };
 }
