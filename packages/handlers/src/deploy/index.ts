@@ -105,6 +105,7 @@ export default defineRolloutPlugin({
         },
         processes: ({ app }) => usageOf(context, apps, app),
         jobs: ({ app }) => jobs.reportsOf(app),
+        lostSecrets: async ({ app }) => (await apps.get(app)?.lostSecrets()) ?? null,
         overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
         remove: (poll, call) =>

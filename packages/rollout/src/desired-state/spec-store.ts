@@ -37,7 +37,7 @@ export const specsFormat = listFormat({
   kind: 'record',
   entry: storedEnvelopeSchema,
   remedy:
-    'other members restore it automatically; if none can, move it away, restart the agent and roll out everything again',
+    'other members restore it automatically; if none can, restore data_dir from a backup, or move the file away, restart the agent and roll out everything again: the nodes keep their secrets, and what is stopped stays stopped',
 });
 
 interface SavedState {

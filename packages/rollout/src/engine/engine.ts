@@ -12,6 +12,7 @@ import { lagOf } from '../executor/lag.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
 import { isInMaintenance, type RolloutHost } from '../host/host.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { hasVersion, type VersionSpec } from '../protocol/spec.js';
 import { missingFor } from '../reconciliation/first-release.js';
@@ -85,6 +86,7 @@ export class Engine {
     const { host, store, executors, coordinator, antiEntropy } = this.parts;
     await this.#standby.prepare();
     await executors.start();
+    await this.#recoverAuxiliaries();
     coordinator.resume();
     antiEntropy.start();
     const save = async () => void (await store.save());
@@ -177,5 +179,16 @@ export class Engine {
    */
   async stop(): Promise<void> {
     await Promise.all(this.parts.executors.all.map((executor) => executor.close()));
+  }
+
+  /**
+   * If all members lose their specs, an operator can roll a release out again, but may have no copy of
+   * its secrets. The journal has their spec, with its commit.
+   */
+  async #recoverAuxiliaries(): Promise<void> {
+    const { host, store } = this.parts;
+    if (store.problem !== undefined) return;
+    const auxiliaries = store.installed().filter(({ resource }) => ownerOf(host.kind, resource));
+    await store.learn(auxiliaries.flatMap(({ envelope }) => (envelope.commit ? envelope : [])));
   }
 }

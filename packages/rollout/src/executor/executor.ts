@@ -4,7 +4,7 @@ import type { ManagedResource } from '../host/managed-resource.js';
 import { activationRejection } from '../protocol/activation.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { Rejection } from '../protocol/messages.js';
-import { endsStop, stopsEndedMs } from '../protocol/precedence.js';
+import { endsStop, startedMsOf, stopsEndedMs } from '../protocol/precedence.js';
 import {
   hasVersion,
   isSame,
@@ -277,15 +277,18 @@ export class Executor {
    * @param rollout The rollout that asks, unless the node acts on its own.
    */
   async rejection(version: VersionSpec, rollout?: RolloutSpec): Promise<Rejection | undefined> {
-    const { verifier } = this.#parts;
+    const { verifier, store } = this.#parts;
     const distrust = await verifier.rejection(version);
     const { stop } = this;
+    const specs = [...store.allOf(this.name), ...(rollout ? [rollout] : [])];
+    const isStopRecorded = specs.some((spec) => spec.type === 'stop' || startedMsOf(spec));
     return activationRejection(version, {
       distrust,
       unsupported: verifier.unsupported(version),
       running: this.wasStopped ? undefined : this.installed,
       stop: stop && (await verifier.describeStop(stop)),
       endsStop: stop !== undefined && rollout !== undefined && endsStop(rollout, stop),
+      hasLostStop: this.wasStopped && !isStopRecorded,
       command: this.#host.kind.command,
     });
   }

@@ -18,6 +18,8 @@ export interface ActivationFacts {
   readonly stop: ServiceStop | undefined;
   /** Whether it is a rollout that asks, and its spec ends that stop. */
   readonly endsStop: boolean;
+  /** Whether the node has been stopped by a spec that it no longer has, and nothing has ended that. */
+  readonly hasLostStop: boolean;
   /** The command that rolls the resource out, as in `tserf COMMAND`. */
   readonly command: string;
 }
@@ -30,9 +32,13 @@ export interface ActivationFacts {
  */
 export function activationRejection(
   spec: VersionSpec,
-  { distrust, unsupported, running, stop, endsStop, command }: ActivationFacts,
+  { distrust, unsupported, running, stop, endsStop, hasLostStop, command }: ActivationFacts,
 ): Rejection | undefined {
   if (stop !== undefined && !endsStop) return rejected('stopped', stoppedText(spec.resource, stop));
+  if (hasLostStop) {
+    const text = `${spec.resource} was stopped, although the cluster has lost the record of that`;
+    return rejected('stopped', `${text}: to start it, roll it out with -start`);
+  }
   // Refusing to restart or repair what runs anyway would protect nobody, and end in an outage.
   if (isSame(spec, running)) return unsupported;
   // A rollout's date is checked with each of its steps, and a stored spec's was when it arrived.

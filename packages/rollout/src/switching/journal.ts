@@ -94,7 +94,8 @@ export const journalFormat: StateFormat<SavedJournal> = {
   kind: 'record',
   schema: z.preprocess(convertJournal, journalSchema),
   empty: undefined,
-  remedy: 'move it away and restart the agent, which then installs the desired version again',
+  remedy:
+    'move it away and restart the agent, which then installs the desired version again; if specs.json is lost too, restore data_dir from a backup instead, or secrets and stops may be lost',
 };
 
 export type JournalMarker = true | undefined;

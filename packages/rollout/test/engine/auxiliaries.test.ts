@@ -35,8 +35,12 @@ test.for([undefined, 's1'])(
   },
 );
 
-test('nodes keep committed secrets when the cluster loses its specs', async () => {
-  const { world, clock, set, secrets } = await clusterWithSecrets();
+test('if the cluster loses its specs, the newest secrets stay, and reach a new node', async () => {
+  const { world, clock, web, set, deploy, secrets } = await clusterWithSecrets();
+  await set('s0');
+  await clock.run(5 * second);
+  web[2].crash();
+  await clock.run(minute);
   await set('s1');
   await clock.run(5 * second);
 
@@ -44,6 +48,10 @@ test('nodes keep committed secrets when the cluster loses its specs', async () =
     machine.crash(second);
     machine.disk.state.deploy.delete('specs.json');
   }
+  web[2].start();
+  await clock.run(3 * minute);
+  await deploy('2');
+  web[0].recreate(second);
   await clock.run(3 * minute);
 
   expect(secrets()).toEqual(['s1']);

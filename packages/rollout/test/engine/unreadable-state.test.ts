@@ -82,6 +82,20 @@ test('status warns if the specs have been removed from every member', async () =
   expect(await warnings()).toEqual([undefined, undefined]);
 });
 
+test('a resource stays stopped if the specs have been removed, until a rollout starts it', async () => {
+  const { world, clock, web, ops, client, deploy } = await runningCluster(2);
+  const stopped = () => web.map((each) => each.service().isStopped);
+  await world.finish(client.operator.stop('shop'));
+  await clock.run(minute);
+
+  await restartWith([ops, ...web], 'specs.json', undefined);
+
+  expect((await deploy('2')).end?.reason).toContain('-start');
+  expect(stopped()).toEqual([true, true]);
+  expect((await deploy('2', { starts: true })).end?.result).toBe('succeeded');
+  expect(stopped()).toEqual([false, false]);
+});
+
 test.for(['journals/shop.json', 'migrations/shop.json'])(
   'a node with an unreadable %s keeps serving, and refuses changes until it is moved away',
   async (path) => {

@@ -47,9 +47,10 @@ export interface AppSecrets {
   /**
    * Says what is missing from the records of this node and its cluster: the app's `secrets`, or the
    * whole `app`. That is normal before the first deploy. `values` means that the records say that
-   * the app has never had any. Undefined if they show that it has.
+   * the app has never had any, and `spec` that this node has values that the cluster doesn't know of.
+   * Undefined if nothing is missing.
    */
-  unrecorded(): Promise<'values' | 'secrets' | 'app' | undefined>;
+  unrecorded(): Promise<'spec' | 'values' | 'secrets' | 'app' | undefined>;
   /** Records that the app has no secrets, unless something else is on record. */
   recordNone(): Promise<void>;
   /** Waits while this node has values whose rollout has been neither committed nor undone. */

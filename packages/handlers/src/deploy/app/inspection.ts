@@ -38,6 +38,12 @@ export const inspectionProtocol = defineProtocol({
         )
         .max(1_000),
     },
+    /** Describes the secrets that the app has had on this node, if the cluster has no record of them. */
+    lostSecrets: {
+      permission: 'read',
+      input: z.object({ app: appNameSchema }),
+      output: z.string().nullable(),
+    },
     /** Describes the app's variables and secrets that have no effect on this node, if any. */
     overridden: {
       permission: 'plugin',

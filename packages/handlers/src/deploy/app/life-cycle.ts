@@ -415,7 +415,7 @@ export class App implements Resource {
     return warnings.filter((each) => each !== undefined).join('; ') || undefined;
   }
 
-  /** Describes secrets that the app has had, or may have had, and that no node has a record of. */
+  /** Describes secrets that the app has had, or may have had, and that the cluster doesn't know. */
   async lostSecrets(): Promise<string | undefined> {
     return lostSecrets(this.#context, this.#state.runtime, this.#settings.active);
   }

@@ -29,7 +29,7 @@ const commitWait = { timeoutMs: 90_000, pollMs: 250 };
 /** The parts of the plugin that secrets depend on. */
 export interface SecretsHost {
   readonly context: Pick<HandlerContext, 'ask' | 'inventory' | 'operators' | 'self' | 'stateFile'>;
-  readonly rollouts: Pick<Rollouts, 'desired' | 'files' | 'refresh' | 'requireSpecs'>;
+  readonly rollouts: Pick<Rollouts, 'desired' | 'files' | 'refresh' | 'requireSpecs' | 'specs'>;
   key(): Promise<NodeKey>;
 }
 
@@ -71,13 +71,13 @@ export class NodeSecrets implements AppSecrets {
     return (await this.refusal(desired)) ?? `waiting for the secrets of ${this.app}`;
   }
 
-  async unrecorded(): Promise<'values' | 'secrets' | 'app' | undefined> {
+  async unrecorded(): ReturnType<AppSecrets['unrecorded']> {
     const { context, rollouts } = this.host;
     // Without operators, there are no secrets.
     if (context.operators === undefined || rollouts.desired(secretsResourceOf(this.app)))
       return undefined;
-    const { history } = (await this.#file()).value;
-    if (history === 'has-held-values') return undefined;
+    const { history, current } = (await this.#file()).value;
+    if (history === 'has-held-values') return this.#hasLostSpec(current) ? 'spec' : undefined;
     if (history === 'has-prepared-app') return 'values';
     return rollouts.desired(this.app) === undefined ? 'app' : 'secrets';
   }
@@ -188,7 +188,13 @@ export class NodeSecrets implements AppSecrets {
     return wrapFileKey(request, Buffer.from(key.fileKey, 'base64'));
   }
 
-  /** Without a spec, the cluster may have lost its specs, and waiting would block every deploy. */
+  /** Call this if no spec is committed. The first values have none until their rollout has ended. */
+  #hasLostSpec(current: OpenedSecrets | undefined): boolean {
+    if (current === undefined || Object.keys(current.values).length === 0) return false;
+    const specs = this.host.rollouts.specs();
+    return !specs.some(({ id, envelope }) => id === current.spec.id && !envelope.commit);
+  }
+
   async #isAhead(): Promise<boolean> {
     const current = await this.current();
     const { desired } = this;

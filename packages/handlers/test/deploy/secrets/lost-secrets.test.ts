@@ -38,6 +38,7 @@ async function startNode() {
       const done = await invokeCommand(secretCommand, ['set', 'shop', 'TOKEN', ...flags], given);
       expect(done).toMatchObject({ code: 0 });
     },
+    list: () => invokeCommand(secretCommand, ['list', 'shop'], { env: node.env(ada) }),
     async lose(...paths: string[]) {
       await node.stop();
       for (const path of paths)
@@ -61,6 +62,33 @@ test('a node that has lost data_dir warns, and deploys nothing until the secrets
   await setSecret('marlin');
   expect(await deploy('2')).toMatchObject({ code: 0 });
   expect(starts()).toEqual(['1:swordfish', '2:marlin']);
+});
+
+test('secrets whose spec is lost everywhere are recovered from the journal', async () => {
+  const { deploy, setSecret, list, lose, starts } = await startNode();
+  await setSecret('swordfish');
+  await deploy('1');
+
+  await lose('deploy/rollouts/specs.json');
+
+  expect(await list()).toMatchObject({ code: 0, stdout: expect.stringMatching(/^TOKEN +ada/) });
+  expect(await deploy('2')).toMatchObject({ code: 0 });
+  expect(starts()).toEqual(['1:swordfish', '2:swordfish']);
+});
+
+test('a node with values but no spec for them names them, and deploys nothing', async () => {
+  const { deploy, setSecret, list, lose, starts } = await startNode();
+  await setSecret('swordfish');
+  await deploy('1');
+
+  await lose('deploy/rollouts');
+
+  const text = /secrets that the cluster has no record of.* for TOKEN/;
+  expect(await list()).toMatchObject({ code: 1, stdout: expect.stringMatching(text) });
+  expect(await deploy('2')).toMatchObject({ code: 1, stdout: expect.stringMatching(text) });
+  await setSecret('marlin');
+  expect(await deploy('2')).toMatchObject({ code: 0 });
+  expect(starts().at(-1)).toBe('2:marlin');
 });
 
 test('a node that still has its settings names the lost secrets, which can be forgotten', async () => {

@@ -154,6 +154,7 @@ class Node {
     const rollouts = {
       desired: (resource: string) => desired.get(resource),
       files: filesOf,
+      specs: () => [],
       refresh: this.refresh,
       async requireSpecs() {},
     };
