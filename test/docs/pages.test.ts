@@ -215,7 +215,7 @@ const testedElsewhere = {
   'docs/plugins/uptime.md': 'test/plugins/uptime.test.ts',
   'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging/pack.test.ts',
   'docs/guides/service.md': 'test/servers/service.test.ts',
-  'docs/guides/upgrading.md': 'test/servers/upgrade.test.ts',
+  'docs/guides/upgrading.md': 'test/upgrades/newest-release.test.ts',
   'docs/reference/platforms.md': 'needs other systems',
   'docs/guides/haproxy-and-nginx.md': 'test/docs/haproxy-first-deploy.test.ts and haproxy.test.ts',
   'docs/guides/one-server.md': 'test/docs/tutorial.test.ts',

@@ -8,7 +8,7 @@ import { buildRelease, removeServers } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { Laptop, on, outputOf } from '../harness/laptop.ts';
 import { killAll } from '../harness/processes.ts';
-import { thisVersion } from './next-release.ts';
+import { thisClone } from '../harness/released.ts';
 
 /* Runs `tserf setup` from this clone, against servers with sshd. The tests build on each other. */
 
@@ -253,8 +253,8 @@ test("a failed upgrade shows the agent's error, and a way back that works", asyn
   const output = await tserf(`${line} -package=broken -timeout=20s`, 1);
 
   expect(output).toMatch(/has not come up.*Cannot find module '\/locked by\/'/s);
-  expect(output).toContain(`upgrade tserf from ${thisVersion} to 9.0.0`);
-  expect(output).toContain(`-package=OLD, where OLD is the package of tserf ${thisVersion}`);
+  expect(output).toContain(`upgrade tserf from ${thisClone.version} to 9.0.0`);
+  expect(output).toContain(`-package=OLD, where OLD is the package of tserf ${thisClone.version}`);
   expect(output).not.toMatch(/\\r|dpkg|package manager/);
   expect(await tserf(`${line} -package=broken`, 1)).toMatch(
     /Cannot find module.*last tserf that worked/s,
@@ -262,7 +262,7 @@ test("a failed upgrade shows the agent's error, and a way back that works", asyn
   expect(await tserf(line, 1)).toMatch(/pass -package.*Cannot find module/s);
 
   expect(await tserf(`${line} -package=mirror`)).toContain(
-    `downgrade tserf from 9.0.0 to ${thisVersion}`,
+    `downgrade tserf from 9.0.0 to ${thisClone.version}`,
   );
   expect(on('demo-1', 'dpkg --audit; tserf members')).toMatch(/^demo-1 .* alive/);
   expect(await tserf(`${line} -package=mirror`)).toContain('no changes');
