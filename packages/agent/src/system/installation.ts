@@ -115,8 +115,11 @@ async function checkVersions(dir: string, packages: readonly Installed[]): Promi
     if (typeof given !== 'string' || given === version) continue;
     const { validRange, satisfies } = (await import('semver')).default;
     // Skip paths and URLs, which are not version ranges.
-    if (validRange(given) === null || satisfies(version, given, { includePrerelease: true }))
-      continue;
+    if (validRange(given) === null) continue;
+    // A caret asks for compatible versions. For npm, those of 0.1 end before 0.2, but tserf keeps
+    // its stable API from one to the next.
+    const range = given.replace(/\^\s*(?=0\.)/g, '>=');
+    if (satisfies(version, range, { includePrerelease: true })) continue;
     throw new IncompatibleVersionError(
       `it needs ${name} ${given}, but this tserf installation provides ${version} (see ${join(packageDir, 'package.json')}; install matching versions)`,
     );

@@ -120,6 +120,25 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
   });
 });
 
+describe("a plugin's range of tserf versions", () => {
+  function usePluginThatNeeds(range: string): Promise<void> {
+    const manifest = { peerDependencies: { '@tserf/agent': range } };
+    writeFileSync(join(dir, 'package.json'), JSON.stringify(manifest));
+    writeFileSync(join(dir, 'ranged.mjs'), 'export default { name: "ranged", onUser() {} };');
+    return use('ranged.mjs');
+  }
+
+  test.each(['^0.1.0', '>=0.1.0'])('%s admits later versions', async (range) => {
+    await usePluginThatNeeds(range);
+
+    expect(handlers.states()).toMatchObject([{ name: 'ranged' }]);
+  });
+
+  test.each(['~0.1.0', '0.1.0', '^0.1.0 <0.2', '^0.99.0'])('%s excludes this one', (range) =>
+    expect(usePluginThatNeeds(range)).rejects.toThrow(`it needs @tserf/agent ${range}, but`),
+  );
+});
+
 test('a package in a directory above the configuration does not replace an installed one', () => {
   const planted = join(dir, 'node_modules', '@tserf', 'handlers');
   mkdirSync(planted, { recursive: true });

@@ -46,8 +46,8 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     // Node.js doesn't strip types in `node_modules`, so the package is compiled for installation.
     scripts: { ...(isTypeScript && { build: 'tsc', prepare: 'tsc' }), test: 'vitest run' },
     // Optional, so that npm doesn't install a second agent with the plugin. The running tserf
-    // provides these packages.
-    peerDependencies: forPeers(() => `^${version}`),
+    // provides these packages. The plugin uses only their stable API, so any later version will do.
+    peerDependencies: forPeers(() => `>=${version}`),
     peerDependenciesMeta: forPeers(() => ({ optional: true })),
     devDependencies: {
       ...forPeers(sourceOf),

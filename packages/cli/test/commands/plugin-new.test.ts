@@ -42,8 +42,10 @@ test('with -command, the package declares a command, and installs no second agen
   ]);
   const manifest = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
   expect(manifest).not.toHaveProperty('dependencies');
-  for (const peer of Object.keys(manifest.peerDependencies))
+  for (const [peer, range] of Object.entries(manifest.peerDependencies)) {
     expect(manifest.peerDependenciesMeta[peer]).toEqual({ optional: true });
+    expect(range, 'later versions of tserf must do').toMatch(/^>=[\d.]+$/);
+  }
 });
 
 test('it never overwrites files', async () => {
