@@ -83,6 +83,11 @@ for (const { file, manifest } of manifests) {
     }
   }
 }
+// The root is the package that npm builds from the repository's URL.
+if (JSON.parse(readFileSync('package.json', 'utf8')).version !== ours.get('tserf'))
+  problems.push(`package.json must have the version of the packages, ${ours.get('tserf')}`);
+if (new Set(manifests.map(({ manifest }) => manifest.engines?.node)).size > 1)
+  problems.push('all packages must have the same "engines" as packages/cli, which is tested');
 
 // Nx caches `dist`, so its contents must depend only on the declared build inputs.
 const { buildTools } = JSON.parse(readFileSync('nx.json', 'utf8')).namedInputs;

@@ -34,9 +34,9 @@ Packed ${[...tarballs.keys()].join(', ')}.
 In your project, copy the archives, and turn off the registry for @tserf:
 
   mkdir -p vendor && cp '${destination.replaceAll("'", "'\\''")}'/*.tgz vendor
-  printf '\\n@tserf:registry=none\\n' >> .npmrc
+  printf '\\n# "Invalid URL" means that an archive is missing.\\n@tserf:registry=none\\n' >> .npmrc
 
-With npm, run:
+With npm, install all of them at once. If one is missing, npm says only "Invalid URL".
 
   npm install ./vendor/tserf-*.tgz
 

@@ -42,6 +42,7 @@ export const steps = {
       servers: ['test/servers'],
       upgrades: ['test/upgrades'],
       guides: ['test/docs'],
+      installs: ['test/packaging/one-command.test.ts'],
       // Other tests would distort its measurements.
       'dashboard-speed': ['test/dashboard/speed.test.ts'],
     }),

@@ -1,10 +1,17 @@
 #!/usr/bin/env node
-// Enable the compile cache (Node.js 22.1 and later) before the first module is compiled. Avoid the
-// default location in /tmp, where another user could poison the cache.
-import { lstatSync } from 'node:fs';
+import { lstatSync, readFileSync } from 'node:fs';
 import module from 'node:module';
 import { dirname } from 'node:path';
 
+// Every bundle calls this function as it loads.
+if (process.getBuiltinModule === undefined) {
+  const { engines } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+  console.error(`Error: tserf needs Node.js ${engines.node}, but this is ${process.versions.node}`);
+  process.exit(1);
+}
+
+// Enable the compile cache (Node.js 22.1 and later) before the first module is compiled. Avoid the
+// default location in /tmp, where another user could poison the cache.
 const { XDG_CACHE_HOME, HOME } = process.env;
 const caches = XDG_CACHE_HOME || (HOME && `${HOME}/.cache`);
 // As root, use only a path that no other user can write to, because the environment may be another

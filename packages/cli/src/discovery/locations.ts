@@ -22,17 +22,28 @@ export function findDependency(cliDir: string, name: string): PackageLocation | 
  * untrusted project executes none of its code.
  */
 export function findSiblings(cliDir: string): readonly PackageLocation[] {
-  const home = modulesDirs(cliDir)
+  const installedDir = installedPackageDir(cliDir);
+  const home = modulesDirs(installedDir)
     // Skip pnpm's store, which holds each package with its own dependencies. The packages that the
     // user installed are linked outside the store.
     .filter((modulesDir) => !modulesDir.split(sep).includes('.pnpm'))
-    .find((modulesDir) => packageIn(modulesDir, 'tserf')?.dir === cliDir);
+    .find((modulesDir) => packageIn(modulesDir, 'tserf')?.dir === installedDir);
   if (home === undefined) return [];
   return namesIn(home)
     .flatMap((name) =>
       name.startsWith('@') ? namesIn(join(home, name)).map((each) => `${name}/${each}`) : name,
     )
     .flatMap((name) => packageIn(home, name) ?? []);
+}
+
+/**
+ * Returns the directory of the package that the user has installed. The package of the repository's
+ * URL and of the archive contains the CLI, with its dependencies.
+ */
+function installedPackageDir(cliDir: string): string {
+  const inside = join(sep, 'installation', 'node_modules', 'tserf');
+  const isContained = cliDir.endsWith(join(sep, 'node_modules', 'tserf', inside));
+  return isContained ? cliDir.slice(0, -inside.length) : cliDir;
 }
 
 /** Lists the directories where Node.js looks for packages imported from `dir`, nearest first. */

@@ -142,7 +142,9 @@ async function findPackages(context: SetupContext, session: Session, servers: re
     const found = byKind.get(kind);
     if (found !== undefined) packages.set(server, found);
     else if (facts.packageHash !== undefined)
-      session.print(`Note: there is no package for ${address}, so it keeps its version of tserf.`);
+      session.print(
+        `Note: there is no package for ${address}, so it keeps its version of tserf (to change that, run "npm run package" in a clone of tserf, and pass its dist directory with -package).`,
+      );
   }
   return packages;
 }

@@ -38,6 +38,15 @@ describe('commands are found alongside tserf', () => {
     expect(catalog.list().problems).toEqual([]);
   });
 
+  test("from the repository's URL, whose package contains the CLI", () => {
+    const cliDir = disk.addCli('node_modules/tserf/installation/node_modules/tserf');
+    disk.write('node_modules/tserf/package.json', { name: 'tserf' });
+    disk.addPackage('node_modules/tserf/installation/node_modules/@tserf/handlers', ['deploy']);
+    disk.addPackage('node_modules/backup', ['backup']);
+
+    expect(namesOf(catalogOf(cliDir)).sort()).toEqual([...always, 'deploy', 'backup'].sort());
+  });
+
   test.each(['node_modules/.pnpm', '.pnpm'])('with the pnpm store in %s', (store) => {
     const cliDir = disk.addCli(`${store}/tserf@1/node_modules/tserf`);
     disk.addPackage(`${store}/tserf@1/node_modules/@tserf/handlers`, ['deploy']);

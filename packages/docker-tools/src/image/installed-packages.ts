@@ -44,11 +44,13 @@ const ownParts = [
 
 /**
  * Copies packages and their transitive dependencies to `node_modules` in `target`. For tserf's own
- * packages, copies only the build output. Types and documentation are always omitted.
+ * packages, copies only the build output. Documentation is omitted, and so are types unless
+ * `hasTypes` is set.
  */
 export async function copyInstalledPackages(
   dirs: readonly string[],
   target: string,
+  { hasTypes = false } = {},
 ): Promise<void> {
   for (const { dir, place } of installedPackages(dirs)) {
     const isOurs = place === 'tserf' || place.startsWith('@tserf/');
@@ -58,7 +60,8 @@ export async function copyInstalledPackages(
         const [first = ''] = relative(dir, path).split(sep);
         if (isOurs && !ownParts.includes(first)) return false;
         if (first === 'node_modules' || first === '.git') return false;
-        return !/\.(map|tsbuildinfo|md|d\.[cm]?ts)$/.test(path);
+        if (/\.d\.[cm]?ts$/.test(path)) return hasTypes;
+        return !/(\.map|\.tsbuildinfo|(?<!licen[cs]e)\.md)$/i.test(path);
       },
     });
   }
