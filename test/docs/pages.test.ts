@@ -31,6 +31,7 @@ const firstReadings: readonly Reading[] = [
     page: 'README.md',
     skip: {
       'npm start': 'installs and builds this repository, which the test setup has done',
+      'npm install': 'tested in test/packaging/one-command.test.ts',
       'tserf setup': 'needs a server; tested in test/apps/main-path.test.ts',
       'tserf docker': 'needs Docker and AWS; tested in test/docker and test/aws',
     },
@@ -213,7 +214,8 @@ const testedElsewhere = {
   'docs/plugins/load-balancer.md': 'test/plugins/load-balancer.test.ts',
   'docs/plugins/notify.md': 'test/docs/haproxy.test.ts',
   'docs/plugins/uptime.md': 'test/plugins/uptime.test.ts',
-  'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging/pack.test.ts',
+  'docs/guides/changing-servers.md': 'test/servers/setup.test.ts',
+  'docs/guides/install.md': 'test/servers/package.test.ts and test/packaging',
   'docs/guides/service.md': 'test/servers/service.test.ts',
   'docs/guides/upgrading.md': 'test/upgrades/newest-release.test.ts',
   'docs/reference/platforms.md': 'needs other systems',

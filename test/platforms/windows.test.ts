@@ -1,7 +1,7 @@
 // @module-tag weekly
 // @module-tag needs/windows
 // Tests the packed packages with Node.js for Windows, either natively or under Wine.
-// docs/reference/platforms.md lists what Wine can't verify.
+// docs/internals/testing.md lists what Wine can't verify.
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
