@@ -2,7 +2,6 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { type Finished, Running, run } from '../harness/processes.ts';
 import { type Places, restoreSample, saveSample } from './sample-file.ts';
@@ -19,8 +18,6 @@ interface Addresses {
 
 /** Has the `docker` that the agents run. */
 const fixturesDir = fileURLToPath(new URL('fixtures', import.meta.url));
-
-export const patiently = { withinMs: 90_000 };
 
 /**
  * Real agents of one build of tserf. All of their files are in one directory, which has a
@@ -76,14 +73,9 @@ export class SampleCluster {
     return run(process.execPath, [this.#executable, ...args], this.environmentFor(node));
   }
 
-  /** Starts agents with their `agent.json`, and waits until they have joined `web-1`. */
+  /** Starts agents with their `agent.json`, one after another. They join `web-1`. */
   async start(...names: readonly Node[]): Promise<void> {
-    await Promise.all(names.map((node) => this.#start(node)));
-    for (const node of names.filter((each) => each !== 'web-1'))
-      await eventually(async () => {
-        const { code, stdout } = await this.spawn(node, ['join', this.addressesOf('web-1').gossip]);
-        if (code !== 0) throw new Error(stdout);
-      }, patiently);
+    for (const node of names) await this.#start(node);
   }
 
   /** Ends agents without leaving the cluster, as a service manager or a crash does. */
@@ -116,9 +108,10 @@ export class SampleCluster {
   async #start(node: Node): Promise<void> {
     const { gossip, rpc } = this.addressesOf(node);
     const config = `-config-file=${this.path(node, 'agent.json')}`;
+    const seeds = node === 'web-1' ? [] : [`-retry-join=${this.addressesOf('web-1').gossip}`];
     const agent = new Running(
       process.execPath,
-      [this.#executable, 'agent', config, `-bind=${gossip}`, `-rpc-addr=${rpc}`],
+      [this.#executable, 'agent', config, `-bind=${gossip}`, `-rpc-addr=${rpc}`, ...seeds],
       { NODE_DIR: this.path(node), PATH: `${fixturesDir}:${process.env['PATH']}` },
     );
     this.#agents.set(node, agent);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { eventually } from '../harness/eventually.ts';
 import { containerApps, writeNodeFiles } from './node-files.ts';
-import { patiently, type SampleCluster } from './sample-cluster.ts';
+import type { SampleCluster } from './sample-cluster.ts';
 
 /** Runs the commands of a story against `web-1`, and keeps a transcript. */
 export class Terminal {
@@ -51,10 +51,13 @@ export class Terminal {
   }
 }
 
+const patiently = { withinMs: 90_000 };
 const accept = '-new-recipients=accept';
 
+export type Story = (terminal: Terminal) => Promise<void>;
+
 /** The stories, by the name of their sample. */
-export const stories = { settled, interrupted };
+export const stories: Readonly<Record<string, Story>> = { settled, interrupted };
 
 /** Uses everything that leaves state behind, and then stops the agents. */
 async function settled(terminal: Terminal): Promise<void> {
@@ -88,6 +91,7 @@ async function interrupted(terminal: Terminal): Promise<void> {
   const { cluster } = terminal;
   prepare(cluster);
   await cluster.start('web-1', 'web-2');
+  await untilOutput(terminal, 'members', 'web-2');
   await terminal.setSecrets('shop', 'TOKEN=first-token');
   await terminal.deploy('shop', '1');
   await terminal.deploy('shop', '2', '-to=name=web-1 -dry-run');

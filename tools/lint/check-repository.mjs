@@ -2,7 +2,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { projectUrlProblem } from '../release/project-url.mjs';
+import { releases } from '../release/released-commits.mjs';
 import { deadReferences } from './check-references.mjs';
+import { sampleProblems, samplesDir } from './check-samples.mjs';
 
 const files = execFileSync('git', ['ls-files', '-z'], { encoding: 'utf8' })
   .split('\0')
@@ -68,6 +70,8 @@ const [, installerKey] = /^release_key='([^']*)'/m.exec(
 const releaseFile = 'packages/core/src/common/release.ts';
 if (/releaseKey = ['`]([^'`]*)/.exec(readFileSync(releaseFile, 'utf8'))?.[1] !== installerKey)
   problems.push(`${releaseFile} and packaging/install.sh must have the same release key`);
+
+problems.push(...sampleProblems(samplesDir, releases));
 
 // The packages are published together, so they share one version and pin each other exactly.
 const manifests = files

@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tserfVersion } from '@tserf/agent/experimental';
 import {
   featureRefusal,
   parseTrust,
@@ -12,6 +11,7 @@ import { describe, expect, test } from 'vitest';
 import { parseNodeCommand } from '../../../agent/src/maintenance/command.js';
 import { decode } from '../../../agent/src/state/format.js';
 import { decodeQuery, decodeReply, parseInput, wireName } from '../../../client/src/calls/wire.js';
+import { convertFlagSpec, signedFlagSpec } from '../../../rollout/src/protocol/flag-specs.js';
 import { readEntries } from '../../../rollout/src/store/jobs.js';
 import { tempDir } from '../../../rollout/test/content/test-store.js';
 import {
@@ -24,12 +24,28 @@ import {
   storeLimits,
 } from './formats.js';
 
-const versions = readdirSync(recordedUrl);
+const samples = readdirSync(recordedUrl);
 const formats = await stateFormats();
 const calls = await declaredCalls();
 
-function recorded<Kind extends keyof Fixture>(version: string, kind: Kind): Fixture[Kind][] {
-  const text = readFileSync(new URL(`${version}/${kind}.jsonl`, recordedUrl), 'utf8');
+/** The commits whose specs have flags. Their state opens, but their agents can't be talked to. */
+const earlyCommits = ['f5dd0d67', '58231df8'];
+
+/** The fields of their state files that are not read as they were written, by format and path. */
+const replacedFields = [
+  // These are converted, which the tests of each conversion check.
+  /^journalFormat\.pending\.(phase|times|attempts?|failure|isRollingBack|keepsVersion|isHalted)$/,
+  /^historyFormat\.\d+\.version$/,
+  /^storedSecretsFormat\.hasHeldValues$/,
+  // A renewal extended the signature of an expiring key, and those can no longer sign specs.
+  /\.renewal$/,
+  // Nodes report these again.
+  /^inventoryFormat\.entries\.\d+\.entry\.services\.\d+\.settings$/,
+  /^savedRolloutFormat\.nodes\.\d+\.impact\.isTentative$/,
+];
+
+function recorded<Kind extends keyof Fixture>(sample: string, kind: Kind): Fixture[Kind][] {
+  const text = readFileSync(new URL(`${sample}/${kind}.jsonl`, recordedUrl), 'utf8');
   return text
     .trim()
     .split('\n')
@@ -43,13 +59,21 @@ function expectKept(name: string, read: unknown, written: unknown): void {
   expect({ read }, name).toMatchObject({ read: written });
 }
 
+/** Returns the paths of what was dropped or replaced. */
+function changedPaths(path: string, read: unknown, written: unknown): string[] {
+  if (Object(written) !== written || Object(read) !== read) return read === written ? [] : [path];
+  if (Array.isArray(written) && written.length !== Object(read).length) return [path];
+  return Object.entries(Object(written)).flatMap(([key, value]) =>
+    changedPaths(`${path}.${key}`, Object(read)[key], value),
+  );
+}
+
 test('every format has been recorded (run "npm run record:formats")', () => {
   const missing = (kind: keyof Fixture, names: Iterable<string>) => {
-    const known = new Set(versions.flatMap((each) => recorded(each, kind)).map(({ name }) => name));
+    const known = new Set(recorded('current', kind).map(({ name }) => name));
     return [...names].filter((name) => !known.has(name));
   };
 
-  expect(versions).toContain(tserfVersion());
   expect([
     ...missing('state-files', formats.keys()),
     ...missing('inputs', calls.keys()),
@@ -58,19 +82,24 @@ test('every format has been recorded (run "npm run record:formats")', () => {
   ]).toEqual([]);
 });
 
-describe.for(versions)('this version reads what tserf %s', (version) => {
+describe.for(samples)('this version reads what %s', (sample) => {
+  const isEarly = earlyCommits.includes(sample);
+
   test('stored in its state files', () => {
-    for (const { name, file } of recorded(version, 'state-files')) {
+    for (const { name, file } of recorded(sample, 'state-files')) {
       const format = formats.get(name) ?? expect.unreachable(`${name} is gone`);
       const { value, damage } = decode(format, JSON.stringify(file));
+      const changed = changedPaths(name, value, Object(file).data);
+      const isReplaced = (path: string) =>
+        isEarly && replacedFields.some((each) => each.test(path));
 
       expect(damage, name).toBeUndefined();
-      expectKept(name, value, Object(file).data);
+      expect(changed.filter((path) => !isReplaced(path))).toEqual([]);
     }
   });
 
   test('stored of a release: its packs and its manifest', () => {
-    for (const { name, manifest, entries, packs } of recorded(version, 'stores')) {
+    for (const { name, manifest, entries, packs } of recorded(sample, 'stores')) {
       const storeDir = tempDir();
       for (const [id, pack] of Object.entries(packs))
         writeFileSync(join(storeDir, id), pack, 'base64');
@@ -82,8 +111,29 @@ describe.for(versions)('this version reads what tserf %s', (version) => {
     }
   });
 
+  test('put into the content of its specs', () => {
+    for (const { name, content } of recorded(sample, 'contents'))
+      expectKept(name, contentSchemas[name]?.parse(content), content);
+  });
+
+  test('signed', () => {
+    const operators = readFileSync(new URL(`${sample}/operators`, recordedUrl), 'utf8');
+    for (const command of recorded(sample, 'commands')) {
+      const hasFlags = isEarly && command.name === 'spec';
+      const { text, understood } = hasFlags ? readFlagSpec(command) : readCommand(command);
+
+      expect(verifyCommand(text, parseTrust({ operators })).refusal, text).toBeUndefined();
+      expect(understood, text).toBeDefined();
+      expect(featureRefusal('web-1', text, understood ?? {})).toBeUndefined();
+    }
+  });
+});
+
+const peers = samples.filter((sample) => !earlyCommits.includes(sample));
+
+describe.for(peers)('this version understands what %s', (sample) => {
   test('sent in its requests and queries', async () => {
-    for (const { name, query, payload } of recorded(version, 'inputs')) {
+    for (const { name, query, payload } of recorded(sample, 'inputs')) {
       const call = callNamed(name);
       const body = decodeQuery(Buffer.from(payload)) ?? expect.unreachable(name);
       const sent = JSON.parse(Buffer.from(body.json).toString());
@@ -94,30 +144,21 @@ describe.for(versions)('this version reads what tserf %s', (version) => {
   });
 
   test('replied', async () => {
-    for (const { name, payload } of recorded(version, 'replies'))
+    for (const { name, payload } of recorded(sample, 'replies'))
       expectKept(
         name,
         await decodeReply(callNamed(name), Buffer.from(payload)),
         JSON.parse(payload),
       );
   });
-
-  test('put into the content of its specs', () => {
-    for (const { name, content } of recorded(version, 'contents'))
-      expectKept(name, contentSchemas[name]?.parse(content), content);
-  });
-
-  test('signed', () => {
-    const operators = readFileSync(new URL(`${version}/operators`, recordedUrl), 'utf8');
-    for (const command of recorded(version, 'commands')) {
-      const { text, understood } = readCommand(command);
-
-      expect(verifyCommand(text, parseTrust({ operators })).refusal, text).toBeUndefined();
-      expect(understood, text).toBeDefined();
-      expect(featureRefusal('web-1', text, understood ?? {})).toBeUndefined();
-    }
-  });
 });
+
+/** Checks that a spec with flags has a meaning, and returns the fields as they were signed. */
+function readFlagSpec({ text }: Fixture['commands']) {
+  const { json } = splitSignedText(text);
+  expect(convertFlagSpec(json) === undefined, text).toBe(JSON.parse(json).isDryRun === true);
+  return { text, understood: signedFlagSpec(json) };
+}
 
 function readCommand({ name, text }: Fixture['commands']) {
   if (name === 'event')

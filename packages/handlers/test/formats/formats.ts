@@ -16,7 +16,7 @@ import { termsSchema as execTerms } from '../../src/exec/protocol.js';
 
 const packagesUrl = new URL('../../../', import.meta.url);
 
-/** Has one directory for each version, with one file for each kind of `Fixture`. */
+/** Has a directory for each released commit and `current`, with one file for each kind of `Fixture`. */
 export const recordedUrl = new URL('recorded/', import.meta.url);
 
 export type Fixture = {

@@ -1,10 +1,8 @@
-// Records the formats of this version. See docs/internals/testing.md, "Recordings".
+// `record.ts DIR` derives samples of every format from its schema. `npm run record:formats` runs it.
 
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { tserfVersion } from '@tserf/agent/experimental';
 import { type StateFormat, z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
 import { payloadHash, wrapPayload } from '@tserf/signing';
@@ -20,16 +18,13 @@ import {
   contentSchemas,
   declaredCalls,
   type Fixture,
-  recordedUrl,
   stateFormats,
   storeLimits,
 } from './formats.js';
 import { samplesOf } from './samples.js';
 
-// What a released version has written must never be replaced.
-const isReleased = execFileSync('git', ['tag', '--list', `v${tserfVersion()}`]).length > 0;
-const unreleased = new URL('unreleased/', recordedUrl);
-const dir = isReleased ? unreleased : new URL(`${tserfVersion()}/`, recordedUrl);
+const [dir = ''] = process.argv.slice(2);
+if (dir === '') throw new Error('name a directory, or run "npm run record:formats"');
 const ada = new TestOperator('ada');
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
@@ -59,9 +54,7 @@ const calls = [...(await declaredCalls())];
 const hello = Buffer.from('hello');
 const event = ada.sign({ action: 'event', resource: 'greet', atMs: 1, sha256: payloadHash(hello) });
 
-rmSync(unreleased, { recursive: true, force: true });
-mkdirSync(dir, { recursive: true });
-writeFileSync(new URL('operators', dir), `${ada.line}\n`);
+writeFileSync(join(dir, 'operators'), `${ada.line}\n`);
 write(
   'state-files',
   [...(await stateFormats())].flatMap(([name, format]) =>
@@ -104,7 +97,6 @@ write('commands', [
   { name: 'event', text: Buffer.from(wrapPayload(event, hello)).toString('base64') },
 ]);
 write('stores', [storeOf('release', sampleRelease())]);
-console.log(`Recorded ${dir.pathname}`);
 
 function stateSamples(name: string, format: StateFormat<unknown>): readonly unknown[] {
   const schema = 'entry' in format ? z.array(format.entry as z.ZodType) : format.schema;
@@ -143,5 +135,5 @@ function storeOf(name: string, files: FileSet): Fixture['stores'] {
 
 function write<Kind extends keyof Fixture>(kind: Kind, fixtures: readonly Fixture[Kind][]): void {
   const lines = fixtures.map((fixture) => `${JSON.stringify(fixture)}\n`);
-  writeFileSync(new URL(`${kind}.jsonl`, dir), lines.join(''));
+  writeFileSync(join(dir, `${kind}.jsonl`), lines.join(''));
 }
