@@ -13,9 +13,12 @@ section: net
 depends: [libc6 (>= 2.28), libstdc++6 (>= 8)]
 # Used to sign commands.
 recommends: [openssh-client]
-# The installers unpack the next .rpm with tar and gzip, to check the configuration with it.
 overrides:
-  rpm: { depends: [glibc >= 2.28, libstdc++ >= 8, tar, gzip], recommends: [openssh-clients] }
+  rpm:
+    # The next .rpm is unpacked with tar and gzip, to check the configuration and the state with it.
+    depends: [glibc >= 2.28, libstdc++ >= 8, tar, gzip]
+    recommends: [openssh-clients]
+    scripts: { preinstall: preinstall-rpm.sh }
 contents:
   - { src: tserf, dst: /usr/lib/tserf, type: tree }
   - { src: ../lib/tserf/tserf, dst: /usr/bin/tserf, type: symlink }

@@ -35,7 +35,7 @@ if [ -s /etc/systemd/system/caddy.service.d/10-tserf.conf ]; then
   fi
 fi
 if [ -z "$is_first" ] && ! /usr/lib/tserf/upgrade.sh check; then
-  echo 'The new files are in place, so the agent will fail at its next start. Correct the configuration and install this package again, or install the previous one.' >&2
+  echo 'The new files are in place, so the agent will fail at its next start. Correct this and install this package again, or install the previous one.' >&2
   exit 1
 fi
 if systemctl is-enabled --quiet tserf; then systemctl restart tserf; else systemctl try-restart tserf; fi

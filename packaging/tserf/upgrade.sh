@@ -1,7 +1,7 @@
 #!/bin/sh
 # The steps of an upgrade or a downgrade, for the package's scripts and the installers. See docs/guides/upgrading.md.
 #
-#   upgrade.sh check   checks the configuration with the tserf in this directory, which need not be installed yet
+#   upgrade.sh check   checks the configuration and the state with the tserf in this directory, which need not be installed yet
 #   upgrade.sh wait    waits until the agent responds
 set -eu
 
@@ -26,8 +26,11 @@ next_agent() {
 
 check() {
   agent=$(next_agent)
-  if output=$(as_agent "$agent" config check /etc/tserf); then return; fi
-  printf 'Error: tserf %s rejects the configuration, so the agent was not restarted:\n%s\n' \
+  if output=$(as_agent "$agent" config check /etc/tserf); then
+    printf '%s\n' "$output" | grep '^note: the state in ' >&2 || true
+    return
+  fi
+  printf 'Error: tserf %s rejects the configuration or the stored state, so the agent was not restarted:\n%s\n' \
     "$(as_agent "$agent" version | head -n 1)" "$output" >&2
   exit 1
 }

@@ -74,6 +74,13 @@ export function buildSshImage(): string {
   ]);
 }
 
+/** Builds a Debian 12 image with rpm and dnf, whose database is empty, and returns its name. */
+export function buildRpmImage(): string {
+  return bootstrapDebian('tserf-test/debian-rpm:1', 'bookworm', [
+    '--include=systemd-sysv,procps,rpm,rpm2cpio,dnf',
+  ]);
+}
+
 /**
  * Builds a Debian 13 image for the recipes, and returns its name. The frameworks and their databases
  * are installed, and the other packages that the recipes use can be installed offline.

@@ -132,7 +132,9 @@ export { memoryUsage } from './system/memory.js';
 // Parts of the agent, for simulations in virtual time.
 
 export { LeaseTable } from './leases/lease-table.js';
-export { StateFiles } from './state/state-files.js';
+export type { StateCheckContext } from './plugins/define-handler.js';
+export type { CheckedFileOptions } from './state/state-check.js';
+export { StateFiles, stateWarning } from './state/state-files.js';
 export { Supervisor } from './system/supervisor.js';
 
 // Errors, timers, text, addresses and member selection.

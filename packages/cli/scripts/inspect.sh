@@ -88,6 +88,7 @@ say operators "$(agent base64 -w 0 operators)"
 say revoked "$(agent base64 -w 0 revoked_keys)"
 members=$(agent tserf members -status=alive -format=json -rpc-addr=/run/tserf/rpc.sock | base64 -w 0)
 say members "$members"
+[ -z "$members" ] || say status "$(agent tserf status -format=json -rpc-addr=/run/tserf/rpc.sock | base64 -w 0)"
 # Another program may have taken the ports of an agent that doesn't respond.
 [ -n "$members" ] || say settings "$(agent tserf config show -format=json /etc/tserf)"
 self_managed=/etc/systemd/system/tserf.service.d/self-managed.conf

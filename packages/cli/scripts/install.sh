@@ -18,7 +18,7 @@ busy='Could not get lock|locked by|(create|obtain rpm) transaction lock'
 
 # Prints what the package's upgrade.sh has written to the log, without the package manager's lines around it. Fails if there is nothing.
 upgrade_error() {
-  sed -En '/^Error: (the agent|tserf) /,$ { /^(The new files|dpkg: )/q; s/^Error: //; p; }' "$dir/log" | grep -a .
+  sed -En '/^Error: (the agent|tserf) /,$ { /^(The new files|dpkg: |error: %pre)/q; s/^Error: //; p; }' "$dir/log" | grep -a .
 }
 
 # Usage: fail WHAT. Exits with the reason why the last logged command has failed.
@@ -60,16 +60,6 @@ install_deb() {
   fi
 }
 
-# Unlike dpkg, rpm cannot restore the old files if the new version rejects the configuration.
-check_rpm() {
-  # /var/tmp may be mounted with noexec.
-  unpacked=$(mktemp -d /usr/lib/tserf.XXXXXX)
-  trap 'rm -rf "$dir" "$unpacked"' EXIT
-  chmod 755 "$unpacked"
-  rpm2archive - <"$1" | tar -xz -C "$unpacked"
-  logged "$unpacked/usr/lib/tserf/upgrade.sh" check || fail 'checking the configuration'
-}
-
 if [ -n "$hash" ]; then
   file=$dir/tserf.$format
   say progress copying the package
@@ -83,9 +73,8 @@ if [ -n "$hash" ]; then
     fi
     say installed yes
   elif [ -d /usr/lib/tserf ]; then
-    check_rpm "$file"
-    # Whether rpm fails if a script of the package does depends on its version.
-    logged rpm -U --force "$file" || upgrade_error >/dev/null || fail 'installing tserf'
+    # Whether rpm fails if the package's last script does depends on its version.
+    logged rpm -U --force "$file" || grep -aq '^The new files are in place' "$dir/log" || fail 'installing tserf'
     say installed yes
     ! upgrade_error >/dev/null || fail 'installing tserf'
   else

@@ -19,6 +19,7 @@ export type {
   RolloutContext,
   RolloutFunctions,
   Rollouts,
+  StoredRollouts,
 } from './plugin/definition.js';
 export { sha256Schema } from './protocol/content.js';
 export { signedText } from './protocol/envelope.js';

@@ -1,7 +1,11 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import type { Protocol } from '@tserf/client';
 import type { MemberEvent, Payload, QueryEvent, UserEvent } from '@tserf/core';
+import type { Verdict } from '@tserf/signing';
 import type { EventForm, ScheduleEvent } from '../node/events/event-pattern.js';
+import type { StateFormat } from '../state/format.js';
+import type { CheckedFileOptions } from '../state/state-check.js';
+import type { StateFile } from '../state/state-file.js';
 import type { CallFunctions, Implementation } from './calls.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
 import type { Platforms } from './platforms.js';
@@ -69,6 +73,15 @@ export interface HandlerDefinition<
    */
   review?(options: OptionsOf<Schema>, place: { readonly isForOtherHost: boolean }): OptionsReview;
   /**
+   * Lets `tserf config check` find out whether this version can use the stored state, before an
+   * upgrade. Open the same state files as `setup` does. It runs in a thread while another version
+   * of the plugin may be running, and only if the plugin's directory exists. It must change
+   * nothing.
+   *
+   * @experimental
+   */
+  checkState?(context: StateCheckContext<OptionsOf<Schema>>): MaybePromise<void>;
+  /**
    * The requests and queries that the plugin serves, from `defineProtocol`. `setup` returns their
    * implementations.
    */
@@ -117,6 +130,32 @@ export interface OptionsReview {
   readonly problems?: readonly { readonly path: readonly string[]; readonly message: string }[];
   /** Consequences that the user should know about. `tserf config check` prints them. */
   readonly notes?: readonly string[];
+}
+
+/**
+ * A read-only view of a plugin's state. Opening a file checks it: a record that is intact but that
+ * this version can't read fails the check, and any other unreadable file is a warning.
+ *
+ * @experimental
+ */
+export interface StateCheckContext<Options = unknown>
+  extends Pick<HandlerContext<Options>, 'options' | 'dir' | 'stateDirectory'> {
+  /** As in `HandlerContext`, but the file can't be changed. Read it through `salvaged`. */
+  stateFile<Value>(
+    path: string,
+    format: StateFormat<Value>,
+    options?: CheckedFileOptions,
+  ): Promise<StateFile<Value>>;
+  /**
+   * Checks the signature and role of a stored command, regardless of its age. Resolves to undefined
+   * without the `operators` setting.
+   */
+  verify(text: string): Promise<Verdict | undefined>;
+  /**
+   * Fails the check. Say what to do before the upgrade. Never refuse for damage, because the check
+   * also gates the changes that may repair it.
+   */
+  refuse(problem: string): void;
 }
 
 /** With a protocol, `setup` must return a function for each of its requests and queries. */

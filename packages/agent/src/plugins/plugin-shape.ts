@@ -18,6 +18,7 @@ const definitionKeys = [
   'name',
   'options',
   'review',
+  'checkState',
   'protocol',
   'on',
   'platforms',
@@ -37,6 +38,7 @@ export interface PluginShape
    * `takesSignedCommands.roles`.
    */
   readonly roles: readonly string[];
+  readonly checksState: boolean;
   /** The plugin's notes about the options that it was loaded with. */
   readonly notes?: readonly string[] | undefined;
   /** Undefined until `setup` has run, because `setup` may return more functions. */
@@ -56,6 +58,7 @@ export function shapeOf(
     takesSignedCommands,
     protocol: protocolShape(definition.protocol),
     roles: [...(takesSignedCommands?.roles ?? []), ...signedRoles(definition.protocol)],
+    checksState: definition.checkState !== undefined,
     functions: functions && namesOf(functions),
   };
 }

@@ -15,12 +15,14 @@ import {
 import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { timelineEntry } from '../node/timeline.js';
+import type { StateFindings } from '../state/state-check.js';
 import { StateFiles, stateWarning } from '../state/state-files.js';
 import { pluginStorage } from '../state/storage.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { Supervisor } from '../system/supervisor.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
+import type { StateToCheck } from './check-state.js';
 import type { HandlerFunctions } from './define-handler.js';
 import { handleEvent, jsonPayload } from './handle-event.js';
 import { eventContext, type HandlerContext, liveMember } from './handler-context.js';
@@ -80,6 +82,12 @@ export async function load(config: PluginConfig): Promise<Loaded> {
     if (error instanceof PluginError) return { problems: error.problems };
     throw new Error(reasonOf(error));
   }
+}
+
+export async function checkState(state: StateToCheck): Promise<StateFindings> {
+  // Imported lazily, because an agent never needs it.
+  const { checkPluginState } = await import('./check-state.js');
+  return checkPluginState(state);
 }
 
 /** Runs `setup`. Resolves to the names of the plugin's functions. */

@@ -1,6 +1,8 @@
 import { within } from '@tserf/core/internal';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
+import { type StateFindings, unchecked } from '../state/state-check.js';
 import type { Dispatch } from './calls.js';
+import type { StateToCheck } from './check-state.js';
 import type { HandlerDefinition, HandlerFunctions } from './define-handler.js';
 import type { EventContext, HandlerContext } from './handler-context.js';
 import { type LoadedPlugin, type PluginConfig, PluginError } from './load-plugin.js';
@@ -42,6 +44,21 @@ export async function loadInThread(config: PluginConfig): Promise<ThreadedPlugin
   const plugin = plugins.get(key) ?? (await load(config));
   plugins.set(key, plugin);
   return plugin;
+}
+
+/** Runs a plugin's `checkState` in a temporary thread. */
+export async function checkStateInThread(state: StateToCheck): Promise<StateFindings> {
+  const pool = await openPool(1, '');
+  try {
+    const checking: Promise<StateFindings> = pool.run(state, { name: 'checkState' });
+    return await within(
+      loadLimitMs,
+      checking.catch((error) => unchecked(state.dir, endReason(error))),
+      unchecked(state.dir, 'that is taking too long'),
+    );
+  } finally {
+    await pool.destroy();
+  }
 }
 
 async function load(config: PluginConfig): Promise<ThreadedPlugin> {

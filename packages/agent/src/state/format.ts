@@ -63,6 +63,8 @@ export interface Decoded<Value> {
   readonly value: Value;
   /** Why the file is unreadable. It never quotes the file, which may contain secrets. */
   readonly damage?: string;
+  /** Whether the unreadable file is as another version wrote it, as far as that can be told. */
+  readonly isIntact?: boolean;
   /** Set if a newer version of tserf wrote the file, and it is readable. */
   readonly newer?: { readonly tserf: string; readonly data: NewerData<Value> };
 }
@@ -97,28 +99,35 @@ export function decode<Value>(
   const parse = (each: unknown) => format.schema.parse(each);
   if (version < format.version && format.migrate !== undefined) {
     const migrated = attempt(() => ({ value: parse(format.migrate?.(data, version)) }));
-    return migrated ?? { value: fallback, damage: `it cannot be migrated from format ${version}` };
+    const damage = `it cannot be migrated from format ${version}`;
+    return migrated ?? { value: fallback, damage, isIntact: true };
   }
   if (version !== format.version) {
     const writer = version > format.version ? 'a newer' : 'an older';
     const damage = `${writer} version wrote it in format ${version}, and this one reads format ${format.version}`;
-    return { value: fallback, damage };
+    return { value: fallback, damage, isIntact: true };
   }
-  const damaged = (damage: string) => ({
-    value: attempt(() => format.salvage?.(data)) ?? fallback,
-    damage,
-  });
-  if (!isNewer(tserf))
-    return attempt(() => ({ value: parse(data) })) ?? damaged('it contains invalid data');
-  const newer = attempt(() => new NewerData(data, parse));
-  if (newer !== undefined) return { value: newer.value, newer: { tserf, data: newer } };
-  return damaged(`tserf ${tserf} wrote data that tserf ${tserfVersion()} does not understand`);
+  if (isNewer(tserf)) {
+    const newer = attempt(() => new NewerData(data, parse));
+    if (newer !== undefined) return { value: newer.value, newer: { tserf, data: newer } };
+  } else {
+    const parsed = attempt(() => ({ value: parse(data) }));
+    if (parsed !== undefined) return parsed;
+  }
+  const value = attempt(() => format.salvage?.(data)) ?? fallback;
+  // This version validates what it writes, so something else has changed such a file.
+  if (!isOtherVersion(tserf)) return { value, damage: 'it contains invalid data' };
+  const damage = `tserf ${tserf} wrote data that tserf ${tserfVersion()} does not understand`;
+  return { value, damage, isIntact: true };
+}
+
+function isOtherVersion(tserf: unknown): tserf is string {
+  return typeof tserf === 'string' && /^[\w.+-]{1,64}$/.test(tserf) && tserf !== tserfVersion();
 }
 
 /** A prerelease counts as the version that it leads to, so any other of those may be newer. */
 function isNewer(tserf: unknown): tserf is string {
-  if (typeof tserf !== 'string' || !/^[\w.+-]{1,64}$/.test(tserf) || tserf === tserfVersion())
-    return false;
+  if (!isOtherVersion(tserf)) return false;
   const numbersOf = (version: string) => version.split(/\D/, 3).map(Number);
   const own = numbersOf(tserfVersion());
   const differences = numbersOf(tserf).map((number, index) => number - (own[index] ?? 0));

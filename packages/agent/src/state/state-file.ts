@@ -41,7 +41,8 @@ const queueLimit = 1_000;
 /** How long the warning about a cache stays after the file has been rebuilt. */
 const rebuiltWarningMs = 3_600_000;
 
-const defaultRemedy = 'restore it from a backup or move it away, then restart the agent';
+const defaultRemedy =
+  'restore it from a backup, then restart the agent; moving it away discards all that it holds';
 
 /**
  * A JSON value that survives restarts and power failures. Changes reach the disk in the order in
@@ -57,6 +58,7 @@ export class StateFile<Value> {
   #value: Value;
   /** Why the file that is on disk now is unreadable. */
   #damage: string | undefined;
+  #isIntact = false;
   #newer: Decoded<Value>['newer'];
   /** Whether a copy of the unreadable file exists. */
   #isKept = false;
@@ -91,7 +93,8 @@ export class StateFile<Value> {
   get problem(): string | undefined {
     const { kind, remedy = defaultRemedy } = this.#format;
     if (this.#damage === undefined || kind === 'cache') return undefined;
-    return `cannot read ${this.path}: ${this.#damage} (${remedy})`;
+    const wayBack = this.#isIntact ? 'go back to the version that wrote it; otherwise, ' : '';
+    return `cannot read ${this.path}: ${this.#damage} (${wayBack}${remedy})`;
   }
 
   /** @throws {StateFileError} If the file is an unreadable record. */
@@ -207,9 +210,10 @@ export class StateFile<Value> {
     return { value: fallback, damage: systemErrorText(error) };
   }
 
-  #accept({ value, damage, newer }: Decoded<Value>): Value {
+  #accept({ value, damage, isIntact = false, newer }: Decoded<Value>): Value {
     this.#newer = newer;
     this.#damage = damage;
+    this.#isIntact = isIntact;
     this.#isKept = false;
     if (this.#format.kind === 'record') this.#host.warn(this.problem ?? this.#newerWarning);
     else if (damage !== undefined)

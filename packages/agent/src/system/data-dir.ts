@@ -1,5 +1,6 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { unescape as unescapeName } from 'node:querystring';
 import type { SystemConfig } from './settings.js';
 
 /**
@@ -11,6 +12,12 @@ export function dataDirOf(
   handler = '',
 ): string {
   return join(dataDir ?? defaultDataDir(process.env), dirName(node), dirName(handler));
+}
+
+/** Returns the node whose directory in `data_dir` has this name, if it is one. */
+export function nodeOfDir(name: string): string | undefined {
+  const node = unescapeName(name);
+  return dirName(node) === name ? node : undefined;
 }
 
 /** systemd sets STATE_DIRECTORY to a colon-separated list of the service's directories. */

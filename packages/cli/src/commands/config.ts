@@ -1,10 +1,13 @@
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import {
   bool,
   choice,
   commandTable,
   defineCommand,
   defineCommandGroup,
+  type Io,
   printLine,
   text,
 } from '@tserf/command';
@@ -21,6 +24,7 @@ const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
     'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses code that another user can modify, and loads only the built-in plugins and providers for a file that another user can modify.',
+    "Then checks that this version can use the state in data_dir, unless -elsewhere is given. It changes nothing there, and needs the agent's user. State that is intact but unusable is an error, and damage is only a warning.",
     `References such as \${env:NAME} and \${file:PATH} that have no value here are listed as notes. As root, the command reads no referenced file, and with -elsewhere, it resolves no reference.`,
     'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, exits with 2 if no errors were found but the options of a plugin or provider could not be checked because it is not installed on this machine.',
   ],
@@ -51,6 +55,7 @@ const configCheck = defineCommand({
       isForOtherHost: flags.elsewhere,
       isStrict: flags.strict,
       newFile: flags.with,
+      defaultDataDir: await serviceDataDir(args, io.env),
     });
     for (const { file, problems, warnings, notes, unresolvedCount, unchecked } of reports) {
       const lines = [...warnings, ...notes.map((text) => `note: ${text}`), ...unchecked];
@@ -65,6 +70,16 @@ const configCheck = defineCommand({
     return reports.some(({ unchecked }) => unchecked.length > 0) ? 2 : 0;
   },
 });
+
+/** The service gets its default from systemd, which a command outside of it doesn't. */
+async function serviceDataDir(paths: readonly string[], env: Io['env']) {
+  const { systemConfigDir } = await import('@tserf/command/signing');
+  const { serviceState } = await import('../init/write-setup.js');
+  const isOfService = paths.some((path) => resolve(path) === systemConfigDir);
+  return isOfService && !env['STATE_DIRECTORY'] && existsSync(serviceState)
+    ? serviceState
+    : undefined;
+}
 
 const configSchema = defineCommand({
   usage: 'config schema [options]',

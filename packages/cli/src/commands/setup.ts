@@ -23,7 +23,7 @@ export const command = defineCommand({
   usage: 'setup [options] server ...',
   description: [
     'Sets up servers through SSH: installs tserf, your system packages and your configuration, creates a cluster or joins yours, and waits until each agent is healthy. A server is ssh://USER@HOST, where the user is root or may use sudo.',
-    'All servers are checked first, and then changed one at a time. A configuration with which an agent fails is undone. Repeat the command to apply changes, to finish an interrupted run, or to restore what has stopped or was deleted.',
+    'All servers are checked first, also by a new package against their stored state, and then changed one at a time. A configuration with which an agent fails is undone. Repeat the command to apply changes, to finish an interrupted run, or to restore what has stopped or was deleted.',
     'The cluster is remembered in ~/.config/tserf/cluster. Later commands use it unless they are given an address, or this machine has an agent.',
   ],
   flags: setupFlags,
@@ -91,7 +91,8 @@ async function execute(context: SetupContext, session: Session, setup: Setup): P
         if (session.hasInstalledOn(server.address)) lines.push(...wayBackText(plan));
         throw new CommandError(lines.join('\n'), { cause });
       });
-    const { node, members, warnings } = report;
+    const { node, members } = report;
+    const warnings = [...report.unreadableState, ...report.warnings];
     session.print(`  ${node} is healthy, in a cluster of ${plural(members.length, 'member')}`);
     session.print(...warnings.map((warning) => `  Warning: ${warning}`));
     const { httpPort, httpsPort } = server.facts.caddy;

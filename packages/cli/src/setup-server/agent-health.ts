@@ -13,6 +13,8 @@ export interface AgentState {
   readonly sites: ReadonlyMap<string, SiteState>;
   /** Why a load balancer doesn't serve the sites as they are configured. */
   readonly sitesRefusal?: string | undefined;
+  /** The warnings about state files that the agent or a plugin can't read. */
+  readonly unreadableState?: readonly string[];
   /** The pool of one of the sites, which shows whether their load balancer runs. */
   readonly pool?: PoolState | undefined;
 }

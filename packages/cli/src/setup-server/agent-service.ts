@@ -11,6 +11,7 @@ import {
   type SiteState,
 } from './agent-health.js';
 import { isActive, journalOf, run } from './programs.js';
+import { isStateWarning } from './protocol.js';
 import { pollMs, type WaitOptions, waitForVerdict } from './verdict.js';
 
 const target = {
@@ -68,23 +69,26 @@ function readAgent(): Promise<AgentState | string> {
         : { service, state: 'dangling', reason: `no node has '${service}'` };
     };
     const sites = own?.sites?.map(({ url, service }) => [url, siteState(url, service)] as const);
+    // A pool is unknown until its plugin has configured the balancer or raised the refusal.
+    const pool = await poolOf(client, node, own?.sites?.[0]?.service);
+    const warnings = await warningsOf(client, node);
     return {
       node,
       members,
       handlers,
       services: new Map(services),
       sites: new Map(sites),
-      // A pool is unknown until its plugin has configured the balancer or raised the refusal.
-      pool: await poolOf(client, node, own?.sites?.[0]?.service),
-      sitesRefusal: await sitesRefusal(client, node),
+      pool,
+      sitesRefusal: warnings.find(({ name }) => name === 'sites')?.message,
+      unreadableState: warnings.filter(isStateWarning).map(({ message }) => message),
     };
   });
 }
 
 /** The node is asked directly, because the warnings in the status can be 30 seconds old. */
-async function sitesRefusal(client: RpcClient, node: string): Promise<string | undefined> {
+async function warningsOf(client: RpcClient, node: string) {
   for await (const reply of client.ask(warningsQuery, {}, { nodes: [node] }))
-    if (reply.status === 'ok') return reply.output.find(({ name }) => name === 'sites')?.message;
+    if (reply.status === 'ok') return reply.output;
   throw new CommandError('it has not listed its warnings');
 }
 

@@ -194,6 +194,7 @@ async function reportOf(state: AgentState, user: ServiceUser): Promise<Report> {
     plugins,
     lacksSecrets: mayNeedGrant ? idle.filter((app) => lacksSecrets(node, app)) : [],
     warnings,
+    unreadableState: [...(state.unreadableState ?? [])],
   };
 }
 

@@ -1,5 +1,6 @@
 // What `tserf setup` and the programs that it runs on a server tell each other. The shell scripts in
 // `scripts` repeat the prefix and the paths.
+import { stateWarning } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 
 /**
@@ -29,6 +30,10 @@ export const fileNamePattern = /^[\w@][\w@.+-]*(\/[\w@][\w@.+-]*)*$/;
 /** Whether the agent reads this file in /etc/tserf as configuration. */
 export const isSettingsFile = (name: string) =>
   /^(?!package(-lock)?\.json$)[^/]+(?<!\.schema)\.(ya?ml|json)$/.test(name);
+
+/** The status numbers the warnings of several plugins, as in `state-file.2`. */
+export const isStateWarning = ({ name }: { readonly name: string }) =>
+  name.split('.')[0] === stateWarning;
 
 const fileName = z.string().regex(fileNamePattern);
 
@@ -71,6 +76,8 @@ export const reportSchema = z.object({
   /** The apps whose secrets this node doesn't have. */
   lacksSecrets: z.array(z.string()),
   warnings: z.array(z.string()),
+  /** The warnings about unreadable state files. An older package doesn't send them. */
+  unreadableState: z.array(z.string()).default([]),
 });
 
 export type Report = z.output<typeof reportSchema>;

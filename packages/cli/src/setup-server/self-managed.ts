@@ -38,7 +38,7 @@ handlers:
       apps:
         tserf:
           dir: ${releasesDir}
-          # Refuses a version that rejects this node's configuration.
+          # Refuses a version that rejects this node's configuration or state.
           before: ./tserf config check -strict ${systemConfigDir}
           # Checks again, because "before" runs neither for a restart nor when a change is undone.
           after: ./tserf config check -strict ${systemConfigDir} && tserf unit restart tserf

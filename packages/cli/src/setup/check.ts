@@ -71,6 +71,7 @@ export async function checkSetup(
   );
   // A download can fail, so it must finish before the first server changes.
   for (const { tserfPackage } of plans) await tserfPackage?.read();
+  await checkPackages(session, plans);
   if (cluster === undefined) {
     const invitation = newInvitation(name, operatorsFile(operators));
     return { name: invitation.name, address: first, invitation, plans };
@@ -111,6 +112,15 @@ async function inspectServers(
       `Not for these servers: ${[...unusedHosts].map((host) => `hosts/${host}`).join(', ')}`,
     );
   return servers;
+}
+
+async function checkPackages(session: Session, plans: readonly ServerPlan[]): Promise<void> {
+  const problems: string[] = [];
+  for (const plan of plans)
+    await session
+      .checkPackage(plan)
+      .catch((error) => problems.push(`${plan.server.address}: ${failureText(error)}`));
+  refuse(problems);
 }
 
 /** A member keeps its address, so `-bind` may only repeat it. */

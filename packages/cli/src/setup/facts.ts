@@ -3,6 +3,7 @@ import { readJson } from '@tserf/core/internal';
 import semver from 'semver';
 import { type AgentAddresses, agentAddressesSchema, type Listener, listenerOf } from './ports.js';
 import type { Messages } from './remote.js';
+import { type UnreadableState, unreadableStateIn } from './unreadable-state.js';
 
 /** What a server is and has, before anything changes. */
 export interface Facts {
@@ -28,6 +29,8 @@ export interface Facts {
   readonly dockerGroup: 'absent' | 'present' | 'joined';
   /** Whether the agent runs, and no change of its configuration was interrupted. */
   readonly isRunning: boolean;
+  /** As its agent reports it. */
+  readonly unreadableState: UnreadableState;
   /** `partly` if something that `-self-managed` has created is missing. */
   readonly selfManaged: 'yes' | 'partly' | 'no';
   readonly units: Readonly<Record<'agent' | 'controlSocket' | 'caddy', Unit>>;
@@ -106,6 +109,7 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     dockerGroup:
       (['present', 'joined'] as const).find((each) => each === one('docker-group')) ?? 'absent',
     isRunning: messages.has('running'),
+    unreadableState: unreadableStateIn(decoded('status')),
     selfManaged: (['yes', 'partly'] as const).find((each) => each === one('self-managed')) ?? 'no',
     units: {
       agent: unitOf('tserf', all('unit')),

@@ -6,7 +6,15 @@ import { readFileSync } from 'node:fs';
  * `dist/bundle`.
  */
 export function readScript(
-  name: 'as-root' | 'prelude' | 'inspect' | 'install' | 'configure' | 'bind' | 'invite',
+  name:
+    | 'as-root'
+    | 'prelude'
+    | 'inspect'
+    | 'check-package'
+    | 'install'
+    | 'configure'
+    | 'bind'
+    | 'invite',
 ): string {
   return readFileSync(new URL(`../../scripts/${name}.sh`, import.meta.url), 'utf8');
 }

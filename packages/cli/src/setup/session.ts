@@ -10,6 +10,7 @@ import { type SetupContext, systemPackagesOf } from './flags.js';
 import type { ServerPlan } from './plan.js';
 import { Remote } from './remote.js';
 import { readScript } from './scripts.js';
+import { newlyUnreadable } from './unreadable-state.js';
 
 const shownConfigSchema = z.object({ settings: z.object({ bind: z.string() }) });
 
@@ -66,6 +67,14 @@ export class Session {
     }
   }
 
+  /** Has the plan's package check the server's configuration and state, if it replaces another. */
+  async checkPackage({ server: { address, facts }, tserfPackage }: ServerPlan): Promise<void> {
+    if (tserfPackage === undefined || facts.packageHash === undefined) return;
+    this.print(`Checking ${address} with the new package`);
+    const args = [facts.format ?? '', tserfPackage.hash];
+    await this.#run(address, readScript('check-package'), args, await tserfPackage.read());
+  }
+
   /** Makes a server's changes, and waits until its agent is healthy. */
   async apply(plan: ServerPlan, invitation: Invitation | undefined): Promise<Report> {
     const { server, tserfPackage, systemPackages, becomesSelfManaged, needsPeer } = plan;
@@ -92,6 +101,16 @@ export class Session {
     const report = readJson(reportSchema, messages.get('report')?.[0] ?? '');
     if (report === undefined)
       throw new CommandError('cannot read its report: pass a -package that matches your tserf');
+    const unreadable = newlyUnreadable(
+      report.unreadableState,
+      facts.unreadableState.get(report.node),
+    );
+    if (unreadable.length > 0)
+      throw new CommandError(
+        ['its agent reports unreadable state that it did not report before:', ...unreadable].join(
+          '\n',
+        ),
+      );
     return report;
   }
 

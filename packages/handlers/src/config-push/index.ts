@@ -1,8 +1,9 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonOf, withDiskTimeout } from '@tserf/agent/experimental';
-import { TserfError } from '@tserf/agent/plugin';
-import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
+import { shellWord, TserfError } from '@tserf/agent/plugin';
+import { defineRolloutPlugin, type ProposedUpdate, type Rollouts, type Spec } from '@tserf/rollout';
+import { parseCommand } from '@tserf/signing';
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
@@ -40,6 +41,8 @@ export default defineRolloutPlugin({
   options,
   files: pushLimits,
   neededBy: ({ files }) => files.flatMap(({ service }) => service ?? []),
+  checkState: async (context) => void (await PushStates.open(context)),
+  repeatCommand,
   async setup(context, rollouts) {
     const { key, claim } = await openRecipient(context);
     await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));
@@ -79,6 +82,16 @@ export default defineRolloutPlugin({
     };
   },
 });
+
+function repeatCommand({ type, resource, envelope }: Spec, targets: readonly string[]): string {
+  if (type === 'forget') return `tserf push forget ${shellWord(resource)}`;
+  if (parseCommand(envelope.spec.command)?.action === adminAction)
+    return 'tserf operators sign (add -revoked-keys for the file of revoked keys)';
+  // Several files are named `DIR/{A,B}`, and pushed to their directory.
+  const path = resource.replace(/\{.*\}$/, '');
+  const flags = [`-path=${shellWord(path)}`, ...targets];
+  return `tserf push SOURCE ${flags.join(' ')} (with the other flags that it was pushed with)`;
+}
 
 /**
  * Returns the configured files whose services are checked even before the first push. A service

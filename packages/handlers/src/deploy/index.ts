@@ -13,6 +13,7 @@ import { assignPorts } from './app/ports.js';
 import { serviceOwnersOf } from './app/processes.js';
 import { reviewApps } from './app/review.js';
 import { appsWithSettings, hasSettings } from './app/settings.js';
+import { checkState, repeatCommand } from './check-state.js';
 import { Consoles } from './console/consoles.js';
 import { discardLeftovers } from './console/leftovers.js';
 import { consoleProtocol } from './console/protocol.js';
@@ -55,6 +56,8 @@ export default defineRolloutPlugin({
   platforms: ['!win32'],
   options: optionsSchema,
   review: ({ apps }, place) => reviewApps(apps, place),
+  checkState,
+  repeatCommand,
   files: ({ limits }) => ({
     maxEntries: limits.max_files,
     maxBytes: limits.max_mib * 1_024 ** 2,

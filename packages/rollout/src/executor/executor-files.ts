@@ -18,7 +18,9 @@ export interface ExecutorFiles {
   readonly integrity: StateDirectory<IntegrityRecord>;
 }
 
-export async function openExecutorFiles(host: RolloutHost): Promise<ExecutorFiles> {
+export async function openExecutorFiles(
+  host: Pick<RolloutHost, 'stateDirectory'>,
+): Promise<ExecutorFiles> {
   return {
     journals: await host.stateDirectory('journals', journalFormat),
     markers: await host.stateDirectory('journal-markers', markerFormat),

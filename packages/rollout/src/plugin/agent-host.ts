@@ -84,6 +84,15 @@ export function agentHost(
     },
     withReservedSpace: (work) => withReservedSpace(context.dir, work),
     restartMarkers: (resource) => restartMarkersIn(resolve(context.dir), resource),
+    ...engineState(context),
+  };
+}
+
+type StateAccess = Pick<RolloutHost, 'stateFile' | 'stateDirectory'>;
+
+/** The engine keeps its files apart from the plugin's own. */
+export function engineState(context: StateAccess): StateAccess {
+  return {
     stateFile: (path, format) => context.stateFile(join('rollouts', path), format),
     stateDirectory: (path, format) => context.stateDirectory(join('rollouts', path), format),
   };

@@ -119,6 +119,11 @@ export function defineRolloutPlugin<
     },
     options: withUnsigned(options),
     review: (given, place) => untyped.review?.(given, place) ?? {},
+    async checkState(context) {
+      // Imported lazily, because an agent never needs it.
+      const { checkState } = await import('./check-state.js');
+      await checkState(untyped, context);
+    },
     protocol: mergedProtocol(kind, untyped.protocol),
     setup: (context) => start(untyped, context),
   });

@@ -1,12 +1,13 @@
-import type { Schema } from '@tserf/agent/experimental';
+import type { Schema, StateCheckContext } from '@tserf/agent/experimental';
 import type { HandlerContext, HandlerDefinition, OptionsReview } from '@tserf/agent/plugin';
 import type { MemberEvent } from '@tserf/core';
 import type { ManifestLimits } from '../manifest/manifest.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
-import type { SpecOf, VersionSpec } from '../protocol/spec.js';
+import type { Spec, SpecOf, VersionSpec } from '../protocol/spec.js';
 import type { Status } from '../protocol/status.js';
 import type { Files } from '../resource/files.js';
 import type { Resource } from '../resource/resource.js';
+import type { StoredEntry } from '../store/jobs.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
@@ -154,6 +155,24 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   stop?(): MaybePromise<void>;
 }
 
+/** What a kind's `checkState` can read of the rollouts that this node has stored. */
+export interface StoredRollouts {
+  /** The desired state of all resources. The signatures have not been verified. */
+  readonly specs: readonly Spec[];
+  /** Returns a manifest's files, or undefined if this node lacks an intact copy. */
+  readFiles(manifest: string, limits: ManifestLimits): readonly StoredEntry[] | undefined;
+  /**
+   * Fails the check if an earlier version accepted this spec from a key that expires. The engine
+   * does this for `specs`, so use it for a spec that is stored inside a version's files.
+   *
+   * @param what Names it for the operator.
+   * @param command Signs it again.
+   */
+  requireLasting(spec: Spec, what: string, command: string): Promise<void>;
+  /** Whether agents that this version can't talk to are rolling a resource out on this node now. */
+  isAppliedByOldAgent(resource: string): boolean;
+}
+
 /** Settings common to all rollout plugin definitions. */
 export interface RolloutPluginSettings<Options, C extends Content> {
   readonly kind: RolloutKind<C>;
@@ -164,6 +183,19 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   readonly options?: Schema<unknown, Options>;
   /** Checks the options against this machine, as in `defineHandler`. */
   review?(options: NoInfer<Options>, place: { readonly isForOtherHost: boolean }): OptionsReview;
+  /** Checks the kind's own state files, as in `defineHandler`. The engine checks those of rollouts. */
+  checkState?(
+    context: StateCheckContext<NoInfer<Options>>,
+    stored: StoredRollouts,
+  ): MaybePromise<void>;
+  /**
+   * Returns the command line that signs a spec again, for the advice of `tserf config check`, or
+   * undefined if nothing is lost without the spec. Default: `tserf COMMAND RESOURCE VERSION`, or
+   * a subcommand such as `forget`.
+   *
+   * @param targets The spec's `-to` flags.
+   */
+  repeatCommand?(spec: Spec, targets: readonly string[]): string | undefined;
   /** Limits on the files of one version. If omitted, the plugin accepts no files. */
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
   /**

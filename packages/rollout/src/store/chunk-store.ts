@@ -36,6 +36,7 @@ const stores = new Map<string, ChunkStore>();
  */
 export class ChunkStore {
   readonly #dir: string;
+  readonly #isReadOnly: boolean;
   readonly #packs = new Map<string, Pack>();
   readonly #packByChunk = new Map<string, Pack>();
   /** Keyed by ID, in least-recently-used order. */
@@ -49,8 +50,16 @@ export class ChunkStore {
     return store;
   }
 
-  private constructor(dir: string) {
+  /** Returns a view of a store that another process owns. Reading it deletes no corrupt pack. */
+  static readOnly(dir: string): ChunkStore {
+    const store = new ChunkStore(dir, true);
+    store.#refresh();
+    return store;
+  }
+
+  private constructor(dir: string, isReadOnly = false) {
     this.#dir = dir;
+    this.#isReadOnly = isReadOnly;
   }
 
   has(sha256: string): boolean {
@@ -191,7 +200,7 @@ export class ChunkStore {
   }
 
   #delete(packs: readonly Pack[]): void {
-    for (const { id } of packs) rmSync(join(this.#dir, id), { force: true });
+    if (!this.#isReadOnly) for (const { id } of packs) rmSync(join(this.#dir, id), { force: true });
     this.#forget(packs);
   }
 

@@ -120,8 +120,8 @@ export function listChanges(
   return differing && changesBetween(differing.before, differing.after);
 }
 
-export function readEntries(input: JobInput): StoredEntry[] {
-  const { store, manifest } = open(input);
+export function readEntries(input: JobInput & { readonly isReadOnly?: boolean }): StoredEntry[] {
+  const { store, manifest } = open(input, input.isReadOnly);
   return manifest.entries.map((entry) => ({ ...entry, bytes: bytesOf(store, entry) }));
 }
 
@@ -289,8 +289,8 @@ function rejectSymlinks(path: string): void {
     throw new TserfError('CONFLICT', `${path} was replaced by a link during the repair: try again`);
 }
 
-function open(input: JobInput): { store: ChunkStore; manifest: ValidManifest } {
-  const store = ChunkStore.at(input.storeDir);
+function open(input: JobInput, isReadOnly = false): { store: ChunkStore; manifest: ValidManifest } {
+  const store = isReadOnly ? ChunkStore.readOnly(input.storeDir) : ChunkStore.at(input.storeDir);
   const { manifest } = loadManifest(store, input.manifest, input.limits);
   if (manifest !== undefined) return { store, manifest };
   throw new TserfError('DAMAGED', `the manifest is missing from ${input.storeDir}`);

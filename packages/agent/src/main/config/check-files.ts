@@ -13,6 +13,7 @@ import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
+import { checkState } from './check-state.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { handlersOf, joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
@@ -55,6 +56,8 @@ export interface CheckFilesOptions {
   readonly isStrict?: boolean;
   /** A file to check as if it had been added to the configuration directory. */
   readonly newFile?: string | undefined;
+  /** The agent's default for `data_dir`, if its environment differs from that of this process. */
+  readonly defaultDataDir?: string | undefined;
 }
 
 interface Finding {
@@ -69,7 +72,8 @@ interface Finding {
 /**
  * Validates configuration files as an agent would, without starting one, and reports all errors.
  * Files are checked individually and then together as one configuration. Each plugin is loaded in a
- * worker thread to validate its options.
+ * worker thread to validate its options. If the configuration is valid and for this machine, the
+ * plugins then check their state in `data_dir`, and the last report has their findings.
  *
  * @param paths Configuration files and directories.
  * @returns A report for each file, in the order in which an agent reads them.
@@ -135,7 +139,16 @@ export async function checkConfigFiles(
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });
   }
-  return reports;
+  const last = reports.at(-1);
+  if (isForOtherHost || last === undefined || reports.some(({ problems }) => problems.length > 0))
+    return reports;
+  const state = await checkState(merged, options.defaultDataDir);
+  return reports.with(-1, {
+    ...last,
+    problems: state.problems,
+    warnings: [...last.warnings, ...state.warnings],
+    notes: [...last.notes, ...state.notes],
+  });
 }
 
 /**
