@@ -79,7 +79,7 @@ test('a node whose state files are all truncated keeps them, says so, and can be
   await eventually(async () => {
     const status = await run('status');
     expect(status).toMatch(/shop .*1\/1 serving/);
-    expect(status).toMatch(/web-1: state-file\S* cannot read \S+specs\.json: .*move it away/);
+    expect(status).toMatch(/web-1: state-file\S* cannot read \S+specs\.json: .*move the file away/);
     expect(status).toMatch(/web-1: state-file\S* cannot read \S+\.node-records/);
   }, patiently);
   for (const args of [

@@ -5,15 +5,15 @@ import { expect, onTestFinished, test } from 'vitest';
 import { releasedCommits } from '../../tools/release/released-commits.mjs';
 import { root } from '../harness/pages.ts';
 import { newestReleasedCommit } from '../harness/released.ts';
-import { SampleCluster } from './sample-cluster.ts';
+import { type Node, SampleCluster } from './sample-cluster.ts';
 
 /* Runs `tserf config check` on what the released commits have stored. */
 
-async function restored(commit: string, story = 'settled') {
+async function restored(commit: string, story = 'settled', node: Node = 'web-2') {
   const cluster = await SampleCluster.create(root);
   onTestFinished(() => cluster.remove());
   cluster.restore(join(root, 'packages/handlers/test/formats/recorded', commit, `${story}.jsonl`));
-  const dir = cluster.path('web-1/data');
+  const dir = cluster.path(node, 'data');
   const paths = () =>
     readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((path) => join(dir, path));
   const changeTimes = () => [dir, ...paths()].map((path) => [path, lstatSync(path).ctimeMs]);
@@ -22,8 +22,8 @@ async function restored(commit: string, story = 'settled') {
     files: paths().filter((path) => lstatSync(path).isFile()),
     async check() {
       const before = changeTimes();
-      const args = ['config', 'check', cluster.path('web-1/agent.json')];
-      const { code, stderr } = await cluster.spawn('web-1', args);
+      const args = ['config', 'check', cluster.path(node, 'agent.json')];
+      const { code, stderr } = await cluster.spawn(node, args);
       expect(changeTimes()).toEqual(before);
       const lines = stderr.split('\n').filter((line) => line.includes(dir));
       return { code, lines };
@@ -42,11 +42,21 @@ test.each(releasedCommits.flatMap((commit) => [`${commit} settled`, `${commit} i
   },
 );
 
+test('a node fails the check if it would start an app that was started only on other nodes', async () => {
+  const { check } = await restored('58231df8', 'settled', 'web-1');
+
+  expect(await check()).toEqual({
+    code: 1,
+    lines: [expect.stringMatching(/mail was stopped, .* "tserf deploy start mail" or /)],
+  });
+});
+
 test('every state file of deploys and pushes is checked', async () => {
   const { files, check } = await restored(newestReleasedCommit);
   const ofPlugins = files.filter(
     (path) =>
-      /\/(deploy|config-push)\/.*(?<!\.schedule|health)\.json$/.test(path) && isStateFile(path),
+      /\/(deploy|config-push)\/.*(?<!\.schedule|health|check-history)\.json$/.test(path) &&
+      isStateFile(path),
   );
   for (const path of ofPlugins) writeFileSync(path, '{"version":99,"tserf":"99.0.0","data":[]}');
 
@@ -77,7 +87,7 @@ test.each([
   'if the signer of what %s stored has an expiry, the check exits with %i',
   async (commit, code) => {
     const { cluster, check } = await restored(commit);
-    const path = cluster.path('web-1/etc/operators');
+    const path = cluster.path('web-2/etc/operators');
     const operators = readFileSync(path, 'utf8');
     writeFileSync(path, operators.replaceAll('namespaces=', 'valid-before="21000101",$&'));
 

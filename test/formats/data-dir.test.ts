@@ -28,7 +28,10 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
   const copy = openCopy(sample, 'settled');
   const { tserf, json, read, until, versionsOf } = copy;
   const hasStops = sample !== 'f5dd0d67';
-  /** Here, a deploy to `web-2` has ended the stop of `mail` on that node alone. */
+  /**
+   * Here, a deploy to `web-2` has ended the stop of `mail` on that node alone. Now it ends it on all
+   * nodes, which is why `web-1` fails the check in `config-check.test.ts`.
+   */
   const hasPartialStop = sample === '58231df8';
 
   test('has the desired versions and the stops that it had', inOrder, async () => {
@@ -38,7 +41,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
         blog: hasStops ? ['1, stopped', '1, stopped'] : ['1', '1'],
         docs: ['1', '1'],
         forum: ['2', '2'],
-        mail: [hasPartialStop ? '1, stopped' : '1', expect.stringMatching(/^2/)],
+        mail: ['1', '2'],
         shop: ['2', '2'],
         wiki: ['1', '1'],
       }),
@@ -55,12 +58,12 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
   });
 
   test('has its history, without a version for the actions that have none', inOrder, async () => {
-    const { entries } = await json<{ entries: HistoryEntry[] }>(`history ${always}`);
+    const entries = await json<HistoryEntry[]>(`history ${always}`);
     const lines = entries.map((each) => `${each.action} ${each.resource} ${each.version}`);
 
     expect(lines).toEqual(
       expect.arrayContaining([
-        ...['deploy shop 3', 'rollback shop 2', 'deploy api by-bob', 'push /etc/motd 480c2336'],
+        ...['update shop 3', 'rollback shop 2', 'update api by-bob', 'update /etc/motd 480c2336'],
         ...['restart shop null', 'forget legacy null', 'remove trial null'],
         ...(hasStops ? ['stop blog null', 'start docs null'] : []),
       ]),
@@ -124,7 +127,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     writeNodeFiles(copy.cluster, 'web-3', { operators, keyring: read('web-1/keyring') });
     await copy.start('web-3');
 
-    await until(async () => expect(await tserf('deploy status shop')).toContain('secret grant'));
+    await until(async () => expect(await tserf('deploy status shop', 1)).toContain('secret grant'));
     expect(copy.startsOn('web-3')).not.toHaveProperty('shop');
     // The laptop's file of recipients has the other nodes.
     const granted = await tserf('secret grant shop -new-recipients=accept');
@@ -136,7 +139,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
         docs: '1',
         forum: '2',
         wiki: '1',
-        ...(!hasPartialStop && { mail: '1' }),
+        mail: '1',
         shop: '2 second-token kept-value',
       });
       for (const file of ['motd', 'conf.d/a.conf', 'conf.d/b.conf', 'operators', 'revoked_keys'])
@@ -149,7 +152,10 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
   });
 
   test('has restarted no app and repeated no migration by itself', inOrder, () => {
-    expect(copy.activity()).toEqual(copy.savedActivity);
+    const { savedActivity } = copy;
+    const started = hasPartialStop && { 'web-1/started/mail': expect.stringMatching(/1 *\n$/) };
+
+    expect(copy.activity()).toEqual({ ...savedActivity, ...started });
   });
 
   test('rolls back to an old release, which gets the secrets', inOrder, async () => {
@@ -174,7 +180,9 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
         expect(copy.startsOn(node)['blog']).toBe('1 blog-token');
     });
 
-  test('has found nothing unreadable', inOrder, copy.expectNothingUnreadable);
+  test('has found nothing unreadable', inOrder, async () =>
+    expect(await copy.complaintsExcept(/run "tserf secret grant/)).toEqual([]),
+  );
 });
 
 describe.concurrent.for(samples)('a deploy during which %s was killed', (sample) => {
@@ -193,7 +201,11 @@ describe.concurrent.for(samples)('a deploy during which %s was killed', (sample)
     expect(copy.startsOn('web-2')).toEqual({ shop: '2 first-token' });
   });
 
-  test('has left nothing unreadable', inOrder, copy.expectNothingUnreadable);
+  test('has left nothing unreadable', inOrder, async () =>
+    expect(await copy.complaintsExcept(/shop 2 interrupted|lost touch with its rollout/)).toEqual(
+      [],
+    ),
+  );
 });
 
 interface HistoryEntry {
@@ -217,13 +229,12 @@ interface ResourceStatus {
 function openCopy(sample: string, story: string) {
   const basePath = join(samplesDir, sample, story);
   let cluster: SampleCluster;
-  let savedActivity: unknown;
+  let savedActivity: Record<string, string>;
 
   beforeAll(async () => {
     cluster = await SampleCluster.create(root);
     cluster.restore(`${basePath}.jsonl`);
     savedActivity = activity();
-    for (const node of ['web-1', 'web-2']) await tserf(`config check ./${node}/agent.json`);
     await start('web-1', 'web-2');
   });
 
@@ -289,14 +300,15 @@ function openCopy(sample: string, story: string) {
     return Object.fromEntries(['migrations', ...starts].map((path) => [path, read(path)]));
   }
 
-  async function expectNothingUnreadable(): Promise<void> {
+  /** Returns the errors in the status and in the agents' logs. */
+  async function complaintsExcept(expected: RegExp): Promise<string[]> {
     const complaint = /unreadable|invalid data|damaged|cannot read|\[ERR/i;
     const { stdout } = await run('status');
 
     expect(stdout).toMatch(/^shop /m);
-    expect(`${stdout}${cluster.log}`.split('\n').filter((line) => complaint.test(line))).toEqual(
-      [],
-    );
+    return `${stdout}${cluster.log}`
+      .split('\n')
+      .filter((line) => complaint.test(line) && !expected.test(line));
   }
 
   return {
@@ -308,7 +320,7 @@ function openCopy(sample: string, story: string) {
     },
     readTranscript: () => readFileSync(`${basePath}.txt`, 'utf8'),
     activity,
-    expectNothingUnreadable,
+    complaintsExcept,
     json,
     read,
     start,

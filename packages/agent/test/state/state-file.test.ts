@@ -252,12 +252,15 @@ describe('after a downgrade', () => {
     expect(JSON.parse(texts().join('')).data).toEqual({ ...data, active });
   });
 
-  test.for([tserfVersion(), '0.0.9'])(
-    'an unreadable entry from tserf %s is damage',
-    async (tserf) => {
+  test.for([
+    [tserfVersion(), 'it contains invalid data (restore'],
+    ['0.0.9', 'does not understand (go back to the version that wrote it'],
+  ] as const)(
+    'an unreadable entry from tserf %s makes the file unreadable',
+    async ([tserf, text]) => {
       const { path, start } = setUp(writtenBy(tserf, newer));
 
-      expect((await start().open(path, releases)).problem).toContain('it contains invalid data');
+      expect((await start().open(path, releases)).problem).toContain(text);
     },
   );
 });

@@ -361,7 +361,7 @@ describe('the summary', () => {
   const reports = [
     { node: 'web-5', members, plugins: ['caddy', 'deploy'], lacksSecrets: [], warnings: [] },
     { node: 'web-6', members, plugins: ['deploy'], lacksSecrets: ['shop'], warnings: [] },
-  ].map((report) => ({ ...report, httpPort: 80, httpsPort: 443 }));
+  ].map((report) => ({ ...report, unreadableState: [], httpPort: 80, httpsPort: 443 }));
 
   test('opens only the proxy to everyone', () => {
     expect(portsText(reports).slice(1)).toEqual([

@@ -118,7 +118,9 @@ describe.for(samples)('this version reads what %s', (sample) => {
 
   test('signed', () => {
     const operators = readFileSync(new URL(`${sample}/operators`, recordedUrl), 'utf8');
-    for (const command of recorded(sample, 'commands')) {
+    // Renewals are no longer read. See `replacedFields`.
+    const isRenewal = ({ text }: Fixture['commands']) => text.includes('"action":"renewal"');
+    for (const command of recorded(sample, 'commands').filter((each) => !isRenewal(each))) {
       const hasFlags = isEarly && command.name === 'spec';
       const { text, understood } = hasFlags ? readFlagSpec(command) : readCommand(command);
 

@@ -12,8 +12,9 @@ import { historyFormat } from '../history/history-store.js';
 import { type Signed, signedText } from '../protocol/envelope.js';
 import { isFlagSpec } from '../protocol/flag-specs.js';
 import type { Content } from '../protocol/kind.js';
+import { compare, endsStop } from '../protocol/precedence.js';
 import { readSpec } from '../protocol/read-spec.js';
-import { hasVersion, isKept, type Spec } from '../protocol/spec.js';
+import { hasVersion, isForAll, isKept, type Spec } from '../protocol/spec.js';
 import { readEntries } from '../store/jobs.js';
 import { engineState } from './agent-host.js';
 import type { RolloutPluginSettings, StoredRollouts } from './definition.js';
@@ -29,7 +30,7 @@ export async function checkState(settings: Settings, context: Context): Promise<
   await state.stateDirectory('originals', originalsFormat);
   await state.stateDirectory('migrations', migrationsFormat);
   await state.stateDirectory('running', savedRolloutFormat);
-  const { admissions } = await openExecutorFiles(state);
+  const { admissions, journals } = await openExecutorFiles(state);
   const specs = specsFile.salvaged.flatMap((envelope) => readSpec(envelope) ?? []);
 
   const stored: StoredRollouts = {
@@ -66,7 +67,29 @@ export async function checkState(settings: Settings, context: Context): Promise<
     const caution = hasVersion(spec) && isStopped ? ' (that starts it, so then stop it again)' : '';
     await stored.requireLasting(spec, describe(spec), command + caution);
   }
+  for (const stop of specs.filter(({ type }) => type === 'stop')) {
+    const { resource } = stop;
+    const installed = readSpec(journals.find(resource)?.value?.actual);
+    if (installed === undefined || compare(installed, stop) > 0 || !isPartlyEnded(stop, specs))
+      continue;
+    const command = (action: string) =>
+      `"tserf ${settings.kind.command} ${action} ${shellWord(resource)}"`;
+    context.refuse(
+      printable(
+        `${resource} was stopped, and then started only on other nodes. This version would start it here too, because its stops and starts apply to all nodes. Before you upgrade, run ${command('start')} or ${command('stop')}`,
+      ),
+    );
+  }
   await settings.checkState?.(context, stored);
+}
+
+/** With flags, a version for some nodes ended a stop only on those. */
+function isPartlyEnded(stop: Spec, specs: readonly Spec[]): boolean {
+  const ending = specs.filter((spec) => spec.resource === stop.resource && endsStop(spec, stop));
+  return (
+    ending.length > 0 &&
+    ending.every((spec) => !isForAll(spec) && isFlagSpec(spec.envelope.spec.command))
+  );
 }
 
 /**
