@@ -15,16 +15,16 @@ import { type Node, SampleCluster } from './sample-cluster.ts';
 
 /*
  * Starts today's agents on the files that each released commit has left after `stories.ts`. The
- * samples are opened side by side, and the tests of one build on each other.
+ * tests of one sample build on each other.
  */
 
 const samples = [...releasedCommits, 'current'];
-const inOrder = { concurrent: false };
+const slow = { tags: ['ci'] };
 
 /** `history` shows a week by default, and the samples get older. */
 const always = '-since=876000h';
 
-describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
+describe.for(samples)('a cluster that %s has left', (sample) => {
   const copy = openCopy(sample, 'settled');
   const { tserf, json, read, until, versionsOf } = copy;
   const hasStops = sample !== 'f5dd0d67';
@@ -34,7 +34,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
    */
   const hasPartialStop = sample === '58231df8';
 
-  test('has the desired versions and the stops that it had', inOrder, async () => {
+  test('has the desired versions and the stops that it had', async () => {
     await until(async () =>
       expect(await versionsOf('deploy')).toEqual({
         api: ['1', '2'],
@@ -48,7 +48,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     );
   });
 
-  test('manages the files that were pushed', inOrder, async () => {
+  test('manages the files that were pushed', async () => {
     const resources = ['conf.d/', 'db.env', 'motd', 'operators', 'revoked_keys'];
     const versions = await versionsOf('push');
 
@@ -57,7 +57,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(Object.values(versions).flat().join()).not.toContain('desired');
   });
 
-  test('has its history, without a version for the actions that have none', inOrder, async () => {
+  test('has its history, without a version for the actions that have none', async () => {
     const entries = await json<HistoryEntry[]>(`history ${always}`);
     const lines = entries.map((each) => `${each.action} ${each.resource} ${each.version}`);
 
@@ -71,14 +71,14 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(lines.join()).not.toContain('previewed');
   });
 
-  test('refuses the revoked key, and the release that it has signed', inOrder, async () => {
+  test('refuses the revoked key, and the release that it has signed', async () => {
     expect(await tserf('deploy restart api -identity=./laptop/bob', 1)).toContain(
       'the key of bob@example.com is revoked',
     );
     expect(await tserf('deploy rollback api by-bob', 1)).toContain('no current operator');
   });
 
-  test('knows the retirement, and the maintenance until it expires', inOrder, async () => {
+  test('knows the retirement, and the maintenance until it expires', async () => {
     const [, untilTime = ''] =
       /^spare is in maintenance .* until (\S+Z)/m.exec(copy.readTranscript()) ?? [];
     const maintenance = { node: 'spare', type: 'maintenance', reason: 'repair' };
@@ -89,7 +89,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     ]);
   });
 
-  test('has a valid audit log, to which it appends', inOrder, async () => {
+  test('has a valid audit log, to which it appends', async () => {
     const log = 'web-1/data/web-1/audit.jsonl';
     const output = await tserf(`history -verify -operators=./web-1/etc/operators ./${log}`);
 
@@ -97,7 +97,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(read(log).trim().split('\n').at(-1)).toContain('"refused"');
   });
 
-  test('has its timeline', inOrder, async () => {
+  test('has its timeline', async () => {
     const url = `http://${copy.cluster.addressesOf('web-1').http}/api/history`;
     const search = async (text: string) => (await fetch(`${url}?text=${text}`)).text();
 
@@ -105,7 +105,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(await search('greet')).toContain('"kind":"event"');
   });
 
-  test('remembers the event that a handler with `once` has handled', inOrder, () => {
+  test('remembers the event that a handler with `once` has handled', () => {
     const ltime = Number(read('web-1/greetings'));
     const event = { type: 'user', name: 'greet', ltime, payload: Buffer.from('hello') };
     const host = { log: Object(), warnUnreadable: expect.unreachable };
@@ -114,7 +114,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(journal.has(eventKeyOf(Object(event)))).toBe(true);
   });
 
-  test('is remembered by the laptop', inOrder, () => {
+  test('is remembered by the laptop', () => {
     const env = { TSERF_CLUSTER_FILE: copy.cluster.path('laptop/cluster') };
     const address = 'ssh://root@web-1.invalid';
 
@@ -122,7 +122,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(readRememberedServers(env, 'sample')).toMatchObject([{ node: 'web-1', address }]);
   });
 
-  test('gives a new node everything', inOrder, async () => {
+  test('gives a new node everything', slow, async () => {
     const operators = read('web-1/etc/operators').replace(/\n.*/s, '\n');
     writeNodeFiles(copy.cluster, 'web-3', { operators, keyring: read('web-1/keyring') });
     await copy.start('web-3');
@@ -151,14 +151,14 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
     expect(existsSync(copy.cluster.path('web-3/etc/forgotten'))).toBe(false);
   });
 
-  test('has restarted no app and repeated no migration by itself', inOrder, () => {
+  test('has restarted no app and repeated no migration by itself', async () => {
     const { savedActivity } = copy;
     const started = hasPartialStop && { 'web-1/started/mail': expect.stringMatching(/1 *\n$/) };
 
-    expect(copy.activity()).toEqual({ ...savedActivity, ...started });
+    await until(() => expect(copy.activity()).toEqual({ ...savedActivity, ...started }));
   });
 
-  test('rolls back to an old release, which gets the secrets', inOrder, async () => {
+  test('rolls back to an old release, which gets the secrets', slow, async () => {
     await tserf('deploy rollback shop 1 -to=name=web-[12]');
     await tserf('push rollback /etc/motd b640e840');
 
@@ -170,7 +170,7 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
   });
 
   if (hasStops)
-    test('keeps an app stopped until it is started, with its secret', inOrder, async () => {
+    test('keeps an app stopped until it is started, with its secret', slow, async () => {
       expect(await tserf('deploy blog 2', 1)).toContain('blog was stopped by ada@example.com');
 
       await tserf('secret grant blog -new-recipients=accept');
@@ -180,16 +180,15 @@ describe.concurrent.for(samples)('a cluster that %s has left', (sample) => {
         expect(copy.startsOn(node)['blog']).toBe('1 blog-token');
     });
 
-  test('has found nothing unreadable', inOrder, async () =>
-    expect(await copy.complaintsExcept(/run "tserf secret grant/)).toEqual([]),
-  );
+  test('has found nothing unreadable', async () =>
+    expect(await copy.complaintsExcept(/run "tserf secret grant/)).toEqual([]));
 });
 
-describe.concurrent.for(samples)('a deploy during which %s was killed', (sample) => {
+describe.for(samples)('a deploy during which %s was killed', slow, (sample) => {
   const copy = openCopy(sample, 'interrupted');
   const { tserf, until, versionsOf } = copy;
 
-  test('is undone, and can be repeated', inOrder, async () => {
+  test('is undone, and can be repeated', async () => {
     await until(async () => expect(await versionsOf('deploy')).toEqual({ shop: ['1', '1'] }));
     expect(copy.startsOn('web-2')).toEqual({ shop: '1 first-token' });
     expect(await tserf(`history ${always}`)).toMatch(/deploy shop 2 +interrupted/);
@@ -201,11 +200,10 @@ describe.concurrent.for(samples)('a deploy during which %s was killed', (sample)
     expect(copy.startsOn('web-2')).toEqual({ shop: '2 first-token' });
   });
 
-  test('has left nothing unreadable', inOrder, async () =>
+  test('has left nothing unreadable', async () =>
     expect(await copy.complaintsExcept(/shop 2 interrupted|lost touch with its rollout/)).toEqual(
       [],
-    ),
-  );
+    ));
 });
 
 interface HistoryEntry {

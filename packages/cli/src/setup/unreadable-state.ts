@@ -24,10 +24,17 @@ export function unreadableStateIn(status: string): UnreadableState {
   );
 }
 
-/** Returns the warnings about files that no earlier one has named. Each version has its own wording. */
+/**
+ * Returns the warnings that name another file than the earlier ones, or that count more files. Each
+ * version has its own wording for the reason.
+ */
 export function newlyUnreadable(now: readonly string[], before: readonly string[] = []): string[] {
-  const known = new Set(before.map(fileOf));
-  return now.filter((warning) => !known.has(fileOf(warning)));
+  const known = new Map(before.map((warning) => [fileOf(warning), countOf(warning)]));
+  return now.filter((warning) => countOf(warning) > (known.get(fileOf(warning)) ?? 0));
 }
 
 const fileOf = (warning: string) => /\/[^\s:]+/.exec(warning)?.[0] ?? warning;
+
+/** A plugin's warning names only its first file. */
+const countOf = (warning: string) =>
+  1 + Number(/the log lists (\d+) more$/.exec(warning)?.[1] ?? 0);

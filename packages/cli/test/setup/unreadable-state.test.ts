@@ -21,3 +21,11 @@ test('only a file that this node did not report before is new, whatever the word
   ]);
   expect(newlyUnreadable(now, unreadableStateIn('').get('a'))).toEqual(now);
 });
+
+test('more files behind a known one are new', () => {
+  const known = about('deploy/x.json', 'it is not valid JSON');
+  const more = `${known}; the log lists 2 more`;
+
+  expect(newlyUnreadable([more], [known])).toEqual([more]);
+  expect(newlyUnreadable([known], [more])).toEqual([]);
+});
