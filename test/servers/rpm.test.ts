@@ -2,7 +2,7 @@
 // @module-tag needs/debian-servers
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { nfpmPath } from '../../tools/test/components.mjs';
 import {
@@ -59,7 +59,10 @@ test('dnf changes nothing if the state is unusable, but goes on if it is only da
   const before = installed();
   const specs = '/var/lib/tserf/web/deploy/rollouts/specs.json';
   const store = (text: string) =>
-    inside(server, `runuser -u tserf -- install -D /dev/stdin ${specs} <<'END'\n${text}\nEND`);
+    inside(
+      server,
+      `echo '${text}' | runuser -u tserf -- sh -c 'mkdir -p ${dirname(specs)}; cat > ${specs}'`,
+    );
   inside(
     server,
     `echo 'handlers: [{ use: "@tserf/handlers/deploy", with: { unsigned: true, apps: {} } }]' > /etc/tserf/deploy.yaml`,
