@@ -30,7 +30,7 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
   const hasStops = sample !== 'f5dd0d67';
   /**
    * Here, a deploy to `web-2` has ended the stop of `mail` on that node alone. Now it ends it on all
-   * nodes, which is why `web-1` fails the check in `config-check.test.ts`.
+   * nodes, which is why the sample fails the check in `config-check.test.ts`.
    */
   const hasPartialStop = sample === '58231df8';
 

@@ -38,8 +38,8 @@ const migrationsOf = (app: string, servers: readonly string[]) =>
     .filter(Boolean)
     .sort();
 
-const untilReportsAreAsBefore = () =>
-  eventually(async () => expect(await reportsOf(tserf)).toMatchObject(reportsBefore), patiently);
+const untilReportsAre = (expected: Record<string, unknown>) =>
+  eventually(async () => expect(await reportsOf(tserf)).toMatchObject(expected), patiently);
 
 beforeAll(async () => {
   const released = await releasedClone('58231df8');
@@ -75,7 +75,7 @@ test('after tserf setup, everything is as it was, and no visitor has noticed', (
     await tserf(setup);
 
     await untilVersions(tserf, [thisClone.version, thisClone.version]);
-    await untilReportsAreAsBefore();
+    await untilReportsAre(reportsBefore);
     await untilServed('2', 'swordfish', hosts);
     expect(processesOn(hosts)).toEqual(processesBefore);
     expect(await tserf(setup)).toMatch(/web-1: no changes.*web-2: no changes/s);
@@ -150,7 +150,12 @@ test('the old backups restore onto new servers', async () => {
   for (const spare of spares) on(spare, 'tserf init > /dev/null && systemctl start caddy tserf');
 
   await untilServed('2', 'swordfish', spares, 'spare-1');
-  await untilReportsAreAsBefore();
+  // A backup has no releases, so each node has installed the app again.
+  const reinstalled = { action: 'reconcile', resource: 'shop', version: '2', result: 'succeeded' };
+  await untilReportsAre({
+    ...reportsBefore,
+    history: [...(reportsBefore['history'] as unknown[]), reinstalled, reinstalled],
+  });
   for (const spare of spares) expect(on(spare, `cat ${pushedPath}`)).toBe('Closed on Sundays');
   expect(processesOn(spares).join()).not.toContain('admin');
   expect(migrationsOf('shop', spares)).toEqual(['1', '2']);

@@ -78,4 +78,5 @@ export class StateCheck {
   }
 }
 
-const intactRemedy = 'keep the file, and stay with the version that wrote it';
+const intactRemedy =
+  'keep the file, and stay with the version that wrote it; if that cannot read it either, it is damaged, so first do what "tserf status" advises';

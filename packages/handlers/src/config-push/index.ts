@@ -83,8 +83,7 @@ export default defineRolloutPlugin({
   },
 });
 
-function repeatCommand({ type, resource, envelope }: Spec, targets: readonly string[]): string {
-  if (type === 'forget') return `tserf push forget ${shellWord(resource)}`;
+function repeatCommand({ resource, envelope }: Spec, targets: readonly string[]): string {
   if (parseCommand(envelope.spec.command)?.action === adminAction)
     return 'tserf operators sign (add -revoked-keys for the file of revoked keys)';
   // Several files are named `DIR/{A,B}`, and pushed to their directory.

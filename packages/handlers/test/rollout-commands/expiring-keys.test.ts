@@ -86,3 +86,26 @@ test('a key with an expiry cannot push a file', { timeout }, async () => {
 
   await untilOutput(() => cliOf(node)(bob, push, file, '-path=/conf'), refused);
 });
+
+test('a past grant needs no lasting key, since a new node gets its own', { timeout }, async () => {
+  await using cluster = await TestCluster.start(deployPlugin, {
+    ...settings,
+    optionsFor: ({ dir }) => ({ apps: { shop: { dir: join(dir, 'shop'), after: 'true' } } }),
+  });
+  const node = cluster.node('web-1');
+  const run = cliOf(node);
+  const status = () => run(ada, deploy, 'status', 'shop');
+  const release = testDir();
+  writeFileSync(join(release, 'file'), '');
+  expect(await run(ada, secret, 'set', 'shop', 'TOKEN', accept)).toMatch(/exit 0$/);
+  expect(await run(bob, deploy, 'shop', '1', release)).toMatch(/exit 0$/);
+  await cluster.add('web-2');
+  await untilOutput(status, /secret grant/);
+  expect(await run(bob, secret, 'grant', 'shop', accept)).toMatch(/now on web-2\nexit 0$/);
+  await untilOutput(status, /in sync on 2 of 2/);
+
+  expireBob(node);
+
+  await untilOutput(status, /new nodes will not get it/);
+  expect(await status()).not.toContain('shop/grant');
+});

@@ -381,7 +381,8 @@ export class Executors {
    * Warns if the desired spec's signature is no longer valid. This node keeps a version that it
    * runs, but a new node would reject it.
    */
-  async #signatureWarning({ desired, stop }: Executor): Promise<string | undefined> {
+  async #signatureWarning({ name, desired, stop }: Executor): Promise<string | undefined> {
+    if (this.#host.kind.auxiliaries?.isOnlyForCurrentNodes?.(name)) return undefined;
     const { verifier } = this.#parts;
     const rejection = desired && (await verifier.rejection(desired));
     if (desired === undefined || rejection === undefined) return undefined;

@@ -30,7 +30,7 @@ export async function checkState(settings: Settings, context: Context): Promise<
   await state.stateDirectory('originals', originalsFormat);
   await state.stateDirectory('migrations', migrationsFormat);
   await state.stateDirectory('running', savedRolloutFormat);
-  const { admissions, journals } = await openExecutorFiles(state);
+  const { admissions } = await openExecutorFiles(state);
   const specs = specsFile.salvaged.flatMap((envelope) => readSpec(envelope) ?? []);
 
   const stored: StoredRollouts = {
@@ -48,44 +48,60 @@ export async function checkState(settings: Settings, context: Context): Promise<
     },
     async requireLasting(spec, what, command) {
       const credential = await expiringCredential(spec, context);
-      if (credential === undefined) return;
-      context.refuse(
-        printable(
-          `${what} depends on ${credential}, which has an expiry, so this version would reject it. Before you upgrade, run this with a key that doesn't expire: ${command}`,
-        ),
-      );
+      if (credential !== undefined) context.refuse(expiryText(what, credential, [command]));
     },
     isAppliedByOldAgent(resource) {
       const admission = admissions.find(resource)?.value;
       return admission?.isFinished === false && isFlagSpec(admission.envelope.spec.command);
     },
   };
-  for (const spec of specs) {
-    const command = repeatCommand(settings, spec);
-    if (command === undefined) continue;
-    const isStopped = specs.some((each) => each.type === 'stop' && each.resource === spec.resource);
-    const caution = hasVersion(spec) && isStopped ? ' (that starts it, so then stop it again)' : '';
-    await stored.requireLasting(spec, describe(spec), command + caution);
-  }
-  for (const stop of specs.filter(({ type }) => type === 'stop')) {
-    const { resource } = stop;
-    const installed = readSpec(journals.find(resource)?.value?.actual);
-    if (installed === undefined || compare(installed, stop) > 0 || !isPartlyEnded(stop, specs))
-      continue;
-    const command = (action: string) =>
-      `"tserf ${settings.kind.command} ${action} ${shellWord(resource)}"`;
-    context.refuse(
-      printable(
-        `${resource} was stopped, and then started only on other nodes. This version would start it here too, because its stops and starts apply to all nodes. Before you upgrade, run ${command('start')} or ${command('stop')}`,
-      ),
-    );
+  for (const resource of new Set(specs.map((spec) => spec.resource))) {
+    const own = specs.filter((spec) => spec.resource === resource).toSorted(compare);
+    await checkSigners(settings, context, own);
+    if (own.some((spec) => spec.type === 'stop' && isPartlyEnded(spec, own)))
+      context.refuse(partialStopText(settings, resource));
   }
   await settings.checkState?.(context, stored);
 }
 
+/**
+ * A spec that is signed again overrides the later ones, so they must be repeated too.
+ *
+ * @param specs Those of one resource, oldest first.
+ */
+async function checkSigners(settings: Settings, context: Context, specs: readonly Spec[]) {
+  // A `forget` has left no version to lose, and can't be repeated.
+  const repeatable = specs.filter(
+    (spec) =>
+      spec.type !== 'forget' &&
+      !(spec.type === 'stop' && specs.some((later) => endsStop(later, spec))) &&
+      repeatCommand(settings, spec) !== undefined,
+  );
+  for (const [index, spec] of repeatable.entries()) {
+    const credential = await expiringCredential(spec, context);
+    if (credential === undefined) continue;
+    const commands = repeatable.slice(index).flatMap((each) => repeatCommand(settings, each) ?? []);
+    return context.refuse(expiryText(describe(spec), credential, commands));
+  }
+}
+
+function expiryText(what: string, credential: string, commands: readonly string[]): string {
+  return printable(
+    `${what} depends on ${credential}, which has an expiry, so this version would reject it. Before you upgrade, run this with a key that doesn't expire: ${commands.join(', then ')}`,
+  );
+}
+
+/** Every node refuses, because those on which it is still stopped may be offline. */
+function partialStopText({ kind }: Settings, resource: string): string {
+  const command = (action: string) => `"tserf ${kind.command} ${action} ${shellWord(resource)}"`;
+  return printable(
+    `${resource} was stopped, and then started only on selected nodes. This version would run it on all of them. Before you upgrade, run ${command('start')} or ${command('stop')}`,
+  );
+}
+
 /** With flags, a version for some nodes ended a stop only on those. */
 function isPartlyEnded(stop: Spec, specs: readonly Spec[]): boolean {
-  const ending = specs.filter((spec) => spec.resource === stop.resource && endsStop(spec, stop));
+  const ending = specs.filter((spec) => endsStop(spec, stop));
   return (
     ending.length > 0 &&
     ending.every((spec) => !isForAll(spec) && isFlagSpec(spec.envelope.spec.command))

@@ -191,7 +191,7 @@ export interface RolloutPluginSettings<Options, C extends Content> {
   /**
    * Returns the command line that signs a spec again, for the advice of `tserf config check`, or
    * undefined if nothing is lost without the spec. Default: `tserf COMMAND RESOURCE VERSION`, or
-   * a subcommand such as `forget`.
+   * a subcommand such as `stop`.
    *
    * @param targets The spec's `-to` flags.
    */

@@ -23,6 +23,11 @@ export interface Auxiliaries {
    * TOKEN`. The name and the content have not been validated.
    */
   describe(change: ChangeSummary): string;
+  /**
+   * Whether nodes that join later have no use for a resource's current version. `status` then
+   * doesn't warn that they would reject its signer.
+   */
+  isOnlyForCurrentNodes?(resource: string): boolean;
 }
 
 interface Kind {

@@ -49,6 +49,8 @@ export const secretAuxiliaries: Auxiliaries = {
     const { set = {}, unset = [] } = editSchema.safeParse(content).data ?? {};
     return `${unset.length > 0 ? 'unset' : 'set'} ${app} ${listNames([...Object.keys(set), ...unset])}`;
   },
+  // A new node needs a grant of its own.
+  isOnlyForCurrentNodes: (resource) => resource === grantResourceOf(appOf(resource)),
 };
 
 /**

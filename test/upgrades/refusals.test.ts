@@ -77,7 +77,8 @@ test('what an expiring key has signed stops the upgrade, until the advice is fol
   const before = hosts.map(stateOf);
 
   const output = await tserf(setup, 1);
-  const commands = new Set(output.match(/(?<=doesn't expire: tserf )[^(\n]*[^(\s]/g));
+  const advice = output.match(/(?<=doesn't expire: tserf ).*/g) ?? [];
+  const commands = new Set(advice.flatMap((line) => line.split(', then tserf ')));
 
   expect(output).toMatch(/no server was changed.*web-1.*the key of bob@example.com.*web-2/s);
   expect([...commands]).toEqual([
