@@ -14,7 +14,7 @@ export const setupFlags = {
   'dry-run': bool('Only check the servers, and show what would change.', false),
   package: text(
     'FILE',
-    "The server package, or a directory of packages. Default: build it in the clone that this command runs from, else download this version's release and verify its signature. Only this flag downgrades a server.",
+    'The server package, or a directory of packages. Default: build it in the clone that this command runs from. Without a clone, pass this flag, or publish signed packages and set $TSERF_URL and $TSERF_RELEASE_KEY. Only this flag downgrades a server.',
   ),
   'trust-domain': text(
     'NAME',

@@ -324,7 +324,11 @@ export class Operator {
 function subjectOf(change: Change, draft: VersionDraft | undefined, atMs: number) {
   if (change.type === 'restart') return { type: change.type, to: change.to };
   if (change.type === 'start') return { type: change.type, to: {} };
-  if (draft === undefined) throw new TserfError('INVALID', 'the agent sent an incomplete draft');
+  if (draft === undefined)
+    throw new TserfError(
+      'INVALID',
+      'the agent sent an incomplete draft: if it runs an older tserf, use the command of that version',
+    );
   // A start that was postdated must not end the stops that are yet to come.
   const startedMs = change.starts ? atMs : draft.startedMs && Math.min(draft.startedMs, atMs - 1);
   const history = { before: draft.before, migrated: draft.migrated, startedMs };

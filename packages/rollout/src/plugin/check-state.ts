@@ -87,7 +87,7 @@ async function checkSigners(settings: Settings, context: Context, specs: readonl
 
 function expiryText(what: string, credential: string, commands: readonly string[]): string {
   return printable(
-    `${what} depends on ${credential}, which has an expiry, so this version would reject it. Before you upgrade, run this with a key that doesn't expire: ${commands.join(', then ')}`,
+    `${what} depends on ${credential}, which has an expiry, so this version would reject it. Before you upgrade, run this with the old tserf and a key that doesn't expire: ${commands.join(', then ')}`,
   );
 }
 
@@ -95,7 +95,7 @@ function expiryText(what: string, credential: string, commands: readonly string[
 function partialStopText({ kind }: Settings, resource: string): string {
   const command = (action: string) => `"tserf ${kind.command} ${action} ${shellWord(resource)}"`;
   return printable(
-    `${resource} was stopped, and then started only on selected nodes. This version would run it on all of them. Before you upgrade, run ${command('start')} or ${command('stop')}`,
+    `${resource} was stopped, and then started only on selected nodes. This version would run it on all of them. Before you upgrade, run ${command('start')} or ${command('stop')} with the old tserf`,
   );
 }
 

@@ -9,7 +9,7 @@ import { type StateFindings, unchecked } from '../../state/state-check.js';
 import { dataDirOf, nodeOfDir } from '../../system/data-dir.js';
 import { rootRefusal } from '../../system/root-trust.js';
 import { type AgentConfig, defaultConfig, type SettingsLayer } from './agent-config.js';
-import { configOf, handlersOf } from './make-config.js';
+import { configOf } from './make-config.js';
 import { defaultNodeName } from './saved-name.js';
 import { knownSettings } from './unresolved.js';
 
@@ -18,13 +18,14 @@ import { knownSettings } from './unresolved.js';
  *
  * @param layers A valid configuration, with its handler entries merged.
  * @param defaultDataDir Where the agent keeps its state without `data_dir`, if this process can't tell.
+ * @throws {ConfigError} If a variable that the agent reads has an invalid value.
  */
 export async function checkState(
   layers: readonly SettingsLayer[],
   defaultDataDir: string | undefined,
 ): Promise<StateFindings> {
-  if (!handlersOf(layers).some(({ runs }) => isPlugin(runs))) return findingsOf([]);
   const given = configOf(layers, defaultConfig);
+  if (!given.handlers.some(({ runs }) => isPlugin(runs))) return findingsOf([]);
   const config = { ...given, dataDir: given.dataDir ?? defaultDataDir };
   const settings = mergeLayers(layers);
   const known = knownSettings(layers);

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type CheckFilesOptions, checkConfigFiles } from '../../../src/main/config/check-files.js';
 
 // Plugins are loaded in threads, which take a while to start from source on a busy machine.
@@ -83,4 +83,12 @@ test('a data_dir that is missing is not created, and one that cannot be read is 
     problems: [],
     notes: [expect.stringMatching(/^the state in .*data was not checked/)],
   });
+});
+
+test('a variable that the agent would refuse fails the check', async () => {
+  vi.stubEnv('TSERF_EPHEMERAL', '1');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  write('agent.yaml', 'node_name: web');
+
+  await expect(checkConfigFiles([join(dir, 'agent.yaml')], {})).rejects.toThrow('TSERF_EPHEMERAL');
 });
