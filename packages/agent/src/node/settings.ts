@@ -149,6 +149,16 @@ export const encryptionSettings = {
     about:
       'File with the encryption keys as a JSON array, primary key first. Cannot be combined with encrypt_key.',
   },
+  trusted_network: {
+    field: 'isNetworkTrusted',
+    type: 'boolean',
+    flag: 'trusted-network',
+    defaultText: '`false`, unless `$TSERF_TRUSTED_NETWORK` is `true`',
+    isOwn: true,
+    isReloadable: true,
+    about: 'Run without a gossip key, although any machine that can reach this one may then join.',
+    more: 'An agent with `handlers` or `operators` that listens on more than loopback needs [a key](../guides/encryption.md) or this setting.',
+  },
 } as const satisfies SettingTable;
 
 export const gossipSettings = {

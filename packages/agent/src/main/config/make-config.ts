@@ -46,6 +46,7 @@ export function configOf(
     isEphemeral: settings.ephemeral ?? isTrue('TSERF_EPHEMERAL'),
     // The container image sets this variable.
     crashWatch: settings.crash_watch ?? isTrue('TSERF_CRASH_WATCH'),
+    isNetworkTrusted: settings.trusted_network ?? isTrue('TSERF_TRUSTED_NETWORK'),
     // The container image sets this variable, so that its health check works with any command line.
     healthAddr: config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? ''),
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
