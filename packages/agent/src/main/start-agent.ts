@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { ReloadReport } from '@tserf/client';
 import { followAddress, KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import { isOpenToNetwork, missingKey, openNetworkWarning } from '../auth/gossip-key.js';
 import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
 import type { HandlerEntry } from '../handlers/handler-schema.js';
 import type { StartHttpApp } from '../http/app.js';
@@ -51,12 +52,14 @@ export interface StartOptions {
  * other nodes automatically. Several agents can run in one process. An agent with plugins stays
  * offline until their `setup` has run; see `agent.online`.
  *
- * @throws {ConfigError} If an entry of `handlers` is invalid, or its plugin cannot be loaded.
+ * @throws {ConfigError} If an entry of `handlers` is invalid, or its plugin cannot be loaded. Also if
+ *   an agent with `handlers` or `operators` would listen on more than loopback without a key, unless
+ *   `isNetworkTrusted` is set.
  * @throws {AgentStartError} If an address, file or service cannot be used. Nothing is left open in
  *   that case.
  * @example
  * ```ts
- * const agent = await startAgent({ node: 'web-1', handlers: [{ use: './greeter.js' }] });
+ * const agent = await startAgent({ node: 'web-1', keyringFile: 'keyring.json', handlers: [{ use: './greeter.js' }] });
  * await agent.join(['10.0.0.5']);
  * ```
  */
@@ -85,6 +88,7 @@ export async function startAgent(
       ...options,
       handlers: await handlersOf(options),
     };
+    checkOpenNetwork(config, log);
     const tags = await openTags(config, log);
     const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
@@ -150,6 +154,12 @@ async function handlersOf({ handlers = [], operators }: AgentOptions) {
 
 function areResolved(handlers: readonly object[]): handlers is readonly HandlerConfig[] {
   return handlers.every((handler) => Object.hasOwn(handler, 'runs'));
+}
+
+function checkOpenNetwork(config: AgentConfig, log: Log): void {
+  const problem = missingKey(config);
+  if (problem !== undefined) throw problem;
+  if (isOpenToNetwork(config) && !config.isNetworkTrusted) log('WARN', openNetworkWarning);
 }
 
 /** The node's tags, from the tags file if there is one. */

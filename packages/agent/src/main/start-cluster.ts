@@ -30,6 +30,8 @@ export async function startCluster(
       }),
       ...(config.encryptionKey && { encryptionKey: config.encryptionKey }),
       ...(config.keyringFile && { keyringFile: config.keyringFile }),
+      // `startAgent` has applied the agent's own rule, which exempts Serf's configurations.
+      trustedNetwork: true,
       ...(config.snapshotPath && { snapshotFile: config.snapshotPath }),
       rejoinAfterLeave: config.rejoinAfterLeave,
       serf: {

@@ -1,4 +1,5 @@
-import { after, isLoopback, type Timer } from '@tserf/core/internal';
+import { after, type Timer } from '@tserf/core/internal';
+import { isOpenToNetwork } from '../auth/gossip-key.js';
 import type { Action } from '../auth/permissions.js';
 import type { NodeServices } from '../health/node-services.js';
 import type { Agent } from '../node/agent.js';
@@ -84,13 +85,11 @@ export class MaintenanceService {
   #host(): MaintenanceHost {
     const agent = this.#agent;
     const { store, services, operators, inventory, knownNodes, retirePlugins } = this.#parts;
-    const { node: self, encryptionKey, keyringFile } = agent.config;
-    const isEncrypted = encryptionKey !== undefined || keyringFile !== undefined;
     return {
-      self,
+      self: agent.config.node,
       store,
       operators,
-      isOpenToNetwork: !isEncrypted && !isLoopback(agent.bindAddress.host),
+      isOpenToNetwork: isOpenToNetwork({ ...agent.config, bind: agent.bindAddress }),
       log: agent.log,
       clock: realClock,
       signal: agent.leaving,
@@ -104,7 +103,7 @@ export class MaintenanceService {
       prune: (node) => agent.forceLeave(node, { prune: true }),
       retirePlugins,
       exit: () => agent.leave().finally(() => agent.shutdown()),
-      timeline: (note) => agent.timeline.add(timelineEntry(note, 'maintenance', self)),
+      timeline: (note) => agent.timeline.add(timelineEntry(note, 'maintenance', agent.config.node)),
     };
   }
 

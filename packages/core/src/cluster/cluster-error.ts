@@ -7,6 +7,11 @@ export type ClusterErrorCode =
   /** The keyring file is not a JSON list of valid keys. */
   | 'BAD_KEYRING_FILE'
   /**
+   * The node would listen on more than loopback without a key. Set `encryptionKey` or
+   * `keyringFile`, or `trustedNetwork` if every machine that can reach it may join.
+   */
+  | 'NO_KEY'
+  /**
    * None of the addresses responded. The `JoinError` lists the reason for each in `errors`. Fix the
    * addresses, or try again once a member is running.
    */

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { AddressError } from '../common/host-port.js';
+import { AddressError, isLoopback } from '../common/host-port.js';
 import { withRemedy } from '../common/remedy.js';
 import { KeyringFileError, readKeyringFile } from '../engine/files/keyring-file.js';
 import type { EngineOptions } from '../engine/protocol.js';
@@ -41,15 +41,20 @@ export interface NodeOptions {
   readonly tags?: Tags;
   /**
    * A base64-encoded key of 16, 24 or 32 bytes. The node encrypts all messages and drops
-   * unencrypted ones. If it is `undefined`, as an unset environment variable is, the node does not
-   * encrypt.
+   * unencrypted ones. A node that listens on more than loopback needs this, `keyringFile` or
+   * `trustedNetwork`. An empty or `undefined` value counts as no key.
    */
-  readonly encryptionKey?: string;
+  readonly encryptionKey?: string | undefined;
   /**
    * Path to a file with a JSON array of base64-encoded keys, primary key first. Cannot be combined
    * with `encryptionKey`.
    */
   readonly keyringFile?: string;
+  /**
+   * Lets the node listen on more than loopback without a key. Any machine that can reach its port
+   * can then join, read all traffic and call its responders. Default: false.
+   */
+  readonly trustedNetwork?: boolean;
   /** The timing profile: `lan`, `wan`, or `local` for a single machine. Default: `lan`. */
   readonly profile?: ProfileName;
   /** Serf's protocol version, 2 to 5. Default: 5. */
@@ -127,6 +132,7 @@ const checks: {
   tags: tagsOf,
   encryptionKey: textOf,
   keyringFile: textOf,
+  trustedNetwork: booleanOf,
   profile: textOf,
   protocol: protocolOf,
   compression: booleanOf,
@@ -164,7 +170,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
   const settings = { ...serfDefaults, ...serf, swim: { ...profiles[profile], ...swim } };
   const problem = optionsProblem({ ...settings, tags, protocol });
   if (problem !== undefined) throw badArgument(problem);
-  return {
+  const resolved: EngineOptions = {
     node: nodeName(options),
     bind: await address(options.bind ?? '0.0.0.0', 'bind'),
     advertise:
@@ -187,6 +193,16 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     startOffline: options.startOffline ?? false,
     maxBlockedMs: maxBlockedMsOf(options),
   };
+  if (!options.trustedNetwork) refuseOpenCluster(resolved);
+  return resolved;
+}
+
+function refuseOpenCluster({ keys, bind }: EngineOptions): void {
+  if (keys.length > 0 || isLoopback(bind.host)) return;
+  const problem = `encryptionKey is missing or empty, so any machine that can reach this one could join at ${bind.host || '0.0.0.0'}`;
+  const remedy =
+    'give all members the same key, such as one from "openssl rand -base64 32"; or set bind: \'127.0.0.1\'; or, if you trust every machine on the network, set trustedNetwork: true';
+  throw new ClusterError('NO_KEY', `${problem} (${remedy})`);
 }
 
 function protocolOf(value: unknown): void {
@@ -249,8 +265,8 @@ function withoutUndefined<T extends object>(options: T): T {
 }
 
 async function keysOf({ encryptionKey, keyringFile }: NodeOptions): Promise<readonly Uint8Array[]> {
-  if (keyringFile === undefined) return encryptionKey === undefined ? [] : [key(encryptionKey)];
-  if (encryptionKey !== undefined) {
+  if (keyringFile === undefined) return encryptionKey ? [key(encryptionKey)] : [];
+  if (encryptionKey) {
     const message = 'Encryption key not allowed while using a keyring';
     const remedy =
       'the keyring file already contains the keys, so remove the separate encryption key';

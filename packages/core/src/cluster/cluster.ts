@@ -1,10 +1,12 @@
 import { EventEmitter } from 'node:events';
+import { printable } from '../common/printable.js';
 import { withRemedy } from '../common/remedy.js';
 import { abortable, within } from '../common/timer.js';
 import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
 import type { SerfMember } from '../serf/member.js';
 import type { KeyReport } from '../serf/output.js';
+import { unsavedKeyMessage } from '../serf/queries/received-key-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
@@ -89,8 +91,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * Events emitted during startup, such as this node's own `member-join`, are only passed to the
    * `onEvent` option.
    *
-   * @throws {ClusterError} With `code` `BAD_OPTION`, `BAD_KEY`, `BAD_KEYRING_FILE`, `BAD_SNAPSHOT`,
-   *   `ADDRESS_IN_USE`, `BIND_FAILED` or `NO_ADDRESS`.
+   * @throws {ClusterError} With `code` `BAD_OPTION`, `NO_KEY`, `BAD_KEY`, `BAD_KEYRING_FILE`,
+   *   `BAD_SNAPSHOT`, `ADDRESS_IN_USE`, `BIND_FAILED` or `NO_ADDRESS`.
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const resolved = await resolveOptions(options);
@@ -401,12 +403,22 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Makes an installed key the primary key on every member.
+   * Makes an installed key the primary key on every member. A member without a keyring file goes
+   * back to its configured key when it restarts, and is then cut off. The report's `messages` name
+   * those members, and so does a warning.
    *
    * @throws {KeysError} If the operation failed on some members.
    */
-  useKey(key: Uint8Array | string): Promise<KeyReport> {
-    return this.#changeKeys('use', key);
+  async useKey(key: Uint8Array | string): Promise<KeyReport> {
+    const report = await this.#changeKeys('use', key);
+    const forgetful = [...report.messages].flatMap(([name, text]) =>
+      text === unsavedKeyMessage ? [printable(name)] : [],
+    );
+    if (forgetful.length > 0) {
+      const text = `serf: ${forgetful.sort().join(', ')}: ${unsavedKeyMessage}`;
+      this.#state.listeners.report('WARN', text);
+    }
+    return report;
   }
 
   /**

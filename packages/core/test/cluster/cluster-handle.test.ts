@@ -31,6 +31,7 @@ test('onEvent and the logger are called during startup, with a cluster that is r
 
   const cluster = await Cluster.start({
     node: 'me',
+    bind: '127.0.0.1',
     onEvent: (event, handle) => received.push(event, handle.local.name, handle.members.length),
     logger: logInto(received),
   });
@@ -44,7 +45,7 @@ test('the logger receives the log of a failed startup', async () => {
   startWith({ type: 'log', level: 'WARN', text: 'why' }, failed);
   const lines: string[] = [];
 
-  const starting = Cluster.start({ logger: logInto(lines) });
+  const starting = Cluster.start({ trustedNetwork: true, logger: logInto(lines) });
 
   await expect(starting).rejects.toMatchObject({ code: 'NO_ADDRESS' });
   expect(lines).toEqual(['warn why']);
@@ -243,7 +244,7 @@ test('an unhandled engine failure does not crash the process', async () => {
 test('a failed startup rejects with its code and stops the thread', async () => {
   startWith({ type: 'startFailed', code: 'BIND_FAILED', message: 'no such address' });
 
-  await expect(Cluster.start({ node: 'me' })).rejects.toMatchObject({
+  await expect(Cluster.start({ node: 'me', bind: '127.0.0.1' })).rejects.toMatchObject({
     code: 'BIND_FAILED',
     message: 'no such address',
   });

@@ -6,7 +6,7 @@ import { resolveOptions } from '../../src/cluster/cluster-options.js';
 const key = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=';
 
 test("by default a node listens on Serf's port on all interfaces and is named after the host", async () => {
-  expect(await resolveOptions({})).toEqual({
+  expect(await resolveOptions({ trustedNetwork: true })).toEqual({
     node: hostname(),
     bind: { host: '0.0.0.0', port: 7946 },
     advertise: undefined,
@@ -28,6 +28,34 @@ test("by default a node listens on Serf's port on all interfaces and is named af
     startOffline: false,
     maxBlockedMs: 5_000,
   });
+});
+
+test.each<ClusterOptions>([
+  {},
+  { encryptionKey: undefined },
+  { encryptionKey: '' },
+  { bind: ':7946', trustedNetwork: false },
+  { bind: '[::]:7946' },
+  { bind: '10.0.0.5', allowedNetworks: ['10.0.0.0/8'] },
+])('a node that other machines can reach needs a key: %j', async (options) => {
+  await expect(resolveOptions(options)).rejects.toMatchObject({
+    code: 'NO_KEY',
+    message: expect.stringMatching(/openssl rand -base64 32.*trustedNetwork: true/),
+  });
+});
+
+test.each<ClusterOptions>([
+  { bind: '127.0.0.1' },
+  { bind: '127.0.0.2', encryptionKey: '' },
+  { bind: 'localhost', advertise: '10.0.0.5' },
+  { bind: '[::1]:0' },
+  { trustedNetwork: true, encryptionKey: '' },
+])('on loopback or a trusted network, a node needs no key: %j', async (options) => {
+  expect((await resolveOptions(options)).keys).toEqual([]);
+});
+
+test('a key is used even on a trusted network', async () => {
+  expect((await resolveOptions({ trustedNetwork: true, encryptionKey: key })).keys).toHaveLength(1);
 });
 
 test('addresses, keys and overrides are resolved', async () => {
@@ -55,6 +83,7 @@ test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
   [{ nod: 'a' }, 'BAD_OPTION', "unknown option 'nod', did you mean 'node'?"],
   [{ serf: { seeds: '10.0.0.5' } }, 'BAD_OPTION', 'serf.seeds must be an array, got string'],
   [{ join: '10.0.0.5' }, 'BAD_OPTION', 'join must be an array, got string'],
+  [{ trustedNetwork: 'false' }, 'BAD_OPTION', 'trustedNetwork must be true or false, got string'],
   [{ node: 5 }, 'BAD_OPTION', 'node must be a string, got number'],
   [{ label: 5 }, 'BAD_OPTION', 'label must be a string, got number'],
   [{ compression: 'no' }, 'BAD_OPTION', 'compression must be true or false, got string'],

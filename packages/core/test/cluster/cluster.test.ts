@@ -98,8 +98,9 @@ test.skipIf(!hasIpv6)('two nodes form a cluster over IPv6', async () => {
 });
 
 test('a node bound to all interfaces is reachable over IPv4 and IPv6', async () => {
-  const a = await start('a', { bind: '0.0.0.0:0', advertise: '127.0.0.1', thread: false });
-  const b = await start('b', { thread: false });
+  const options = { thread: false, trustedNetwork: true };
+  const a = await start('a', { ...options, bind: '0.0.0.0:0', advertise: '127.0.0.1' });
+  const b = await start('b', options);
 
   expect(await b.join([`127.0.0.1:${a.bind.port}`])).toBe(1);
   if (hasIpv6) expect(await b.join([`[::1]:${a.bind.port}`])).toBe(1);

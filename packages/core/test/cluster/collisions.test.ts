@@ -9,16 +9,20 @@ afterEach(shutDownAll);
 test("a port that a node of this process has names that node, with Serf's error as the cause", async () => {
   const { port } = (await start('a')).bind;
 
-  await expect(start('b', { bind: `0.0.0.0:${port}` })).rejects.toMatchObject({
-    code: 'ADDRESS_IN_USE',
-    message: expect.stringContaining(`:${port} is already in use by the node 'a' in this process`),
-    cause: {
-      message:
-        'Failed to create memberlist: could not set up network transport: failed to obtain an address: ' +
-        `failed to start TCP listener on "0.0.0.0" port ${port}: ` +
-        `listen tcp 0.0.0.0:${port}: bind: address already in use`,
+  await expect(start('b', { bind: `0.0.0.0:${port}`, trustedNetwork: true })).rejects.toMatchObject(
+    {
+      code: 'ADDRESS_IN_USE',
+      message: expect.stringContaining(
+        `:${port} is already in use by the node 'a' in this process`,
+      ),
+      cause: {
+        message:
+          'Failed to create memberlist: could not set up network transport: failed to obtain an address: ' +
+          `failed to start TCP listener on "0.0.0.0" port ${port}: ` +
+          `listen tcp 0.0.0.0:${port}: bind: address already in use`,
+      },
     },
-  });
+  );
 });
 
 test('of two nodes that start at once on one port, the loser names the winner', async () => {

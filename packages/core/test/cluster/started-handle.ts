@@ -5,7 +5,7 @@ import { type FakeHost, hosts } from './fake-engine.js';
 export async function start(
   options: ClusterOptions = {},
 ): Promise<{ cluster: Cluster; host: FakeHost }> {
-  const cluster = await Cluster.start({ node: 'me', ...options });
+  const cluster = await Cluster.start({ node: 'me', bind: '127.0.0.1', ...options });
   const host = hosts[0];
   if (host === undefined) throw new Error('no engine was started');
   return { cluster, host };

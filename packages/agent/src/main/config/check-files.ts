@@ -11,6 +11,7 @@ import { diagnosticOf, originOf } from '../../config/layers.js';
 import { loadablePlugins } from '../../handlers/check-settings.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
+import { missingKeyProblems } from './check-gossip-key.js';
 import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import { checkState } from './check-state.js';
@@ -187,6 +188,7 @@ async function findingsOf(
   }
   await joinLists(layers, (problem) => problems.push(problem));
   problems.push(...(await addressProblems(settings)));
+  problems.push(...(await missingKeyProblems(layers, options.isForOtherHost ?? false)));
   if (!options.isForOtherHost) problems.push(...(await hostProblems(settings)));
   return [
     ...conflicts.map((conflict) => findingOf(conflict, given)),

@@ -17,6 +17,8 @@ import { configuredTags } from '../../node/tags/check-settings.js';
 import type { SettingsLayer } from './agent-config.js';
 import { type AgentConfig, defaultConfig, settingRows } from './agent-config.js';
 
+export const trustedNetworkVariable = 'TSERF_TRUSTED_NETWORK';
+
 /**
  * Builds a configuration from validated settings, using Serf's defaults for missing values
  * (protocol/agent §3).
@@ -46,7 +48,7 @@ export function configOf(
     isEphemeral: settings.ephemeral ?? isTrue('TSERF_EPHEMERAL'),
     // The container image sets this variable.
     crashWatch: settings.crash_watch ?? isTrue('TSERF_CRASH_WATCH'),
-    isNetworkTrusted: settings.trusted_network ?? isTrue('TSERF_TRUSTED_NETWORK'),
+    isNetworkTrusted: settings.trusted_network ?? isTrue(trustedNetworkVariable),
     // The container image sets this variable, so that its health check works with any command line.
     healthAddr: config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? ''),
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,

@@ -1,8 +1,14 @@
+import { missingKey } from '../../auth/gossip-key.js';
 import { type ConfigError, throwAll } from '../../config/config-error.js';
 import { located, locating, mergeLayers, sourceOf } from '../../config/layers.js';
 import { referencesIn } from '../../config/references.js';
 import { resolveAddresses } from './addresses.js';
-import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
+import {
+  type AgentConfig,
+  reloadableOf,
+  type Settings,
+  type SettingsLayer,
+} from './agent-config.js';
 import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
@@ -100,6 +106,9 @@ export async function reloadConfig(
     for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
     for (const warning of await roleWarnings(layers)) notice(warning);
     const config = { ...(await namedConfigOf(layers, inUse)), ...joins, ...kept };
+    // The file may have a key or an address that only a restart applies.
+    const problem = missingKey({ ...inUse, ...reloadableOf(config) }, 'reload');
+    if (problem !== undefined) throw problem;
     return { settings: mergeLayers(layers), config };
   });
 }

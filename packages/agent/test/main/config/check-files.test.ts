@@ -12,8 +12,10 @@ vi.setConfig({ testTimeout: 240_000 });
 
 let dir: string;
 beforeEach(async () => {
+  vi.stubEnv('TSERF_TRUSTED_NETWORK', 'true');
   dir = await mkdtemp(join(tmpdir(), 'tserf-check-'));
 });
+afterEach(() => vi.unstubAllEnvs());
 afterEach(() => rm(dir, { recursive: true }));
 
 async function write(name: string, text: string): Promise<string> {
@@ -412,7 +414,7 @@ describe('for another machine', () => {
   });
 
   test('missing operators are an error only if the machine has no other files', async () => {
-    const text = 'handlers: [{ script: ./x.sh, on: user, signed: true }]';
+    const text = 'bind: 127.0.0.1\nhandlers: [{ script: ./x.sh, on: user, signed: true }]';
     const missing = [expect.stringContaining("needs the 'operators' setting")];
 
     expect(await check(text)).toMatchObject({ problems: [], warnings: missing });

@@ -10,6 +10,7 @@ vi.setConfig({ testTimeout: 240_000 });
 
 let dir: string;
 beforeEach(() => {
+  vi.stubEnv('TSERF_TRUSTED_NETWORK', 'true');
   dir = mkdtempSync(join(tmpdir(), 'tserf-check-state-'));
   write(
     'counter.mjs',
@@ -25,6 +26,7 @@ beforeEach(() => {
     };`,
   );
 });
+afterEach(() => vi.unstubAllEnvs());
 afterEach(() => rmSync(dir, { recursive: true }));
 
 function write(name: string, text: string): void {

@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 import { readLayers } from '../../../src/main/config/read-layers.js';
 import {
@@ -21,9 +21,11 @@ export default { name: 'ship', onMembers() {}, options: z.strictObject({
 
 let dir: string;
 beforeEach(async () => {
+  vi.stubEnv('TSERF_TRUSTED_NETWORK', 'true');
   dir = await mkdtemp(join(tmpdir(), 'tserf-merge-'));
   await writeFile(join(dir, 'ship.mjs'), plugin);
 });
+afterEach(() => vi.unstubAllEnvs());
 afterEach(() => rm(dir, { recursive: true }));
 
 /** Writes a file with one entry for the plugin. The given lines start at line 3, column 3. */

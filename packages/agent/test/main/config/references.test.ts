@@ -19,6 +19,7 @@ const hasUsers = process.getuid !== undefined;
 
 let dir: string;
 beforeEach(async () => {
+  vi.stubEnv('TSERF_TRUSTED_NETWORK', 'true');
   dir = await mkdtemp(join(tmpdir(), 'tserf-references-'));
   runAs(1_000);
 });
@@ -212,7 +213,8 @@ handlers:
     with:
       token-service: { run: "a \${B}" }
       headers: { Authorization: "Bearer \${TOKEN}" }
-      password: $PASSWORD`,
+      password: $PASSWORD
+bind: 127.0.0.1`,
       { isForOtherHost: true },
     );
 

@@ -22,6 +22,10 @@ const bytesPerListedKey = 25;
  */
 const unwrittenLimit = 64;
 
+/** Accompanies a successful switch to a key that the node would not have after a restart. */
+export const unsavedKeyMessage =
+  'no keyring file, so a restart would restore the old key (configure the new key before then, or use a keyring file)';
+
 type KeyChange = Exclude<KeyOperation, 'list'>;
 
 export interface ReceivedKeyQueriesParts {
@@ -38,11 +42,14 @@ export class ReceivedKeyQueries {
   readonly #parts: ReceivedKeyQueriesParts;
   /** Queries that are waiting for their change to be written. */
   readonly #unwritten = new Map<KeyringChangeId, ReplyTo>();
+  /** The primary key at startup, as text. */
+  readonly #configuredKey: string | undefined;
   #lastChange: KeyringChangeId = 0;
 
   constructor(context: SerfContext, parts: ReceivedKeyQueriesParts) {
     this.#context = context;
     this.#parts = parts;
+    [this.#configuredKey] = parts.keyring.keys.map(encodeKeyText);
   }
 
   answer(operation: KeyOperation, query: ReceivedQuery): void {
@@ -82,7 +89,11 @@ export class ReceivedKeyQueries {
     this.#lastChange += 1;
     const change = this.#lastChange;
     emit({ type: 'keyringChanged', keys: keyring.keys, change });
-    if (!persistsKeys || this.#unwritten.size >= unwrittenLimit) return responseOf(true);
+    if (!persistsKeys) {
+      const isLostOnRestart = operation === 'use' && encodeKeyText(key) !== this.#configuredKey;
+      return responseOf(true, isLostOnRestart ? unsavedKeyMessage : '');
+    }
+    if (this.#unwritten.size >= unwrittenLimit) return responseOf(true);
     this.#unwritten.set(change, query);
     return undefined;
   }

@@ -1,0 +1,3 @@
+encrypt_key: ""
+handlers:
+  - { script: ./deploy.sh, on: user }
