@@ -2,6 +2,7 @@
 // and a directory as its disk, so the examples can use the same files and commands as real
 // machines. Everything is cleaned up when an example exits.
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
@@ -37,6 +38,7 @@ checkNeeds(basename(example), !network.isShared);
 const tempDir = fs.realpathSync(tmpdir().length > 45 ? '/tmp' : tmpdir());
 const disks = fs.mkdtempSync(join(tempDir, 'tserf-'));
 const running = new Set();
+const gossipKey = randomBytes(32).toString('base64');
 
 process.on('exit', () => {
   for (const child of running) kill(child);
@@ -76,7 +78,10 @@ export class Machine {
       SERF_RPC_ADDR: `${this.address}:${this.port(7373)}`,
       HOST: this.address,
       PORT: String(this.port(8080)),
+      CLUSTER_KEY: gossipKey,
     };
+    const keyring = this.translate('/var/lib/tserf/keyring');
+    fs.writeFileSync(keyring, JSON.stringify([gossipKey]), { mode: 0o600 });
   }
 
   /** Maps one of this machine's ports to the real port on this computer. */

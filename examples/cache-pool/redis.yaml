@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on each machine whose apps use Redis
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/cache-pool"

@@ -39,6 +39,7 @@ const url = `http://${flags.host}:${(http.address() as AddressInfo).port}`;
 const cluster = await Cluster.start({
   node: flags.name,
   bind: flags.gossip,
+  encryptionKey: process.env['CLUSTER_KEY'], // Required beyond 127.0.0.1.
   join: flags.join,
   tags: { ...tags, url },
   startOffline: true,

@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on each web server
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 tags: { role: web }
 handlers:
   - use: "@tserf/handlers/deploy"

@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on each machine
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 tags: { role: ROLE, dc: SITE }
 retry_join: [10.0.0.1]
 retry_interval: 1s

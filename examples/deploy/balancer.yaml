@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on the load balancer, where you also run `tserf deploy`
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 node_name: balancer
 handlers:
   - use: "@tserf/handlers/deploy"

@@ -7,6 +7,7 @@ const [node = 'api-1', bind = '127.0.0.1:0', ...join] = process.argv.slice(2);
 const cluster = await Cluster.start({
   node,
   bind,
+  encryptionKey: process.env['CLUSTER_KEY'], // Required beyond 127.0.0.1.
   join,
   tags: { role: 'api' },
   // Called when members join, change or leave, and when they send events.

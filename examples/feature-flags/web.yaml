@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on each web server.
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 retry_join: [10.0.0.11]
 tags: { role: web }
 operators: /etc/tserf/operators

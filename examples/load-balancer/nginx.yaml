@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on a machine with nginx
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 node_name: balancer
 start_join: [10.0.0.11]
 handlers:

@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on the machine that monitors the others
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 node_name: monitor
 statsd_addr: 10.0.0.5:8125 # works with statsd, Telegraf, the Datadog agent and others
 handlers:

@@ -1,4 +1,5 @@
 # /etc/tserf/agent.yaml on each machine
+keyring_file: /var/lib/tserf/keyring # the same key on all members
 tags: { role: web }
 start_join: [10.0.0.5]
 handlers:

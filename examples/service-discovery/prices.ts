@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 
 const [node = 'prices-1', bind = '0.0.0.0'] = process.argv.slice(2);
-const { HOST, PORT = '8080' } = process.env;
+const { HOST, PORT = '8080', CLUSTER_KEY } = process.env;
 
 const server = createServer((_, response) => response.end(`2.50 says ${node}`));
 server.listen(Number(PORT), HOST);
@@ -12,6 +12,7 @@ server.listen(Number(PORT), HOST);
 const cluster = await Cluster.start({
   node,
   bind,
+  encryptionKey: CLUSTER_KEY,
   join: ['10.0.0.5'],
   tags: { role: 'prices', port: PORT },
 });

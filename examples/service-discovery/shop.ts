@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 
 const [bind = '0.0.0.0'] = process.argv.slice(2);
-const cluster = await Cluster.start({ node: 'shop', bind });
+const { CLUSTER_KEY } = process.env;
+const cluster = await Cluster.start({ node: 'shop', bind, encryptionKey: CLUSTER_KEY });
 let isOpen = true;
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, () => {

@@ -32,6 +32,7 @@ const app = Fastify({ logger: { level: 'warn' } });
 const cluster = await Cluster.start({
   node: flags.name,
   bind: flags.gossip,
+  encryptionKey: process.env['CLUSTER_KEY'], // Required beyond 127.0.0.1.
   tags,
   logger: app.log,
 });

@@ -191,7 +191,7 @@ const testedElsewhere = {
   'docs/internals/decisions.md': 'has no blocks',
   'docs/reference/differences.md': 'has no blocks',
   'docs/reference/glossary.md': 'has no blocks',
-  'docs/guides/security.md': 'test/docs/runbooks/runbooks.test.ts',
+  'docs/guides/runbooks.md': 'test/docs/runbooks/runbooks.test.ts',
   'docs/reference/plugin-options.md': 'has no commands in blocks',
   'docs/reference/app-definition.md': 'has no commands in blocks',
   'docs/reference/app-runtime.md': 'has no blocks',

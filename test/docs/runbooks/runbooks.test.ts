@@ -1,7 +1,7 @@
 // @module-tag nightly
 // @module-tag needs/machines
 // @module-tag needs/sshd
-// Follows each runbook in docs/guides/security.md as printed while the attacker is a member, then
+// Follows each runbook in docs/guides/runbooks.md as printed while the attacker is a member, then
 // tries the old credentials.
 
 import { expect, onTestFinished, test } from 'vitest';

@@ -43,7 +43,7 @@ export const command = defineAgentCommand({
     const removedKeys = await rotateKey({ client, nodes, progress }, key);
     return {
       text: 'Earlier invitations no longer work. Run "tserf init" to print an invitation with the new key.',
-      note: `Note: every member has received the new key. If the old one has leaked, block the intruder and rotate again. See ${docsLink('guides/security.md#runbooks')}`,
+      note: `Note: every member has received the new key. If the old one has leaked, block the intruder and rotate again. See ${docsLink('guides/runbooks.md#runbooks')}`,
       json: toJson({ nodes: nodes.sort(), removedKeys, warnings: risks }),
     };
   },

@@ -8,7 +8,7 @@ const reminder = [
   'Power the machine off or wipe it: it still has the gossip key and its secrets.',
   'Before you wipe it, save what you need from the shared directories and volumes of its apps. tserf has not copied them to other nodes.',
   'If the machine leaves your control, run "tserf keys rotate", change those secrets, and remove the node from your recipients. For details, see:',
-  docsLink('guides/security.md#a-compromised-server'),
+  docsLink('guides/runbooks.md#a-compromised-server'),
 ];
 
 export const command = defineAgentCommand({

@@ -30,7 +30,7 @@ test('with -javascript, it creates a plugin that any Node.js loads', async () =>
 
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   const config = join(home, 'agent.yaml');
-  writeFileSync(config, / {2}handlers:.*/s.exec(stdout)?.[0] ?? 'no configuration');
+  writeFileSync(config, `  bind: 127.0.0.1\n${/ {2}handlers:.*/s.exec(stdout)?.[0]}`);
   expect(await run(['config', 'check', config])).toMatchObject({ code: 0 });
 });
 

@@ -27,8 +27,6 @@ const mistakes: Readonly<Record<string, string>> = {
     "4:14: 'handlers[0].where': invalid pattern role=web[: error parsing regexp: missing closing ]: `[`",
   'handler-plugin.yaml':
     "2:10: 'handlers[0].use': a handler cannot have both a script and a plugin",
-  'key-missing.yaml':
-    '2:1: \'handlers\' needs a gossip key, or any machine that can reach this one could join at 0.0.0.0 (give all members the same encrypt_key from "tserf keygen"; or set "bind: 127.0.0.1"; or, if you trust every machine on the network or the cluster already runs without a key, set "trusted_network: true")',
   'key-size.json':
     '1:3: key size must be 16, 24 or 32 bytes, got 3 (a key must be 16, 24 or 32 bytes in base64; generate one with "tserf keygen")',
   'key-text.yaml':

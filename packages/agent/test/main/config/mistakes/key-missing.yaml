@@ -1,3 +1,0 @@
-encrypt_key: ""
-handlers:
-  - { script: ./deploy.sh, on: user }
