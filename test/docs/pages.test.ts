@@ -192,6 +192,7 @@ const testedElsewhere = {
   'docs/reference/differences.md': 'has no blocks',
   'docs/reference/glossary.md': 'has no blocks',
   'docs/guides/runbooks.md': 'test/docs/runbooks/runbooks.test.ts',
+  'docs/guides/security.md': 'has no blocks',
   'docs/reference/plugin-options.md': 'has no commands in blocks',
   'docs/reference/app-definition.md': 'has no commands in blocks',
   'docs/reference/app-runtime.md': 'has no blocks',
