@@ -72,7 +72,7 @@ export const fromSource = {
     // themselves.
     isolate: false,
     // Compiling a file's imports again would often take longer than its tests.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     setupFiles: ['check-needs.ts', 'fresh-modules.ts'].map((name) =>
       join(root, 'tools/test', name),
     ),

@@ -87,7 +87,7 @@ install_rpm() {
 
 install_archive() {
   tar -xzf "$1" -C "$work_dir"
-  "$work_dir/tserf/tserf" version >/dev/null || fail 'the bundled Node.js does not run here; it needs glibc 2.28 or later'
+  "$work_dir/tserf/tserf" version >/dev/null || fail 'the bundled Node.js does not run here; it needs glibc 2.28 or later, and libatomic'
   previous=
   if [ -d /usr/lib/tserf ]; then
     previous=installed
@@ -100,6 +100,15 @@ install_archive() {
   ln -sf $systemd_dir/tserf-control $systemd_dir/tserf-caddy /usr/sbin/
   [ ! -d /etc/systemd ] || cp -R $systemd_dir/*.service $systemd_dir/*.d $systemd_dir/*.socket $systemd_dir/*.target /etc/systemd/system/
   /usr/lib/tserf/setup.sh configure "$previous"
+}
+
+# The bundled Node.js needs this library, which minimal systems lack.
+install_libatomic() {
+  ! /sbin/ldconfig -p | grep -qF libatomic.so.1 || return 0
+  case $format in
+    deb) apt-get update -q </dev/null || true; apt-get install -qy libatomic1 </dev/null ;;
+    rpm) dnf install -y libatomic </dev/null ;;
+  esac
 }
 
 install_package() {
@@ -115,6 +124,7 @@ install_package() {
   make_work_dir /usr/lib
   file=tserf-$arch.$format
   download_verified "$file"
+  install_libatomic
   case $format in
     deb) dpkg -i "$work_dir/$file" ;;
     rpm) install_rpm "$work_dir/$file" ;;

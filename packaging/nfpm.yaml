@@ -16,7 +16,7 @@ recommends: [openssh-client]
 overrides:
   rpm:
     # The next .rpm is unpacked with tar and gzip, to check the configuration and the state with it.
-    depends: [glibc >= 2.28, libstdc++ >= 8, tar, gzip]
+    depends: [glibc >= 2.28, libstdc++ >= 8, libatomic, tar, gzip]
     recommends: [openssh-clients]
     scripts: { preinstall: preinstall-rpm.sh }
 contents:
@@ -39,4 +39,5 @@ contents:
     type: tree
   - { src: tserf/LICENSE, dst: /usr/share/doc/tserf/copyright }
 scripts: { postinstall: tserf/setup.sh, preremove: preremove.sh, postremove: postremove.sh }
-deb: { compression: zstd }
+# With an ordinary dependency, dpkg would replace the old Node.js before it notices that the new one cannot run.
+deb: { compression: zstd, predepends: [libatomic1] }

@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with: { persist-credentials: false }
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       # This reads only the lock file. It includes development dependencies, because the build bundles some of them.
       - name: npm packages
         run: npm audit --package-lock-only --audit-level=moderate

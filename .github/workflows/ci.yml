@@ -61,7 +61,7 @@ jobs:
           --volume "$PWD:/tserf" --workdir /tserf --volume /var/lib/docker
           --volume "$(go env GOROOT):/opt/go:ro" --env ARGUMENTS
           --volume /tmp/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro
-          node:20-bookworm
+          node:26-bookworm
           bash -c 'git config --global --add safe.directory /tserf && git config --global --add safe.directory /tserf/.git &&
           PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
 
@@ -74,7 +74,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - run: npm ci
       - run: npx vitest run test/platforms/windows.test.ts
         env: { TSERF_TEST_RUN: weekly }
@@ -88,7 +88,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - run: npm ci
       - run: npm test -- --ci packages
       - run: npm test -- --quick test

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - id: pages
         uses: actions/configure-pages@v5
       - run: npm run docs:build

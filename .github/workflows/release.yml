@@ -32,7 +32,7 @@ jobs:
         with: { persist-credentials: false }
       # No caching, because other workflows could poison the cache.
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with: { go-version: "1.26", cache: false }
       - uses: docker/setup-qemu-action@29109295f81e9208d7d86ff1c6c12d2833863392 # v3.6.0
@@ -50,7 +50,7 @@ jobs:
       - name: Build images for both architectures
         run: |
           for arch in amd64 arm64; do
-            docker pull --platform "linux/$arch" node:24-alpine
+            docker pull --platform "linux/$arch" node:26-alpine
             DOCKER_DEFAULT_PLATFORM=linux/$arch npx tserf docker image build -tserf -t "tserf:$arch"
           done
           docker save --output images.tar tserf:amd64 tserf:arm64
@@ -134,7 +134,7 @@ jobs:
       id-token: write
     steps:
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with: { name: packed }
       # A rerun skips the packages that are already published.

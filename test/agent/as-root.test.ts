@@ -1,5 +1,4 @@
 // @module-tag nightly
-// @module-tag needs/newest-node
 // @module-tag needs/root
 import { spawnSync } from 'node:child_process';
 import {
@@ -17,7 +16,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { killAll } from '../harness/processes.ts';
@@ -25,8 +23,6 @@ import { killAll } from '../harness/processes.ts';
 /** These users have no accounts. */
 const service = 54_321;
 const app = 54_322;
-
-/** Node.js 20 has neither a hook that sees every import nor a compile cache. */
 
 let dir: string;
 /** Exists once any of the code in these tests has run. */
@@ -45,10 +41,10 @@ afterEach(async () => {
   rmSync(dir, { recursive: true });
 });
 
-function run(args: readonly string[], variables = {}, node = tserf.command) {
+function run(args: readonly string[], variables = {}) {
   const env = { ...process.env, ...variables };
   const options = { env, encoding: 'utf8', timeout: 60_000 } as const;
-  const { status, stdout, stderr } = spawnSync(node, [...tserf.before, ...args], options);
+  const { status, stdout, stderr } = spawnSync(tserf.command, [...tserf.before, ...args], options);
   return { status, output: stdout + stderr, hasRun: existsSync(trace) };
 }
 
@@ -124,7 +120,7 @@ describe('as root', () => {
     const own = write('own.mjs', "export { default } from './planted.mjs';");
 
     const args = ['config', 'check', write('a.json', asPlugin(own))];
-    expect(run(args, {}, newestNodePath)).toEqual(refusal(app, planted));
+    expect(run(args)).toEqual(refusal(app, planted));
   });
 
   test('init loads no plugin and no provider', () => {
@@ -169,7 +165,7 @@ describe('as root', () => {
     chownSync(home, app, app);
 
     const variables = { XDG_CACHE_HOME: join(home, 'cache'), NODE_COMPILE_CACHE: undefined };
-    expect(run(['version'], variables, newestNodePath).status).toBe(0);
+    expect(run(['version'], variables).status).toBe(0);
 
     expect(readdirSync(join(home, 'cache'))).toEqual([]);
   });

@@ -227,7 +227,7 @@ test('config check exits even if a plugin leaves a timer running', async () => {
   const plugin = 'setInterval(() => {}, 1_000); export default { name: "timer", onUser() {} };';
   writeFileSync(join(dir, 'timer.mjs'), plugin);
   const file = join(dir, 'agent.yaml');
-  writeFileSync(file, 'handlers: [{ use: ./timer.mjs }]');
+  writeFileSync(file, 'bind: 127.0.0.1\nhandlers: [{ use: ./timer.mjs }]');
 
   const { stdout } = await call(tserf, 'config', 'check', file);
 

@@ -95,7 +95,7 @@ start kube-apiserver --etcd-servers=http://127.0.0.1:2379 --cert-dir=certs --tok
   --kubelet-preferred-address-types=InternalIP
 
 docker build --quiet --tag=pause:local - <<END
-FROM node:24-alpine
+FROM node:26-alpine
 USER 65535
 ENTRYPOINT ["tini", "--", "sleep", "2147483647"]
 END

@@ -77,9 +77,7 @@ test('every YAML block is a valid agent configuration', async () => {
       // Every app that has hooks or runs in a container gets a note about the agent's privileges.
       .filter((text) => !text.startsWith('note: '));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
-    // On Node.js 20, `npm start` gives the demo's plugin a loader.
-    const problems = report?.problems.filter((text) => !text.includes('TypeScript needs Node.js'));
-    expect([problems, warnings, unchecked], file).toEqual([[], [], []]);
+    expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
   }
 });
 
@@ -99,8 +97,8 @@ test('all TypeScript compiles, and has only syntax that Node.js can strip', asyn
     verbatimModuleSyntax: true,
     allowImportingTsExtensions: true,
     skipLibCheck: true,
-    target: 'es2023',
-    lib: ['es2023', 'esnext.disposable'],
+    target: 'es2024',
+    lib: ['es2024', 'esnext.disposable'],
     module: 'nodenext',
     types: ['node'],
   };

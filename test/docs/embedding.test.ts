@@ -1,10 +1,8 @@
 // @module-tag ci
-// @module-tag needs/newest-node
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { blocksOf, root } from '../harness/pages.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
 
@@ -46,7 +44,7 @@ test.each(programs)('the program under "$heading" runs as printed', async ({ hea
   const file = join(home, 'try.mts');
   writeFileSync(file, text);
 
-  const finished = await run(newestNodePath, [file]);
+  const finished = await run(process.execPath, [file]);
 
   expect(finished.code, finished.stderr).toBe(0);
   expect(finished.stderr).toBe('');
@@ -55,9 +53,9 @@ test.each(programs)('the program under "$heading" runs as printed', async ({ hea
 
 test('two services of the embedding example exchange events and queries, and one sees the other leave', async () => {
   const main = join(root, 'examples/embed/main.ts');
-  const first = new Running(newestNodePath, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
+  const first = new Running(process.execPath, [main, 'api-1', '127.0.0.1:0'], {}, 'pipe');
   const [, address = ''] = await first.printed(/api-1 listens on (\S+)/);
-  const second = new Running(newestNodePath, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
+  const second = new Running(process.execPath, [main, 'api-2', '127.0.0.1:0', address], {}, 'pipe');
 
   await first.printed(/member-join api-2/);
   second.child.stdin?.write('hello\n');

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
-import { blocksOf, root, typeScriptEnvironment } from '../harness/pages.ts';
+import { blocksOf, root } from '../harness/pages.ts';
 import { killAll, Running } from '../harness/processes.ts';
 
 const examples = readdirSync(join(root, 'examples'))
@@ -59,7 +59,7 @@ test('Ctrl-C stops everything that an example has started', async () => {
 
 function start(name: string, disk: string): Running {
   const file = join(root, 'examples', name, 'run.mjs');
-  return new Running(process.execPath, [file], { ...typeScriptEnvironment, TMPDIR: disk });
+  return new Running(process.execPath, [file], { TMPDIR: disk });
 }
 
 /**

@@ -1,7 +1,6 @@
 import { cpSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { install } from '../harness/debian-servers.ts';
 import {
   type Answer,
@@ -106,7 +105,7 @@ export async function recipePlatform(): Promise<Platform> {
     expect(code, stderr).toBe(0);
     rmSync(join(fixtures, app, 'node_modules'), { recursive: true, force: true });
   }
-  // With the newest Node.js, this makes up an archive like those of nodejs.org.
+  // With this Node.js, this makes up an archive like those of nodejs.org.
   const npm = await run('npm', ['install', `--prefix=${fixtures}/npm`, '--no-audit', 'npm@11']);
   expect(npm.code, npm.stderr).toBe(0);
   return {
@@ -114,7 +113,7 @@ export async function recipePlatform(): Promise<Platform> {
     volumes: [
       `${fixtures}:/opt/fixtures`,
       `${cache}:/opt/npm`,
-      `${realpathSync(newestNodePath)}:/opt/newest-node`,
+      `${realpathSync(process.execPath)}:/opt/newest-node`,
       `${fixtures}/redis.conf:/etc/systemd/system/redis-server.service.d/test.conf`,
     ],
   };

@@ -1,7 +1,6 @@
 // @module-tag weekly
 // @module-tag needs/debian-servers
 // @module-tag needs/go
-// @module-tag needs/newest-node
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { buildRelease, caddyCa } from '../harness/debian-servers.ts';
 import { RecipeServer, recipePlatform } from './recipe-server.ts';

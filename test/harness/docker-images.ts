@@ -10,7 +10,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 
 /*
  * Test images, built locally because tests don't use a registry. Except for Debian, they consist of
@@ -48,8 +48,8 @@ type DebianRelease = 'bookworm' | 'trixie';
 /** Builds a minimal Debian image with systemd and curl, and returns its name. */
 export function buildDebianImage(release: DebianRelease): string {
   // The image is cached, so bump the tag whenever the package list changes.
-  return bootstrapDebian(`tserf-test/debian-${release}:3`, release, [
-    '--include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client',
+  return bootstrapDebian(`tserf-test/debian-${release}:4`, release, [
+    '--include=systemd-sysv,libatomic1,curl,openssl,haproxy,nginx-light,openssh-client',
   ]);
 }
 
@@ -59,8 +59,8 @@ export function buildDebianImage(release: DebianRelease): string {
  */
 export function buildGuideImage(): string {
   const downloaded =
-    'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv sqlite3';
-  return bootstrapDebian('tserf-test/debian-guides:2', 'bookworm', [
+    'caddy haproxy libatomic1 nginx nodejs npm openssh-server php-fpm postgresql python3-venv sqlite3';
+  return bootstrapDebian('tserf-test/debian-guides:3', 'bookworm', [
     '--include=systemd-sysv,ca-certificates,curl,openssl,openssh-client,procps,python3',
     ...downloadOptions(downloaded),
   ]);
@@ -68,16 +68,16 @@ export function buildGuideImage(): string {
 
 /** Builds a Debian 12 image like a new cloud server, with sshd and sudo, and returns its name. */
 export function buildSshImage(): string {
-  return bootstrapDebian('tserf-test/debian-ssh:1', 'bookworm', [
+  return bootstrapDebian('tserf-test/debian-ssh:2', 'bookworm', [
     '--include=systemd-sysv,ca-certificates,curl,openssh-server,procps,sudo',
-    ...downloadOptions('caddy'),
+    ...downloadOptions('caddy libatomic1'),
   ]);
 }
 
 /** Builds a Debian 12 image with rpm and dnf, whose database is empty, and returns its name. */
 export function buildRpmImage(): string {
-  return bootstrapDebian('tserf-test/debian-rpm:1', 'bookworm', [
-    '--include=systemd-sysv,procps,rpm,rpm2cpio,dnf',
+  return bootstrapDebian('tserf-test/debian-rpm:2', 'bookworm', [
+    '--include=systemd-sysv,libatomic1,procps,rpm,rpm2cpio,dnf',
   ]);
 }
 
@@ -93,9 +93,9 @@ export function buildRecipeImage(): string {
   const downloaded = [
     'python3-venv ruby-bundler ruby-dev build-essential libpq-dev libyaml-dev',
     'composer nginx php-fpm libapache2-mod-php php-curl php-mbstring php-pgsql php-xml unzip',
-    'caddy default-jre-headless',
+    'caddy libatomic1 default-jre-headless',
   ];
-  return bootstrapDebian('tserf-test/debian-recipes:2', 'trixie', [
+  return bootstrapDebian('tserf-test/debian-recipes:3', 'trixie', [
     `--include=${installed.join(',')}`,
     ...downloadOptions(downloaded.join(' ')),
   ]);
@@ -143,7 +143,11 @@ function importImage(
       ...executables,
     })) {
       copy(realpathSync(executable), join(root, path));
-      for (const library of libraries(executable)) copy(realpathSync(library), join(root, library));
+      // The image has no ld.so.cache, so its loader looks only in the standard directories.
+      for (const library of libraries(executable)) {
+        const path = /^(\/usr)?\/lib/.test(library) ? library : join('/lib', basename(library));
+        copy(realpathSync(library), join(root, path));
+      }
     }
     mkdirSync(join(root, 'tmp'));
     chmodSync(join(root, 'tmp'), 0o1777);

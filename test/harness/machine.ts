@@ -76,7 +76,7 @@ export class Machine {
     await this.run(`
       dockerd --dns 127.0.0.1 ${flags.join(' ')} >/var/log/dockerd.log 2>&1 &
       until docker version >/dev/null 2>&1; do kill -0 $! || { cat /var/log/dockerd.log; exit 1; }; sleep 0.2; done`);
-    buildNodeImage('node:24-alpine', ['nsenter', ...this.#enter('docker')]);
+    buildNodeImage('node:26-alpine', ['nsenter', ...this.#enter('docker')]);
   }
 
   /**

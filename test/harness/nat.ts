@@ -104,7 +104,7 @@ export class Nat {
     });
     const chunks: Uint8Array[] = [];
     this.recorded.streams.push(chunks);
-    outside.on('data', (bytes) => {
+    outside.on('data', (bytes: Buffer) => {
       if (this.#blocksStreams) {
         outside.destroy();
         inside.destroy();

@@ -4,7 +4,7 @@ import { transformSync } from 'esbuild';
 import { expect } from 'vitest';
 import { eventually } from './eventually.ts';
 import { here, Lab, there } from './lab.ts';
-import { type Block, blocksOf, fileOf, root, saveFile, typeScriptEnvironment } from './pages.ts';
+import { type Block, blocksOf, fileOf, root, saveFile } from './pages.ts';
 import { expectNoPlaceholders } from './placeholders.ts';
 import { pipedShell, type Running } from './processes.ts';
 
@@ -70,9 +70,7 @@ class Player {
     this.#reading = reading;
     this.#blocks = blocksOf(reading.page);
     // The loader slows down every command, so only the pages that need it get it.
-    const hasTypeScriptFiles = this.#blocks.some(({ text }) => /\w\.m?ts\b/.test(text));
     this.#environment = {
-      ...(hasTypeScriptFiles && typeScriptEnvironment),
       HOME: join(dir, 'home'),
       PATH: [
         join(root, 'node_modules', '.bin'),

@@ -1,16 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-
-/** Lets any Node.js run TypeScript files, as versions from 22.18 do by themselves. */
-export const typeScriptEnvironment: Readonly<Record<string, string>> = Reflect.get(
-  process.features,
-  'typescript',
-)
-  ? {}
-  : { NODE_OPTIONS: `--import ${pathToFileURL(join(root, 'tools/run/ts-in-workers.mjs'))}` };
 
 /** A fenced code block of a page. */
 export interface Block {

@@ -1,12 +1,10 @@
 // @module-tag ci
-// @module-tag needs/newest-node
 import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { freePort, freePorts } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
 import { advisedCode } from './advice.ts';
@@ -39,7 +37,7 @@ describe("the engine's thread doesn't run a preload", () => {
     ['--env-file', [`--env-file=${envFile}`], {}],
     ['a configuration file', [`--experimental-config-file=${config}`], {}],
   ])('from %s', async (_, flags, environment) => {
-    const { stdout, stderr } = await run(newestNodePath, [...flags, program], environment);
+    const { stdout, stderr } = await run(process.execPath, [...flags, program], environment);
 
     expect(stdout, stderr).toBe('preloaded in the main thread\nstarted\n');
   });
@@ -49,11 +47,11 @@ test("the permission model applies to the engine's thread", async () => {
   const snapshot = join(dir, 'snapshot');
   const flags = ['--permission', '--allow-worker', '--allow-net', '--allow-fs-read=*'];
 
-  const denied = await run(newestNodePath, [...flags, program, snapshot]);
+  const denied = await run(process.execPath, [...flags, program, snapshot]);
   expect(existsSync(snapshot)).toBe(false);
   expect(denied.stderr).toContain('BAD_SNAPSHOT');
 
-  const allowed = await run(newestNodePath, [...flags, '--allow-fs-write=*', program, snapshot]);
+  const allowed = await run(process.execPath, [...flags, '--allow-fs-write=*', program, snapshot]);
   expect(allowed.stdout, allowed.stderr).toBe('started\n');
 });
 
@@ -75,7 +73,7 @@ test.each([
     });`,
   );
 
-  const ran = await run(newestNodePath, ['--test', '--test-reporter=tap', ...flags, file]);
+  const ran = await run(process.execPath, ['--test', '--test-reporter=tap', ...flags, file]);
 
   expect(ran.stdout, ran.stderr).toContain('ok 1 - calls itself');
   expect(ran.code).toBe(0);
@@ -98,7 +96,7 @@ test('a second copy of the library knows that this process has the port', async 
     await (await import('./copy.mjs')).Cluster.start(options);`,
   );
 
-  const { stderr } = await run(newestNodePath, [file]);
+  const { stderr } = await run(process.execPath, [file]);
 
   expect(stderr).toContain("is already in use by the node 'web' in this process");
   expect(stderr).not.toContain('another process');
@@ -107,7 +105,7 @@ test('a second copy of the library knows that this process has the port', async 
 test('a node:cluster worker is told what to write, and with that the workers form a cluster', async () => {
   const port = await freePorts(4);
   const runWorkers = (start: string) =>
-    new Running(newestNodePath, [
+    new Running(process.execPath, [
       write(
         'workers.mjs',
         `import nodeCluster from 'node:cluster';

@@ -1,10 +1,8 @@
 // @module-tag ci
-// @module-tag needs/newest-node
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { tserf } from '../harness/agents.ts';
 import { freePort } from '../harness/ports.ts';
 import { Running } from '../harness/processes.ts';
@@ -20,7 +18,7 @@ afterEach(async () => {
 afterAll(() => rmSync(dir, { recursive: true }));
 
 function watch(...args: readonly string[]): Running {
-  watcher = new Running(newestNodePath, ['--watch', ...args]);
+  watcher = new Running(process.execPath, ['--watch', ...args]);
   return watcher;
 }
 

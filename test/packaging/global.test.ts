@@ -1,5 +1,4 @@
 // @module-tag nightly
-// @module-tag needs/newest-node
 // Tests plugins and commands with a globally installed tserf. All files are outside the repository,
 // so there is no `node_modules` above them.
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +8,6 @@ import { copyInstalledPackages } from '@tserf/docker-tools/installed-packages';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { root } from '../../tools/build/setup.mjs';
 import { npm, pack, withDependencies } from '../../tools/release/npm-packages.mjs';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent, type CommandLine } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
 import { blocksOf, fileOf } from '../harness/pages.ts';
@@ -149,10 +147,8 @@ test('the package of docs/guides/writing-commands.md adds a signed command', asy
   expect(code, stdout + stderr).toBe(0);
 });
 
-// Node.js 20 has a different hooks API than newer versions.
-const nodes = [process.execPath, newestNodePath];
-
-describe.each(nodes)('with %s', (node) => {
+describe('plugins', () => {
+  const node = process.execPath;
   const lineOf = (modules: string): CommandLine => ({
     kind: 'tserf',
     command: node,

@@ -1,5 +1,4 @@
 // @module-tag nightly
-// @module-tag needs/newest-node
 // Installs tserf from the URL of a repository and from the archive, outside the checkout.
 import { execFileSync } from 'node:child_process';
 import {
@@ -18,7 +17,6 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { npm } from '../../tools/release/npm-packages.mjs';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { Agent } from '../harness/agents.ts';
 import { blocksOf, fileOf, root, saveFile } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
@@ -154,30 +152,32 @@ describe('the archive', () => {
     expect(existsSync(join(repository, 'installation'))).toBe(false);
   });
 
-  test.each<string>(engines.node.match(/\d+\.\d+/g))(
-    'runs on Node.js %s.0, at which a range in `engines` starts',
-    async (oldest) => expectReadmeToWork(program, await installNode(`${oldest}.0`)),
+  test.each<string>(engines.node.match(/\d+/g))(
+    'runs on Node.js %s.0.0, the oldest in `engines`',
+    async (oldest) => expectReadmeToWork(program, await installNode(`${oldest}.0.0`)),
   );
 
-  test.each(['21.7.3', '22.2.0'])('names the versions that it needs on Node.js %s', async (old) => {
-    const { code, stderr } = await run(await installNode(old), [program, 'version']);
+  test.each(['20.19.0', '24.24.0'])(
+    'names the versions that it needs on Node.js %s',
+    async (old) => {
+      const { code, stderr } = await run(await installNode(old), [program, 'version']);
 
-    expect(stderr).toBe(`Error: tserf needs Node.js ${engines.node}, but this is ${old}\n`);
-    expect(code).toBe(1);
-  });
+      expect(stderr).toBe(`Error: tserf needs Node.js ${engines.node}, but this is ${old}\n`);
+      expect(code).toBe(1);
+    },
+  );
 });
 
 /** Runs the README's agent, with the dashboard and plugins of the user's own. */
-async function expectReadmeToWork(program: string, node = newestNodePath): Promise<void> {
+async function expectReadmeToWork(program: string, node = process.execPath): Promise<void> {
   const home = newHome();
   for (const file of blocksOf('README.md').flatMap((block) => fileOf(block) ?? []))
     saveFile(home, file);
-  const extension = node === newestNodePath ? 'mts' : 'mjs';
-  cpSync(join(home, 'watch.mts'), join(home, `readme.${extension}`));
+  cpSync(join(home, 'watch.mts'), join(home, `readme.mts`));
   const http = `127.0.0.1:${await freePort()}`;
-  const handlers = [{ use: `./readme.${extension}` }, { use: `./own.${extension}`, thread: true }];
+  const handlers = [{ use: `./readme.mts` }, { use: `./own.mts`, thread: true }];
   const files = {
-    [`own.${extension}`]: threadedPlugin,
+    [`own.mts`]: threadedPlugin,
     'own.json': JSON.stringify({ http_addr: http, handlers }),
     'site/index.html': 'Hello',
     'banner.txt': 'Welcome',

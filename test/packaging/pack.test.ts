@@ -20,7 +20,7 @@ import { Project } from './project.ts';
 
 const workshop = mkdtempSync(join(tmpdir(), 'tserf-pack-'));
 /** The oldest and the newest supported version of `@types/node`. */
-const typesVersions = ['20.19.0', '26'];
+const typesVersions = ['26.0.0', '26'];
 
 /** Each uses the packages that its key names. */
 const uses: Readonly<Record<string, (project: Project) => Promise<void>>> = {

@@ -7,7 +7,7 @@ import { expect } from 'vitest';
 import { entryPoints } from '../../tools/build/entry-points.mjs';
 import { npm } from '../../tools/release/npm-packages.mjs';
 import { pnpmPath } from '../../tools/test/components.mjs';
-import { blocksOf, fileOf, root, saveFile, typeScriptEnvironment } from '../harness/pages.ts';
+import { blocksOf, fileOf, root, saveFile } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
 interface RunOptions {
@@ -62,10 +62,8 @@ export class Project {
     const example = blocks.find((block) => fileOf(block) === undefined);
     if (example === undefined) throw new Error(`${page} has no example in a ts or sh block`);
     if (example.language === 'sh') return this.#shell(example.text, options);
-    // Stripping the types leaves this syntax, which Node.js 22 lacks. Compiling would hide it.
-    expect(example.text).not.toMatch(/^\s*(await )?using /m);
     await this.#compile(example.text, root);
-    const environment = { ...(files.length > 0 && typeScriptEnvironment), ...options.environment };
+    const { environment = {} } = options;
     return this.#shell('node program.js', { ...options, environment });
   }
 
@@ -106,8 +104,8 @@ export class Project {
     const compilerOptions = {
       strict: true,
       skipLibCheck: false,
-      target: 'es2023',
-      lib: ['es2023'],
+      target: 'es2024',
+      lib: ['es2024'],
       module: 'nodenext',
       types: ['node'],
       typeRoots: [join(typesDir, 'node_modules/@types')],

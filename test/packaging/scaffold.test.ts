@@ -1,11 +1,9 @@
 // @module-tag nightly
-// @module-tag needs/newest-node
 // Follows the steps that `tserf plugin new` prints, outside the repository.
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { newestNodePath } from '../../tools/test/components.mjs';
 import { root } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
@@ -16,9 +14,11 @@ beforeEach(() => {
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
 /** Resolves to the output of a script that must succeed. */
-async function shell(script: string, node = process.execPath): Promise<string> {
+async function shell(script: string): Promise<string> {
   const { code, stdout, stderr } = await run('bash', ['-ec', `cd '${home}'\n${script}`], {
-    PATH: [dirname(node), join(root, 'node_modules/.bin'), process.env['PATH']].join(':'),
+    PATH: [dirname(process.execPath), join(root, 'node_modules/.bin'), process.env['PATH']].join(
+      ':',
+    ),
     NO_COLOR: '1',
     // Any request for a tserf package fails.
     'npm_config_@tserf:registry': 'http://127.0.0.1:1',
@@ -34,7 +34,8 @@ async function shell(script: string, node = process.execPath): Promise<string> {
 }
 
 function savePrintedConfig(steps: string): void {
-  writeFileSync(join(home, 'agent.yaml'), / {2}handlers:\n.*\n.*/.exec(steps)?.[0] ?? 'none');
+  const [printed] = / {2}handlers:\n.*\n.*/.exec(steps) ?? [];
+  writeFileSync(join(home, 'agent.yaml'), `  bind: 127.0.0.1\n${printed}`);
 }
 
 test.each([
@@ -56,31 +57,16 @@ test.each([
   expect(await shell('cd greeter; ! npm test index')).toMatch(/Tests +1 failed/);
 });
 
-test('a Node.js that strips types loads the source, with nothing installed or built', async () => {
-  const steps = await shell('tserf plugin new greeter', newestNodePath);
+test('Node.js loads the source, with nothing installed or built', async () => {
+  const steps = await shell('tserf plugin new greeter');
   savePrintedConfig(steps);
 
   expect(steps).toContain('use: ./greeter/index.ts');
-  await shell('tserf config check agent.yaml', newestNodePath);
+  await shell('tserf config check agent.yaml');
 
   writeFileSync(join(home, 'greeter/protocol.ts'), '\nexport const protocol = ;');
-  expect(await shell('! tserf config check agent.yaml', newestNodePath)).toContain('protocol.ts:2');
+  expect(await shell('! tserf config check agent.yaml')).toContain('protocol.ts:2');
 
   writeFileSync(join(home, 'greeter/package.json'), '{ "type": "commonjs" }');
-  expect(await shell('! tserf config check agent.yaml', newestNodePath)).toContain('to .mts');
-});
-
-test('any other Node.js names a command that makes the plugin load', async () => {
-  const options = Reflect.get(process.features, 'typescript')
-    ? '--no-experimental-strip-types'
-    : '';
-  const check = (file: string) => `echo 'handlers: [{ use: ${file} }]' > agent.yaml
-    NODE_OPTIONS=${options} tserf config check agent.yaml`;
-  await shell('tserf plugin new greeter');
-
-  const error = await shell(`${check('./greeter/index.ts')} || true`);
-  const [, command = '', output = ''] = /(npx esbuild .* --outfile=(\S+))\)/.exec(error) ?? [];
-
-  expect(error).toContain('TypeScript needs Node.js 22.18 or later');
-  await shell(`${command}\n${check(output)}`);
+  expect(await shell('! tserf config check agent.yaml')).toContain('to .mts');
 });

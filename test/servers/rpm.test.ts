@@ -28,7 +28,7 @@ const installed = () =>
 
 /** Builds `system.rpm`, which stands in for the packages of the operating system. */
 function buildSystemPackage(dir: string): void {
-  const provides = ['glibc = 2.36', 'libstdc++ = 12', 'tar', 'gzip', '/bin/sh'];
+  const provides = ['glibc = 2.36', 'libstdc++ = 12', 'libatomic', 'tar', 'gzip', '/bin/sh'];
   const definition = { name: 'system', arch: 'all', version: '1.0.0', provides };
   writeFileSync(join(dir, 'system.json'), JSON.stringify(definition));
   const args = ['package', '--config=system.json', '--target=system.rpm'];

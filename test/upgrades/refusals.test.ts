@@ -57,6 +57,16 @@ afterAll(async () => {
   laptop.remove();
 });
 
+test('a server that lacks the library of the new Node.js is told what to install', async () => {
+  const before = hosts.map(stateOf);
+
+  expect(await tserf(setup, 1)).toMatch(/no server was changed.*apt-get install libatomic1/s);
+  expect(on('web-1', `! dpkg --install /dist/${deb} 2>&1`)).toContain('libatomic1');
+
+  expect(hosts.map(stateOf)).toEqual(before);
+  for (const host of hosts) on(host, 'apt-get install -qy libatomic1');
+}, 900_000);
+
 test('tserf deploy tserf is refused, and names tserf setup', async () => {
   const before = hosts.map(stateOf);
   await laptop.run(`dpkg-deb --extract ${join(releaseDir, deb)} unpacked`);

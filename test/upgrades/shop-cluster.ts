@@ -28,7 +28,8 @@ export class ShopCluster {
 
   async addServers(...hosts: readonly string[]): Promise<void> {
     await Promise.all(hosts.map((host) => this.laptop.addServer(host)));
-    for (const host of hosts) on(host, 'install -d -m 777 /srv/pushed');
+    for (const host of hosts)
+      on(host, 'install -d -m 777 /srv/pushed; apt-get install -qy libatomic1');
   }
 
   /** Returns a clone's command line, which connects to `host` or else to the remembered cluster. */

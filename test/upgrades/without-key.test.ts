@@ -28,7 +28,7 @@ beforeAll(async () => {
 handlers: [{ script: 'cat > /var/lib/tserf/greeting', on: 'user:hello' }]`;
   for (const host of hosts) {
     await laptop.run(`ssh root@${host} 'cat > /root/old.deb' < ${oldDeb}`);
-    on(host, 'dpkg --install /root/old.deb');
+    on(host, 'dpkg --install /root/old.deb; apt-get install -qy libatomic1');
     on(host, `cat > /etc/tserf/agent.yaml <<'END'\n${settings}\nEND\nsystemctl restart tserf`);
   }
   await untilBothAlive();

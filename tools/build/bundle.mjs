@@ -15,7 +15,7 @@ const { name, exports } = JSON.parse(readFileSync('package.json', 'utf8'));
 const common = {
   bundle: true,
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   // Piscina loads its worker script relative to its own file. RE2JS is already a single file.
   external: ['@tserf/*', 'piscina', 're2js'],
   logLevel: 'warning',

@@ -13,7 +13,7 @@ export async function engineProgramModule(entryPoint) {
     bundle: true,
     platform: 'node',
     format: 'cjs',
-    target: 'node20.19',
+    target: 'node26',
     minifyWhitespace: true,
     minifySyntax: true,
     write: false,

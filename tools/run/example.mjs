@@ -15,18 +15,10 @@ if (names.includes(name)) {
   checkNeeds(name, await hasLoopbackNetwork(1));
   exitWithNpm();
   await prepare();
-  if (!process.features.typescript) await enableTypeScript();
   // The example runs in this process, so that signals reach it directly.
   process.argv.splice(1, 2, join(dir, name, 'run.mjs'));
   await import(pathToFileURL(process.argv[1]).href);
 } else {
   console.log(`npm run example NAME\n\nExamples: ${names.join(', ')}`);
   process.exitCode = name === undefined ? 0 : 1;
-}
-
-/** Lets a Node.js older than 22.18 run TypeScript, in this process and in those that it starts. */
-async function enableTypeScript() {
-  const loader = import.meta.resolve('./ts-in-workers.mjs');
-  process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --import ${loader}`;
-  await import(loader);
 }

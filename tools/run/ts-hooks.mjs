@@ -12,7 +12,7 @@ const cacheDir = fileURLToPath(new URL('../../node_modules/.cache/ts-hooks', imp
 const options = {
   loader: 'ts',
   format: 'esm',
-  target: 'node20.19',
+  target: 'node26',
   sourcemap: 'inline',
   sourcesContent: false,
   tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },

@@ -27,7 +27,6 @@ export const caddyPaths = {
   newest: cached('caddy-newest/bin/caddy'),
 };
 
-export const newestNodePath = cached('newest-node/node_modules/node/bin/node');
 export const bunPath = cached('runtimes/node_modules/.bin/bun');
 export const denoPath = cached('runtimes/node_modules/.bin/deno');
 export const pnpmPath = cached('pnpm/node_modules/.bin/pnpm');

@@ -1,7 +1,6 @@
 // The steps of the scheduled runs, as shell commands. On two cores, a nightly step may take 30
 // minutes and all of them two hours, and a weekly step may take 45 minutes.
-import { dirname } from 'node:path';
-import { newestNodePath, serfBinaries } from './components.mjs';
+import { serfBinaries } from './components.mjs';
 
 /**
  * @typedef {object} Step
@@ -12,7 +11,6 @@ import { newestNodePath, serfBinaries } from './components.mjs';
 const [withDebianSerf, withNewestSerf] = serfBinaries.map(
   ({ path }) => `SERF_UNDER_TEST='${path}'`,
 );
-const withNewestNode = `PATH='${dirname(newestNodePath)}':"$PATH"`;
 
 const mixedClusterTests = [
   'events-queries',
@@ -46,13 +44,6 @@ export const steps = {
       // Other tests would distort its measurements.
       'dashboard-speed': ['test/dashboard/speed.test.ts'],
     }),
-    'newest-node': {
-      tags: ['needs/newest-node'],
-      commands: [
-        `${withNewestNode} npm test`,
-        `${withNewestNode} npm test -- test/docs/embedding.test.ts`,
-      ],
-    },
     simulate: {
       commands: ['npm run simulate -- --seeds=100', 'npm run simulate -- --seeds=100 --rollouts'],
     },
@@ -77,10 +68,6 @@ export const steps = {
         // With this variable, the tests compare with a live Serf instead of its recordings.
         `${withNewestSerf} npm test -- test/serf/output`,
       ],
-    },
-    'newest-node': {
-      tags: ['needs/newest-node'],
-      commands: [`${withNewestNode} npm test -- --ci packages test/serf/mixed-cluster.test.ts`],
     },
     'like-macos': {
       tags: ['needs/namespaces', 'needs/bsdtar'],

@@ -51,8 +51,6 @@ async function ownRegion(): Promise<string | undefined> {
 export default {
   options,
   async resolve(given: z.output<typeof options>, signal: AbortSignal): Promise<readonly string[]> {
-    // Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
-    process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
     // Imported lazily, because validating the options doesn't need the AWS SDK.
     const [{ connectAws }, { listInstances }] = await Promise.all([
       import('./api/client.js'),

@@ -1,9 +1,6 @@
 import type { EC2Client } from '@aws-sdk/client-ec2';
 import { type Aws, connectAws } from '../src/index.js';
 
-// Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
-
 /** Handles a request by returning its output, or by throwing an SDK-style error. */
 type Answer = (input: Readonly<Record<string, unknown>>) => object;
 

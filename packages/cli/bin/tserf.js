@@ -3,14 +3,15 @@ import { lstatSync, readFileSync } from 'node:fs';
 import module from 'node:module';
 import { dirname } from 'node:path';
 
-// Every bundle calls this function as it loads.
-if (process.getBuiltinModule === undefined) {
+// An older Node.js would fail with an obscure error. Bun and Deno claim a version of their own choice.
+const { node, bun, deno } = process.versions;
+if (Number.parseInt(node, 10) < 26 && !bun && !deno) {
   const { engines } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
-  console.error(`Error: tserf needs Node.js ${engines.node}, but this is ${process.versions.node}`);
+  console.error(`Error: tserf needs Node.js ${engines.node}, but this is ${node}`);
   process.exit(1);
 }
 
-// Enable the compile cache (Node.js 22.1 and later) before the first module is compiled. Avoid the
+// Enable the compile cache before the first module is compiled. Avoid the
 // default location in /tmp, where another user could poison the cache.
 const { XDG_CACHE_HOME, HOME } = process.env;
 const caches = XDG_CACHE_HOME || (HOME && `${HOME}/.cache`);

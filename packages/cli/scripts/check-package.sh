@@ -19,6 +19,11 @@ else
   rpm2archive - <"$dir/package" | tar -xz -C "$dir"
 fi
 
+if ! has_libatomic && ldd "$dir/usr/lib/tserf/node" | grep -qF libatomic; then
+  if [ "$format" = deb ]; then command='apt-get install libatomic1'; else command='dnf install libatomic'; fi
+  say error "the new package cannot run without a library that this server lacks (run \"$command\" there)"
+  exit 1
+fi
 if output=$("$dir/usr/lib/tserf/upgrade.sh" check 2>&1 9<&-); then key=progress; else key=error; fi
 [ -z "$output" ] || printf '%s\n' "${output#Error: }" | tr -d '\r' | while IFS= read -r line; do say $key "$line"; done
 [ $key != error ]

@@ -60,11 +60,24 @@ install_deb() {
   fi
 }
 
+install_system_packages() {
+  say progress installing "$@"
+  if [ "$format" = deb ]; then
+    logged apt-get update -q || say progress apt-get update failed, so the package lists may be old
+    apt_install "$@" || fail "installing $*"
+  else
+    logged dnf install -y --setopt=exit_on_lock=True "$@" || fail "installing $*"
+  fi
+}
+
 if [ -n "$hash" ]; then
   file=$dir/tserf.$format
   say progress copying the package
   cat >"$file"
   echo "$hash  $file" | sha256sum --check --quiet
+  if ! has_libatomic; then
+    if [ "$format" = deb ]; then install_system_packages libatomic1; else install_system_packages libatomic; fi
+  fi
   say progress installing tserf
   if [ "$format" = deb ]; then
     if ! install_deb "$file"; then
@@ -83,12 +96,4 @@ if [ -n "$hash" ]; then
   # Installing a package in another way deletes this file.
   echo "$hash" >/etc/tserf-control/setup-package
 fi
-if [ $# -gt 0 ]; then
-  say progress installing "$@"
-  if [ "$format" = deb ]; then
-    logged apt-get update -q || say progress apt-get update failed, so the package lists may be old
-    apt_install "$@" || fail "installing $*"
-  else
-    logged dnf install -y --setopt=exit_on_lock=True "$@" || fail "installing $*"
-  fi
-fi
+[ $# = 0 ] || install_system_packages "$@"

@@ -16,6 +16,9 @@ lock() {
   flock -n 9 || { say progress waiting for another setup to finish; flock 9; }
 }
 
+# The Node.js in the tserf package needs this library, which minimal systems lack.
+has_libatomic() { ldconfig -p | grep -qF libatomic.so.1; }
+
 # A login script may have left its last line unfinished.
 echo
 say root yes

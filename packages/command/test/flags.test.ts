@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import {
   bool,
@@ -156,12 +156,12 @@ describe('parseFlags rejects, with Go’s messages,', () => {
     expect(failure(...args)).toBe(message);
   });
 
-  test('any other command line, and only ever throws a FlagError', () => {
+  test('any other command line, and only ever throws a FlagError', async () => {
     const argument = fc.oneof(
       fc.string(),
       fc.constantFrom('-format', '-tag=', '--detailed', '-timeout', '-', '--', '-relay-factor=1'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(argument), (args) => {
         try {
           expect(parseFlags(table, args).rest.length).toBeLessThanOrEqual(args.length);

@@ -92,11 +92,10 @@ async function systemCertificates(): Promise<string[]> {
   return [...found, ...tls.rootCertificates];
 }
 
-/** The macOS and Windows stores are not files. Node.js 22.15 and later can read them. */
+/** The macOS and Windows stores are not files. */
 function keychainCertificates(): string[] {
   if (process.platform !== 'darwin' && process.platform !== 'win32') return [];
-  const { getCACertificates } = tls as { getCACertificates?(type: 'system'): string[] };
-  return [...(getCACertificates?.('system') ?? [])];
+  return tls.getCACertificates('system');
 }
 
 async function hashedFiles(dirs: readonly string[]): Promise<string[]> {

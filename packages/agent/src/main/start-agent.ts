@@ -88,7 +88,8 @@ export async function startAgent(
       ...options,
       handlers: await handlersOf(options),
     };
-    checkOpenNetwork(config, log);
+    const keyProblem = missingKey(config);
+    if (keyProblem !== undefined) throw keyProblem;
     const tags = await openTags(config, log);
     const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
@@ -133,6 +134,7 @@ export async function startAgent(
       rpcListener,
     });
     for (const start of starts) agent.addService(await start(agent));
+    if (isOpenToNetwork(config) && !config.isNetworkTrusted) log('WARN', openNetworkWarning);
     // The address may have disappeared while the services were starting.
     agent.warn?.('address', addressProblem);
     if (startOffline) agent.goOnlineAfterSetup();
@@ -154,12 +156,6 @@ async function handlersOf({ handlers = [], operators }: AgentOptions) {
 
 function areResolved(handlers: readonly object[]): handlers is readonly HandlerConfig[] {
   return handlers.every((handler) => Object.hasOwn(handler, 'runs'));
-}
-
-function checkOpenNetwork(config: AgentConfig, log: Log): void {
-  const problem = missingKey(config);
-  if (problem !== undefined) throw problem;
-  if (isOpenToNetwork(config) && !config.isNetworkTrusted) log('WARN', openNetworkWarning);
 }
 
 /** The node's tags, from the tags file if there is one. */

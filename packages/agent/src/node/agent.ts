@@ -31,8 +31,7 @@ import { Timeline } from './timeline.js';
 
 /** Why an agent stopped: either it was shut down, or its engine failed or lost a name conflict. */
 export type AgentExit =
-  | { readonly type: 'shutdown' }
-  | { readonly type: 'failed'; readonly error: Error };
+  { readonly type: 'shutdown' } | { readonly type: 'failed'; readonly error: Error };
 
 /** The settings of the node itself and of the features that it depends on. */
 type BaseConfig = NodeConfig & AccessConfig & TelemetryConfig & SystemConfig;

@@ -109,8 +109,7 @@ export function incompatible(node: string, what: string): Failure {
 
 /** The agent's decision about a signed call. */
 export type Authorization =
-  | { readonly status: 'accepted'; readonly signer: string | undefined }
-  | Failure;
+  { readonly status: 'accepted'; readonly signer: string | undefined } | Failure;
 
 /** What the agent provides for one call. */
 export interface CallHooks {

@@ -9,7 +9,7 @@ type ErrorListener = (error: unknown) => void;
 
 /**
  * Who is told about an uncaught error in the current asynchronous context. It only exists in a
- * guarded process, because before Node.js 24, using it adds about 0.1 µs to every `await`.
+ * guarded process.
  */
 let errorListeners: AsyncLocalStorage<ErrorListener> | undefined;
 

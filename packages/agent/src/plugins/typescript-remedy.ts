@@ -1,5 +1,4 @@
-import { sep } from 'node:path';
-import { errorCode, shellPath } from '@tserf/core/internal';
+import { errorCode } from '@tserf/core/internal';
 import { reasonOf } from '../system/reason-of.js';
 
 const publishJavaScript =
@@ -13,8 +12,6 @@ export function typeScriptRemedy(error: unknown, file: string): string | undefin
     return 'set "type": "module" in the nearest package.json, or rename the file to .mts';
   if (!/\.[cm]?ts\b/.test(reason)) return undefined;
   switch (errorCode(error)) {
-    case 'ERR_UNKNOWN_FILE_EXTENSION':
-      return file.split(sep).includes('node_modules') ? publishJavaScript : upgradeOrCompile(file);
     case 'ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING':
       return publishJavaScript;
     case 'ERR_MODULE_NOT_FOUND':
@@ -23,11 +20,4 @@ export function typeScriptRemedy(error: unknown, file: string): string | undefin
     default:
       return undefined;
   }
-}
-
-/** Unlike tsc, esbuild needs no project, so this also works for a single file. */
-function upgradeOrCompile(file: string): string {
-  const output = file.replace(/\.\w+$/, '.built.mjs');
-  const command = `npx esbuild ${shellPath(file)} --bundle --packages=external --format=esm --outfile=${shellPath(output)}`;
-  return `TypeScript needs Node.js 22.18 or later, and this is ${process.versions.node}; upgrade it, or use the file that this command writes: ${command}`;
 }

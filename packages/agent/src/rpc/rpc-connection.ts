@@ -150,7 +150,7 @@ export class RpcConnection {
       isHandshakeDone: false,
     };
 
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       // Apply backpressure by not reading any more until this chunk has been handled.
       socket.pause();
       void this.#receive(chunk).then(() => this.#isUploadRefused || socket.resume());

@@ -2,7 +2,7 @@
 // own copy (if it is a single file, or a package with optional peer dependencies). If it does have
 // one, that copy would waste memory and have different classes and state than the agent's.
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import nodeModule, { type ResolveHookContext } from 'node:module';
+import nodeModule from 'node:module';
 import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isPlanted } from './create-dir.js';
@@ -131,14 +131,11 @@ function refuseUntrusted(url: string): void {
   if (refusal !== undefined) throw new UntrustedCodeError(refusal);
 }
 
-/**
- * Applies `refuseUntrusted` to all later imports. This requires Node.js 22.15, the first version
- * with a hook that sees every import. The server packages bundle a recent enough version.
- */
+/** Applies `refuseUntrusted` to all later imports. Bun has no such hook. */
 function guardImports(): void {
   if (guardsImports || !isRoot()) return;
   guardsImports = true;
-  (nodeModule as WithRegisterHooks).registerHooks?.({
+  nodeModule.registerHooks?.({
     resolve(specifier, context, next) {
       const resolved = next(specifier, context);
       refuseUntrusted(resolved.url);
@@ -147,42 +144,20 @@ function guardImports(): void {
   });
 }
 
-type Resolve = (specifier: string, context: ResolveHookContext) => { readonly url: string };
-
-/** `registerHooks` is missing from the type definitions of the oldest supported Node.js version. */
-type WithRegisterHooks = typeof nodeModule & {
-  readonly registerHooks?: (hooks: {
-    resolve(specifier: string, context: ResolveHookContext, next: Resolve): unknown;
-  }) => void;
-};
-
 /**
  * Registers a hook that resolves each package as if it imported itself by name. This applies the
  * package's `exports` without searching any directory.
  */
 function registerHook(packages: readonly Installed[]): void {
-  const parents = packages.map(({ name, dir }) => {
-    return [name, pathToFileURL(join(dir, 'package.json')).href] as const;
-  });
-  const { registerHooks } = nodeModule as WithRegisterHooks;
-  if (registerHooks !== undefined) {
-    const parentOf = new Map<string, string>(parents);
-    registerHooks({
-      resolve(specifier, context, next) {
-        const parentURL = parentOf.get(specifier.split('/', 2).join('/')) ?? context.parentURL;
-        return next(specifier, { ...context, parentURL });
-      },
-    });
-    return;
-  }
-  // Before Node.js 22.15, hooks are a module that runs in an extra thread.
-  const source = `
-    const parentOf = new Map(${JSON.stringify(parents)});
-    export function resolve(specifier, context, next) {
+  const parentOf = new Map(
+    packages.map(({ name, dir }) => [name, pathToFileURL(join(dir, 'package.json')).href]),
+  );
+  nodeModule.registerHooks?.({
+    resolve(specifier, context, next) {
       const parentURL = parentOf.get(specifier.split('/', 2).join('/')) ?? context.parentURL;
       return next(specifier, { ...context, parentURL });
-    }`;
-  nodeModule.register(`data:text/javascript,${encodeURIComponent(source)}`);
+    },
+  });
 }
 
 /** Returns the directory that `name` resolves to from `dir` without the hook. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SourceSyntaxError, type SourceValue } from '../../src/config/source-tree.js';
 import { readSource } from '../../src/config/yaml-source.js';
@@ -20,8 +20,8 @@ function plain(value: SourceValue): unknown {
 }
 
 describe('a JSON file', () => {
-  test('has the same value as with JSON.parse', () => {
-    fc.assert(
+  test('has the same value as with JSON.parse', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), fc.constantFrom(0, 1, '\t'), (value, indent) => {
         const text = JSON.stringify(value, undefined, indent);
 
@@ -33,8 +33,8 @@ describe('a JSON file', () => {
     );
   });
 
-  test('is refused only if JSON.parse refuses it', () => {
-    fc.assert(
+  test('is refused only if JSON.parse refuses it', async () => {
+    await fc.assert(
       fc.property(
         fc.jsonValue(),
         fc.nat(),
@@ -115,7 +115,7 @@ describe('a YAML file', () => {
     expect(readYaml('007')).toMatchObject({ type: 'scalar', value: 7, source: '007' });
   });
 
-  test('yields a value or a SourceSyntaxError for any input', () => {
+  test('yields a value or a SourceSyntaxError for any input', async () => {
     const pieces = fc.constantFrom(
       'a',
       ': ',
@@ -134,7 +134,7 @@ describe('a YAML file', () => {
       '---\n',
       '? ',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 30 }), (parts) => {
         try {
           readYaml(parts.join(''));

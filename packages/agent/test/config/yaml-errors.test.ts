@@ -1,5 +1,5 @@
 // @module-tag ci
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readSource } from '../../src/config/yaml-source.js';
 import { decodeSettings, knownKeys } from '../../src/main/config/decode-settings.js';
@@ -110,12 +110,12 @@ test.each([
   expect(problemOf(text)).toMatch(`${position} YAML anchors and aliases are not supported`);
 });
 
-test('no message quotes a secret', () => {
+test('no message quotes a secret', async () => {
   const sign = fc.constantFrom(...' \t"\'`:,-?!&*#|>%@[]{}=\\0s'.split(''));
   const secret = fc
     .tuple(fc.array(sign, { maxLength: 4 }), fc.array(sign, { maxLength: 4 }))
     .map(([before, after]) => `${before.join('')}X7${after.join('')}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('rpc_auth', 'encrypt_key'), secret, (key, value) => {
       expect(problemOf(`${key}: ${value}\nbind: a`)).not.toContain('X7');
       // Between braces, this is the key of another entry, and an unknown key has to be named.

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseEventHandler } from '../../src/handlers/event-handler.js';
 import { HandlerQueue } from '../../src/handlers/handler-queue.js';
@@ -175,7 +175,7 @@ describe.each([
         maxLength: 25,
       });
       await fc.assert(
-        fc.asyncProperty(steps, async (todo) => {
+        fc.property(steps, async (todo) => {
           const scripts = new Scripts(handlers, { patienceMs: 0, hungMs });
           const taken: string[] = [];
           for (const step of todo) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   formatProviderAddress,
@@ -47,15 +47,15 @@ const addresses: fc.Arbitrary<ProviderAddress> = fc.record({
   keys: fc.dictionary(keyNames, fc.string({ unit: 'grapheme' }), { noNullPrototype: true }),
 });
 
-test('formatting and parsing an address round-trips', () => {
-  fc.assert(
+test('formatting and parsing an address round-trips', async () => {
+  await fc.assert(
     fc.property(addresses, (address) => {
       expect(parseProviderAddress(formatProviderAddress(address))).toEqual(address);
     }),
   );
 });
 
-test('masking replaces the values of secret keys and nothing else', () => {
+test('masking replaces the values of secret keys and nothing else', async () => {
   const secretKeys = fc.constantFrom(
     'access_key_id',
     'secret_access_key',
@@ -63,7 +63,7 @@ test('masking replaces the values of secret keys and nothing else', () => {
     'password',
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(addresses, secretKeys, fc.string(), ({ provider, keys }, key, secret) => {
       const masked = maskSecrets(
         formatProviderAddress({ provider, keys: { ...keys, [key]: secret } }),
@@ -80,12 +80,12 @@ test('masking replaces the values of secret keys and nothing else', () => {
   );
 });
 
-test('an invalid address never reveals its secret, either when masked or in the error', () => {
+test('an invalid address never reveals its secret, either when masked or in the error', async () => {
   const pieces = fc.array(
     fc.constantFrom(' ', '"', '\\', '=', 'a', 'a=', 'provider=aws ', 'token='),
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, pieces, (before, after) => {
       const text = `${before.join('')} token=hunter2${after.join('')}`;
       // Skip prefixes with quotes, which could make the secret part of another key's value.

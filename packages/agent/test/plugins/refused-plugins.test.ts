@@ -25,16 +25,8 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['export default 7;', /is not a handler plugin \(expected export default defineHandler/],
     ['export default { onUser() {} };', /^invalid plugin '\.\/bad\.mjs': 'name' is missing$/],
     [
-      'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNKNOWN_FILE_EXTENSION" });',
-      / \(TypeScript needs Node\.js 22\.18 or later, .*: npx esbuild .*bad\.built\.mjs.?\)$/,
-    ],
-    [
       'throw Object.assign(new Error("no /y.js from /x.ts"), { code: "ERR_MODULE_NOT_FOUND", url: "y" });',
       / \(import a file by its real name, /,
-    ],
-    [
-      'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING" });',
-      / \(a package must contain JavaScript: compile it with tsc before you publish it\)$/,
     ],
     [
       'export default { name: "x", onUser() {}, platforms: ["aix"] };',

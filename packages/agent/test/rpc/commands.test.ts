@@ -60,7 +60,7 @@ test('payloads may be JSON', async () => {
 
 test('members have readable addresses, and any tags', async () => {
   const host = new FakeHost();
-  const tags = Object.fromEntries([['__proto__', 'x']]);
+  const tags = JSON.parse('{"__proto__":"x","constructor":"y","prototype":"z"}');
   host.list = [alpha, member('ü', { address: '2001:db8::1', status: 'failed', tags })];
   await using rpc = await startServer({}, host);
   await using client = await Client.connect(rpc);
@@ -71,7 +71,7 @@ test('members have readable addresses, and any tags', async () => {
     ['alpha', '127.0.0.1', 'alive'],
     ['ü', '2001:db8::1', 'failed'],
   ]);
-  expect(JSON.stringify(members[1]?.tags)).toBe('{"__proto__":"x"}');
+  expect(JSON.stringify(members[1]?.tags)).toBe(JSON.stringify(tags));
   expect(members[0]?.versions).toEqual(alpha.versions);
 });
 

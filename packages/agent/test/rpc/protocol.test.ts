@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   answer,
@@ -327,7 +327,7 @@ test('the server survives arbitrary bytes', async () => {
   await using rpc = await startServer({}, emptyHost());
 
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 64 }), async (noise) => {
+    fc.property(fc.uint8Array({ minLength: 1, maxLength: 64 }), async (noise) => {
       const client = await (await rpc.connect()).shakeHands();
       client.send(Buffer.from(noise).toString('hex'));
       client.socket.end();

@@ -1,7 +1,7 @@
 import { isLoopback, OperationError } from '@tserf/core/internal';
 import { tagKeys } from '../api/tags.js';
 
-const nodeUrl = 'https://nodejs.org/dist/latest-v22.x';
+const nodeUrl = 'https://nodejs.org/dist/latest-v26.x';
 
 export interface AgentUserData {
   /** The agent's configuration, as YAML. */
@@ -41,6 +41,10 @@ download "$archive"
 grep " $archive\\$" SHASUMS256.txt | sha256sum --check
 tar -xzf "$archive" -C /usr/local --strip-components=1 --no-same-owner --exclude='*.md' --exclude=LICENSE
 rm "$archive"
+if ! node --version; then
+  # Node.js needs this library, which minimal images lack.
+  if command -v dnf; then dnf install -y libatomic; else apt-get update && apt-get install -y libatomic1; fi
+fi
 
 npm install --global --no-audit --no-fund --ignore-scripts ${packages.map(quoted).join(' ')}
 

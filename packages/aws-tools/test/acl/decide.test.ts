@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AclRule } from '../../src/acl/acl.js';
 import { findDenial } from '../../src/acl/decide.js';
@@ -46,8 +46,8 @@ function deciding(all: readonly AclRule[], address: number, port: number): AclRu
     });
 }
 
-test('finds the same first denial as evaluating each packet individually', () => {
-  fc.assert(
+test('finds the same first denial as evaluating each packet individually', async () => {
+  await fc.assert(
     fc.property(rules, (all) => {
       const packets = [0, 1, 2, 3, 4, 5, 6, 7].flatMap((address) =>
         [0, 1, 2, 3, 4].map((port) => deciding(all, address, port)),

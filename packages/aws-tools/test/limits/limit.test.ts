@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { percentUsed } from '../../src/limits/limit.js';
 import { isOnDemandStandard, largestShare, sumTebibytes } from '../../src/limits/usage.js';
 import { countRules } from '../../src/sg/group.js';
 import { group, withPeer } from '../sg/groups.js';
 
-test('reports 100% only when the quota is exhausted', () => {
-  fc.assert(
+test('reports 100% only when the quota is exhausted', async () => {
+  await fc.assert(
     fc.property(fc.nat(10_000), fc.nat(10_000), (value, used) => {
       const percent = percentUsed({ value, used }) ?? Number.NaN;
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   canonicalNetwork,
@@ -42,8 +42,8 @@ const network = fc
   .map(([first, bits]) => ({ first: first & (0xff << (8 - bits)), bits }));
 const textOf = ({ first, bits }: { first: number; bits: number }) => `${first}.0.0.0/${bits}`;
 
-test('splitting networks into halves in any order does not change the result', () => {
-  fc.assert(
+test('splitting networks into halves in any order does not change the result', async () => {
+  await fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), (networks) => {
       const halves = networks.flatMap(({ first, bits }) =>
         bits === 8
@@ -56,8 +56,8 @@ test('splitting networks into halves in any order does not change the result', (
   );
 });
 
-test('networks cover an address if any of them contains it', () => {
-  fc.assert(
+test('networks cover an address if any of them contains it', async () => {
+  await fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), fc.nat(255), (networks, first) => {
       const isCovered = networks.some((each) => (first & (0xff << (8 - each.bits))) === each.first);
 
@@ -66,8 +66,8 @@ test('networks cover an address if any of them contains it', () => {
   );
 });
 
-test('intersection and difference add up to the original networks', () => {
-  fc.assert(
+test('intersection and difference add up to the original networks', async () => {
+  await fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), network, (networks, other) => {
       const all = networks.map(textOf);
 

@@ -1,5 +1,5 @@
 import { isAtLeast } from '@tserf/core/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { planChanges } from '../../src/network/audit.js';
 import { evaluateGroups } from '../../src/sg/evaluate.js';
@@ -138,8 +138,8 @@ const texts = fc.subarray([
   'all to 0.0.0.0/0',
 ]);
 
-test('the fix resolves all serious findings and contains no unnecessary changes', () => {
-  fc.assert(
+test('the fix resolves all serious findings and contains no unnecessary changes', async () => {
+  await fc.assert(
     fc.property(texts, texts, (a, b) => {
       const groups = [group('sg-a', a), group('sg-b', b)];
       const view = viewOf(groups, [networkInterface(['sg-a']), networkInterface(['sg-a', 'sg-b'])]);

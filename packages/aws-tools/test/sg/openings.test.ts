@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Permission } from '../../src/sg/group.js';
 import { findOpenings } from '../../src/sg/openings.js';
@@ -59,8 +59,8 @@ const rule = fc
     } satisfies Permission,
   }));
 
-test('a port is open if its rules together admit enough addresses', () => {
-  fc.assert(
+test('a port is open if its rules together admit enough addresses', async () => {
+  await fc.assert(
     fc.property(fc.array(rule, { maxLength: 6 }), fc.nat(20), (rules, port) => {
       const has = ({ first, last }: { first: number; last: number }) =>
         first <= port && port <= last;

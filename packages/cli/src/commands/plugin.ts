@@ -71,16 +71,13 @@ const newCommand = (catalog: Catalog) =>
     },
   });
 
-const buildNote = 'Run "npm run build" after each change. Node.js 22.18 and later need no build.';
-
 function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): string {
   const path = isAbsolute(dir) ? join(dir) : `.${sep}${join(dir)}`;
-  const needsBuild = isTypeScript && !Reflect.get(process.features, 'typescript');
   const source = isTypeScript ? 'index.ts' : 'index.js';
-  const module = [path, needsBuild ? join('dist', 'index.js') : source].join(sep);
+  const module = [path, source].join(sep);
   const lines = [
     '',
-    needsBuild ? 'Build it and run its tests:' : 'Install its types and run its tests:',
+    'Install its types and run its tests:',
     '',
     `  (cd ${shellPath(path)} && npm install && npm test)`,
     '',
@@ -88,7 +85,6 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
     '',
     `  tserf dev -use=${shellPath(module)}`,
     '',
-    ...(needsBuild ? [buildNote, ''] : []),
     'Or add it to the configuration of an agent, and start or reload the agent:',
     '',
     '  handlers:',

@@ -74,7 +74,9 @@ async function relayHttp(
   const { host, port } = splitHostPort(address);
   const isWildcard = host === '0.0.0.0' || host === '::';
   io.stdout.write(greetingLine({ status: 'http' }));
-  await serveHttpRelay(Duplex.from({ readable: io.input, writable: process.stdout }), {
+  // @ts-expect-error Node.js documents a pair of its own streams, but the types lack it.
+  const relay = Duplex.from({ readable: io.input, writable: process.stdout });
+  await serveHttpRelay(relay, {
     host: isWildcard ? '127.0.0.1' : host,
     port: parsePort(port),
   });

@@ -8,7 +8,7 @@ export function goText(bytes: Uint8Array): string {
   const whole = Buffer.from(bytes);
   if (isUtf8(whole)) return whole.toString();
   let text = '';
-  for (let at = 0; at < whole.length; ) {
+  for (let at = 0; at < whole.length;) {
     const length = [1, 2, 3, 4].find((each) => isUtf8(whole.subarray(at, at + each)));
     text += length === undefined ? '\ufffd' : whole.toString('utf8', at, at + length);
     at += length ?? 1;

@@ -51,7 +51,7 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     peerDependenciesMeta: forPeers(() => ({ optional: true })),
     devDependencies: {
       ...forPeers(sourceOf),
-      ...(isTypeScript && { '@types/node': '>=20.19', typescript: '>=5.8' }),
+      ...(isTypeScript && { '@types/node': '>=26', typescript: '>=5.8' }),
       vitest: '^4.1.0',
     },
   };
@@ -171,7 +171,7 @@ export default defineConfig({
 
 const tsconfig = `{
   "compilerOptions": {
-    "target": "es2023",
+    "target": "es2024",
     "module": "nodenext",
     "types": ["node"],
     "strict": true,

@@ -1,7 +1,7 @@
 // Encodes RPC messages, and reads the fields of those that a peer has sent.
 
 import { DecodeError, Encoder } from '@msgpack/msgpack';
-import { protoKey } from './object-reader.js';
+import { originalKey } from './object-reader.js';
 
 /**
  * An unsigned 64-bit integer. Only values that exceed 32 bits are bigints, so equal values compare
@@ -100,9 +100,7 @@ export function list<T>(value: unknown, read: (element: unknown) => T): T[] {
 
 export function map<T>(value: unknown, read: (element: unknown) => T): Record<string, T> {
   const entries = Object.entries(fields(value));
-  return Object.fromEntries(
-    entries.map(([key, element]) => [key === protoKey ? '__proto__' : key, read(element)]),
-  );
+  return Object.fromEntries(entries.map(([key, element]) => [originalKey(key), read(element)]));
 }
 
 /** Reads an optional value. */

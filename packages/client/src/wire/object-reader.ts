@@ -37,8 +37,13 @@ const fixedBytes = [
   ...zeros(7),
 ];
 
-/** A stand-in for the key `__proto__`, which the library rejects but which is a valid tag name. */
-export const protoKey = '__proto__\0';
+/** The library rejects these keys, but they are valid tag names, so it gets stand-ins for them. */
+const reservedKeys = ['__proto__', 'constructor', 'prototype'];
+
+/** Returns a key of a decoded map as it was sent. */
+export function originalKey(key: string): string {
+  return key.endsWith('\0') && reservedKeys.includes(key.slice(0, -1)) ? key.slice(0, -1) : key;
+}
 
 /**
  * Strings are left as bytes, because some clients send payloads as strings that need not be valid
@@ -48,10 +53,10 @@ const options: DecoderOptions = {
   rawStrings: true,
   useBigInt64: true,
   keyDecoder: {
-    canBeCached: (length) => length === '__proto__'.length,
+    canBeCached: (length) => reservedKeys.some((key) => key.length === length),
     decode(bytes, start, length) {
       const key = Buffer.from(bytes.subarray(start, start + length)).toString();
-      return key === '__proto__' ? protoKey : key;
+      return reservedKeys.includes(key) ? `${key}\0` : key;
     },
   },
 };

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { DecodeError, decodeMulti, encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ObjectReader } from '../../src/wire/object-reader.js';
 
@@ -44,7 +44,7 @@ test('decodes recorded Serf sessions completely, for any chunk size', () => {
   expect(count).toBeGreaterThan(500);
 });
 
-test('every value round-trips, and none is returned before it is complete', () => {
+test('every value round-trips, and none is returned before it is complete', async () => {
   const value = fc.array(
     fc.oneof(
       fc.jsonValue(),
@@ -53,7 +53,7 @@ test('every value round-trips, and none is returned before it is complete', () =
       fc.array(fc.integer(), { maxLength: 20 }),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(value, fc.integer({ min: 1, max: 50 }), (value, size) => {
       const bytes = encode(value);
 
@@ -73,8 +73,8 @@ test.each([
   expect(() => read([Buffer.from(hex, 'hex')])).toThrow(DecodeError);
 });
 
-test('arbitrary bytes either decode or throw a DecodeError', () => {
-  fc.assert(
+test('arbitrary bytes either decode or throw a DecodeError', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
       try {
         read([noise]);

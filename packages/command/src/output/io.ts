@@ -13,13 +13,7 @@ export interface TextSink {
 
 /** The signals that a command can listen for. */
 export type Signal =
-  | 'SIGINT'
-  | 'SIGTERM'
-  | 'SIGHUP'
-  | 'SIGQUIT'
-  | 'SIGUSR1'
-  | 'SIGUSR2'
-  | 'SIGWINCH';
+  'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGQUIT' | 'SIGUSR1' | 'SIGUSR2' | 'SIGWINCH';
 
 /** The parts of the process that a command may use. */
 export interface Io {

@@ -39,7 +39,7 @@ export async function connectToCluster(
     note(`Warning: ${error.message}`);
   }
 
-  for (let { address } = cluster; ; ) {
+  for (let { address } = cluster; ;) {
     try {
       const client = await connectTo(address, untried.length > 0);
       if (address !== cluster.address) await requireMember(client, cluster.name, address);

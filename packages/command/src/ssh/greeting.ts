@@ -10,8 +10,7 @@
 export type RelayService = 'rpc' | 'http';
 
 export type Greeting =
-  | { readonly status: RelayService }
-  | { readonly status: 'failed'; readonly reason: string };
+  { readonly status: RelayService } | { readonly status: 'failed'; readonly reason: string };
 
 const marker = 'tserf-relay ';
 

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import type { ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { type Duplex, pipeline } from 'node:stream';
 import type { SshAddress } from './address.js';
@@ -67,7 +68,7 @@ export async function serveHttpRelay(
 ): Promise<void> {
   const http2 = await import('node:http2');
   const server = http2.createServer({ settings: { maxConcurrentStreams: connectionLimit } });
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond();
     join(connect(listener), stream);
   });

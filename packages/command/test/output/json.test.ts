@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatJson } from '../../src/output/json.js';
 
@@ -33,8 +33,8 @@ test("strings have Go's escapes", () => {
   expect(formatJson('\u2028\u2029\ufffd')).toBe('"\\u2028\\u2029\\ufffd"');
 });
 
-test('the output round-trips through JSON.parse', () => {
-  fc.assert(
+test('the output round-trips through JSON.parse', async () => {
+  await fc.assert(
     fc.property(fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string()), (table) => {
       const read: unknown = JSON.parse(formatJson(new Map(Object.entries(table))));
       expect(read).toEqual({ ...table });

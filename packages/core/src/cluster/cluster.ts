@@ -56,7 +56,8 @@ export interface ClusterOptions extends NodeOptions {
  * ```ts
  * import { Cluster } from '@tserf/core';
  *
- * const cluster = await Cluster.start({ node: 'api-1', join: ['10.0.0.5'] });
+ * const encryptionKey = process.env.CLUSTER_KEY;
+ * const cluster = await Cluster.start({ node: 'api-1', encryptionKey, join: ['10.0.0.5'] });
  * cluster.on('member-failed', ({ members }) => console.log('failed:', members[0]?.name));
  * for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => cluster.close());
  * ```

@@ -105,7 +105,7 @@ export class TimerQueue {
   #runDue(): void {
     const nowMs = this.#host.nowMs();
     const due: Entry[] = [];
-    for (let first = this.#heap[0]; first !== undefined && first.atMs <= nowMs; ) {
+    for (let first = this.#heap[0]; first !== undefined && first.atMs <= nowMs;) {
       due.push(first);
       this.#pop();
       first = this.#heap[0];

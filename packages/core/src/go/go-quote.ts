@@ -24,7 +24,7 @@ const ascii: readonly string[] = Array.from({ length: 0x80 }, (_, code) =>
 export function goQuote(given: Uint8Array | string): string {
   const bytes = typeof given === 'string' ? Buffer.from(given) : given;
   let quoted = '"';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const lead = bytes[at] ?? 0;
     const character = lead < 0x80 ? undefined : characterAt(bytes, at, lead);
     if (character === undefined) {

@@ -85,7 +85,7 @@ export class SocketConnection implements Connection {
     this.#name = joinHostPort(remote.host, remote.port);
     this.expireAfter(timeoutMs);
     const wake = (): void => this.#wake();
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       socket.pause();
       this.#unread = plainBytes(chunk);
       wake();

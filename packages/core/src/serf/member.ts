@@ -50,11 +50,7 @@ export function isAt({ address, port }: SerfMember, endpoint: Endpoint): boolean
  * list.
  */
 export type MemberEventType =
-  | 'member-join'
-  | 'member-leave'
-  | 'member-failed'
-  | 'member-update'
-  | 'member-reap';
+  'member-join' | 'member-leave' | 'member-failed' | 'member-update' | 'member-reap';
 
 /** A membership change that affects one or more members. */
 export interface MemberEvent {

@@ -1,13 +1,5 @@
-import { MessageChannel } from 'node:worker_threads';
-
 /** Smaller arrays aren't worth freeing, and often share their buffer with others. */
 const minBytes = 16 * 1_024;
-
-/**
- * Buffers transferred to a closed port are freed. Replace this with `ArrayBuffer.transfer(0)` once
- * Node.js 20 support is dropped.
- */
-let closed: MessageChannel | undefined;
 
 /**
  * Returns a transfer list for `postMessage`. It contains the underlying buffer if `bytes` is at
@@ -27,11 +19,5 @@ export function largeBuffer(bytes: Uint8Array | undefined): ArrayBuffer[] {
  * it.
  */
 export function freeBytes(bytes: Uint8Array | undefined): void {
-  const buffers = largeBuffer(bytes);
-  if (buffers.length === 0) return;
-  if (closed === undefined) {
-    closed = new MessageChannel();
-    closed.port1.close();
-  }
-  closed.port1.postMessage(undefined, buffers);
+  for (const buffer of largeBuffer(bytes)) buffer.transfer(0);
 }

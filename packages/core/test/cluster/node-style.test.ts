@@ -46,7 +46,6 @@ test('an engine crash rejects pending `once` calls and needs no error listener',
 test('unknown event names are rejected with a suggestion', async () => {
   const { cluster } = await start();
 
-  // @ts-expect-error no such event
   expect(() => cluster.on('membr-join', () => undefined)).toThrow(
     "unknown event 'membr-join', did you mean 'member-join'?",
   );

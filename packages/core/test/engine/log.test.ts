@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { printable } from '../../src/common/printable.js';
 import { Log } from '../../src/engine/log.js';
@@ -68,8 +68,8 @@ test('a name cannot inject a line or change the text direction', () => {
   expect(printable('größe-1.example')).toBe('größe-1.example');
 });
 
-test('printable text contains no control characters', () => {
-  fc.assert(
+test('printable text contains no control characters', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(0x2fff)), (codes) => {
       const text = String.fromCodePoint(...codes);
       expect(printable(text)).not.toMatch(/[\p{Cc}\p{Zl}\p{Zp}]/u);

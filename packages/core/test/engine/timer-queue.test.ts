@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type TimerHost, TimerQueue } from '../../src/engine/timer-queue.js';
 
@@ -44,8 +44,8 @@ class FakeLoop implements TimerHost {
   }
 }
 
-test('timers run in the order of their due times', () => {
-  fc.assert(
+test('timers run in the order of their due times', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { minLength: 1 }), (times) => {
       const loop = new FakeLoop();
       const queue = new TimerQueue(loop);

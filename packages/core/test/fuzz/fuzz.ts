@@ -157,7 +157,7 @@ async function shortened<T>(
 ): Promise<readonly T[]> {
   let shortest = list;
   for (let size = list.length >> 1; size > 0; size >>= 1) {
-    for (let at = 0; at < shortest.length; ) {
+    for (let at = 0; at < shortest.length;) {
       if (performance.now() > untilMs) return shortest;
       const shorter = shortest.toSpliced(at, size);
       if (await fails(shorter)) shortest = shorter;

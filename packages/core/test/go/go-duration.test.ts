@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DurationError, formatGoDuration, parseGoDuration } from '../../src/go/go-duration.js';
 
@@ -48,7 +48,7 @@ describe('parsing a Go duration', () => {
     expect(() => parseGoDuration(text)).toThrow(new DurationError(message));
   });
 
-  test('any string yields milliseconds or a DurationError', () => {
+  test('any string yields milliseconds or a DurationError', async () => {
     const words = fc.constantFrom(
       '1',
       '9',
@@ -68,7 +68,7 @@ describe('parsing a Go duration', () => {
       fc.string(),
       fc.array(words).map((parts) => parts.join('')),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         try {
           expect(Number.isFinite(parseGoDuration(text))).toBe(true);
@@ -96,8 +96,8 @@ describe('formatting a Go duration', () => {
     expect(formatGoDuration(milliseconds)).toBe(text);
   });
 
-  test('formatting and parsing round-trips', () => {
-    fc.assert(
+  test('formatting and parsing round-trips', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 1e12 }), (milliseconds) => {
         expect(parseGoDuration(formatGoDuration(milliseconds))).toBe(milliseconds);
       }),

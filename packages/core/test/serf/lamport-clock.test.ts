@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LamportClock, maxCatchUpTime, maxLamportTime } from '../../src/serf/lamport-clock.js';
 
@@ -68,9 +68,9 @@ test('a clock catches up with clocks that have advanced past the limit, but not 
   expect(clock.time).toBe(far + 1_001);
 });
 
-test('no received time moves a clock back or makes it inexact', () => {
+test('no received time moves a clock back or makes it inexact', async () => {
   const anything = fc.oneof(fc.maxSafeNat(), fc.double(), fc.constantFrom(2 ** 64, -1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anything), (times) => {
       const clock = new LamportClock();
       for (const time of times) {

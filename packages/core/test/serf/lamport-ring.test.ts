@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LamportRing } from '../../src/serf/lamport-ring.js';
 
@@ -58,8 +58,8 @@ test('filled slots are returned in the order of their times', () => {
   expect(ring.filled().map((slot) => slot.ltime)).toEqual([3, 5, 6]);
 });
 
-test('no item is accepted twice while its time is within the window', () => {
-  fc.assert(
+test('no item is accepted twice while its time is within the window', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), fc.constantFrom('a', 'b'))), (arrivals) => {
       const ring = ringOf(8);
       const seen = new Set<string>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { SerfOptions } from '../../src/serf/options.js';
 import { Keyring } from '../../src/wire/keyring.js';
@@ -42,7 +42,7 @@ function sendEvent(node: NodeUnderTest, name: string, bytes: number): void {
 
 const packetsOf = (node: NodeUnderTest) => node.outputs.filter((each) => each.type === 'packet');
 
-test('only a packet with a single message exceeds 1,232 bytes, and none exceeds 1,400', () => {
+test('only a packet with a single message exceeds 1,232 bytes, and none exceeds 1,400', async () => {
   const seen = { full: 0, oversized: 0, piggybacked: 0 };
   const scenario = fc.record({
     sizes: fc.array(fc.oneof(fc.nat(200), fc.nat(1_400)), { minLength: 20, maxLength: 60 }),
@@ -68,7 +68,7 @@ test('only a packet with a single message exceeds 1,232 bytes, and none exceeds 
     }
   });
 
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 
   expect(Math.min(...Object.values(seen))).toBeGreaterThan(0);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { SerfMember } from '../../src/serf/member.js';
 import type { SerfOutput } from '../../src/serf/output.js';
@@ -59,8 +59,8 @@ function walk(
   }
 }
 
-test("after every step, the change notices add up to the node's member list", () => {
-  fc.assert(
+test("after every step, the change notices add up to the node's member list", async () => {
+  await fc.assert(
     fc.property(steps, (path) => {
       const followed = new Map<string, SerfMember>();
       walk(path, (under, outputs) => {
@@ -74,8 +74,8 @@ test("after every step, the change notices add up to the node's member list", ()
   );
 });
 
-test('after every step, a member is only in the list for its status', () => {
-  fc.assert(
+test('after every step, a member is only in the list for its status', async () => {
+  await fc.assert(
     fc.property(steps, (path) => {
       walk(path, ({ members }) => {
         const having = (status: string) => members.all().filter((each) => each.status === status);
@@ -86,8 +86,8 @@ test('after every step, a member is only in the list for its status', () => {
   );
 });
 
-test('the status time of a member never decreases', () => {
-  fc.assert(
+test('the status time of a member never decreases', async () => {
+  await fc.assert(
     fc.property(steps, (path) => {
       let before = new Map<string, number>();
       walk(path, ({ members }, outputs) => {
@@ -104,7 +104,7 @@ test('the status time of a member never decreases', () => {
   );
 });
 
-test('each event has a matching status, and only known members fail, leave or are reaped', () => {
+test('each event has a matching status, and only known members fail, leave or are reaped', async () => {
   const fitting: Record<string, readonly string[]> = {
     'member-join': ['alive', 'leaving'],
     'member-leave': ['left'],
@@ -112,7 +112,7 @@ test('each event has a matching status, and only known members fail, leave or ar
     'member-update': ['alive', 'leaving', 'left', 'failed'],
     'member-reap': ['leaving', 'left', 'failed'],
   };
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (path) => {
       const known = new Set<string>();
       walk(path, (_, outputs) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { BroadcastQueue } from '../../src/swim/broadcast-queue.js';
 import { retransmitLimit } from '../../src/swim/scaling.js';
@@ -176,8 +176,8 @@ describe('for any sequence of operations', () => {
     fc.record({ prune: fc.nat(10) }),
   );
 
-  test('the queue and its packets stay within their limits, and each token is returned once', () => {
-    fc.assert(
+  test('the queue and its packets stay within their limits, and each token is returned once', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new BroadcastQueue({ retransmitMult: 2, limit: 8 });
         const finished: number[] = [];
@@ -206,8 +206,8 @@ describe('for any sequence of operations', () => {
     );
   });
 
-  test('each message is sent as often as the limit allows', () => {
-    fc.assert(
+  test('each message is sent as often as the limit allows', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 20 }),
         fc.integer({ min: 1, max: 200 }),

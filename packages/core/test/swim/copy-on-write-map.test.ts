@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CopyOnWriteMap } from '../../src/swim/copy-on-write-map.js';
 
-test('a map and its copies behave like separate maps', () => {
+test('a map and its copies behave like separate maps', async () => {
   const step = fc.record({
     map: fc.nat(3),
     key: fc.constantFrom(...'abc'),
     does: fc.constantFrom('set', 'delete', 'copy'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const maps = [new CopyOnWriteMap<string, { at: number }>()];
       const models = [new Map<string, { at: number }>()];

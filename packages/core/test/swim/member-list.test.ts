@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Member, MemberState } from '../../src/swim/member.js';
 import { MemberList } from '../../src/swim/member-list.js';
@@ -96,7 +96,7 @@ test('lists that share members change independently', () => {
   expect([first.presentCount, second.presentCount]).toEqual([1, 2]);
 });
 
-test('the counts and indexes match the members after any sequence of operations', () => {
+test('the counts and indexes match the members after any sequence of operations', async () => {
   const states: MemberState[] = ['alive', 'suspect', 'dead', 'left'];
   const step = fc.record({
     name: fc.constantFrom(...'abcdef'),
@@ -104,7 +104,7 @@ test('the counts and indexes match the members after any sequence of operations'
     state: fc.constantFrom(...states),
     reset: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), fc.integer(), (steps, seed) => {
       const list = new MemberList(seeded(seed));
       for (const { name, last, state, reset } of steps) {

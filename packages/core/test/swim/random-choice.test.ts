@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { choose, shuffle } from '../../src/swim/random.js';
 import { seeded } from './engine-under-test.js';
 
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
 
-test('the only matching element is found in a list of any size', () => {
-  fc.assert(
+test('the only matching element is found in a list of any size', async () => {
+  await fc.assert(
     fc.property(fc.nat(500), fc.nat(500), fc.integer(), (place, others, seed) => {
       const list = numbers(place + others + 1);
 
@@ -28,8 +28,8 @@ test('each matching element is chosen equally often', () => {
   for (const count of times.values()) expect(Math.abs(count - 2_400)).toBeLessThan(200);
 });
 
-test('chosen elements match, are distinct, and do not exceed the requested count', () => {
-  fc.assert(
+test('chosen elements match, are distinct, and do not exceed the requested count', async () => {
+  await fc.assert(
     fc.property(fc.nat(60), fc.nat(5), fc.integer(), (length, count, seed) => {
       const chosen = choose(count, numbers(length), (each) => each % 2 === 0, seeded(seed));
 

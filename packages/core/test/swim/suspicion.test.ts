@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Suspicion, suspicionTimeoutMs } from '../../src/swim/suspicion.js';
 
@@ -18,8 +18,8 @@ describe('the time that a suspect has left', () => {
     expect(suspicionTimeoutMs({ ...bounds, confirmationsWanted: 0 }, 0)).toBe(2_000);
   });
 
-  test('never grows with more confirmations', () => {
-    fc.assert(
+  test('never grows with more confirmations', async () => {
+    await fc.assert(
       fc.property(fc.nat(50), (seen) => {
         const more = suspicionTimeoutMs(bounds, seen + 1);
         expect(more).toBeLessThanOrEqual(suspicionTimeoutMs(bounds, seen));

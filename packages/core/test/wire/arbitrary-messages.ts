@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { memberNameProblem } from '../../src/wire/member-name.js';
 import type { GossipMessage, PushPullNode, PushPullState } from '../../src/wire/messages.js';
 import type { SerfMessage } from '../../src/wire/serf-messages.js';

@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   addressBytes,
@@ -43,8 +43,8 @@ describe('addresses as text', () => {
     expect(toHex(addressBytes(text, form))).toBe(hex);
   });
 
-  test('addresses convert between text and bytes in both directions', () => {
-    fc.assert(
+  test('addresses convert between text and bytes in both directions', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), (text) => {
         const bytes = addressBytes(text, 'short');
         const canonical = addressText(bytes);
@@ -55,9 +55,9 @@ describe('addresses as text', () => {
     );
   });
 
-  test('accepts exactly the addresses that Node.js accepts', () => {
+  test('accepts exactly the addresses that Node.js accepts', async () => {
     const almost = fc.stringMatching(/^[0-9a-f:.]{0,20}$/);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(almost, fc.ipV6(), fc.ipV4Extended()), (text) => {
         const attempt = () => addressBytes(text, 'short');
         if (isIPv4(text) || isIPv6(text)) expect(attempt).not.toThrow();

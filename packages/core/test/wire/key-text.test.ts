@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeKeyText, encodeKeyText } from '../../src/wire/key-text.js';
 
-test('any key can be encoded and decoded', () => {
-  fc.assert(
+test('any key can be encoded and decoded', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (key) => {
       expect(decodeKeyText(encodeKeyText(key))).toEqual(key);
     }),
@@ -32,8 +32,8 @@ test.each([
   expect(() => decodeKeyText(text)).toThrow(`illegal base64 data at input byte ${at}`);
 });
 
-test('exactly the valid base64 strings are accepted', () => {
-  fc.assert(
+test('exactly the valid base64 strings are accepted', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'aB0+/=\n') }), (text) => {
       const plain = text.replaceAll('\n', '');
       const isBase64 = /^(?:[\w+/]{4})*(?:[\w+/]{2}==|[\w+/]{3}=)?$/.test(plain);

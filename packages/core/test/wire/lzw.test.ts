@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compressLzw, decompressLzw } from '../../src/wire/lzw.js';
 import { fromHex, joinRepeated, type LzwVector, lzw, toHex } from './vectors.js';
@@ -26,11 +26,11 @@ test.each([
   expect(toHex(compressLzw(fromHex(plain)))).toBe(packed);
 });
 
-test('any data can be compressed and expanded, even with many full tables', () => {
+test('any data can be compressed and expanded, even with many full tables', async () => {
   const repetitive = fc
     .tuple(fc.uint8Array({ minLength: 1, maxLength: 300 }), fc.integer({ min: 1, max: 200 }))
     .map(([piece, times]) => Uint8Array.from(Buffer.concat(new Array(times).fill(piece))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 20_000 }), repetitive), (plain) => {
       expect(Buffer.compare(decompressLzw(compressLzw(plain), limit), plain)).toBe(0);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { memberNameProblem } from '../../src/wire/member-name.js';
 import { decodeTags, encodeTags } from '../../src/wire/tags.js';
@@ -47,8 +47,8 @@ describe('versions', () => {
     expect(toHex(encodeVersions(decodeVersions(undefined)))).toBe('000000000000');
   });
 
-  test('round-trip', () => {
-    fc.assert(
+  test('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 6, maxLength: 6 }), (bytes) => {
         expect(encodeVersions(decodeVersions(bytes))).toEqual(bytes);
       }),
@@ -57,8 +57,8 @@ describe('versions', () => {
 });
 
 describe('tags', () => {
-  test('round-trip, with the same encoding for any order', () => {
-    fc.assert(
+  test('round-trip, with the same encoding for any order', async () => {
+    await fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string()), (tags) => {
         const meta = encodeTags(tags, 5);
         const shuffled = Object.fromEntries(Object.entries(tags).reverse());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeMessage, encodeMessage } from '../../src/wire/message-codec.js';
 import { decodePushPull, encodePushPull } from '../../src/wire/push-pull.js';
@@ -7,8 +7,8 @@ import { gossipMessage, pushPullState, serfMessage } from './arbitrary-messages.
 import { fromHex } from './vectors.js';
 
 describe('messages round-trip:', () => {
-  test('every membership message', () => {
-    fc.assert(
+  test('every membership message', async () => {
+    await fc.assert(
       fc.property(gossipMessage, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message);
       }),
@@ -16,8 +16,8 @@ describe('messages round-trip:', () => {
     );
   });
 
-  test('every Serf message', () => {
-    fc.assert(
+  test('every Serf message', async () => {
+    await fc.assert(
       fc.property(serfMessage, (message) => {
         expect(decodeSerfMessage(encodeSerfMessage(message))).toEqual(message);
       }),
@@ -25,8 +25,8 @@ describe('messages round-trip:', () => {
     );
   });
 
-  test('every push/pull', () => {
-    fc.assert(
+  test('every push/pull', async () => {
+    await fc.assert(
       fc.property(pushPullState, (state) => {
         expect(decodePushPull(encodePushPull(state).subarray(1))).toEqual(state);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DecodeError } from '../../src/wire/decode-error.js';
 import { FieldNames, MsgpackReader } from '../../src/wire/msgpack-reader.js';
@@ -218,8 +218,8 @@ describe('decoding', () => {
     expect(Object.getPrototypeOf(fromBuffer.bytes())).toBe(Uint8Array.prototype);
   });
 
-  test('short strings with the same cache slot are distinguished', () => {
-    fc.assert(
+  test('short strings with the same cache slot are distinguished', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ maxLength: 8 }), { maxLength: 200 }), (texts) => {
         const writer = new MsgpackWriter();
         for (const text of texts) writer.text(text);
@@ -231,8 +231,8 @@ describe('decoding', () => {
   });
 });
 
-test('arbitrary bytes yield a value or a DecodeError', () => {
-  fc.assert(
+test('arbitrary bytes yield a value or a DecodeError', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       codeOf(() => new MsgpackReader(bytes).skip());
     }),

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DecodeError } from '../../src/wire/decode-error.js';
 import { MsgpackReader } from '../../src/wire/msgpack-reader.js';
@@ -80,9 +80,9 @@ describe('an object scanner', () => {
     expect(scan(bytes, [])).toEqual([hex, '07']);
   });
 
-  test('returns the same objects however the input is chunked', () => {
+  test('returns the same objects however the input is chunked', async () => {
     const objects = fc.array(fc.constantFrom(...everyKind), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(objects, fc.array(fc.nat(300)), (hexes, cuts) => {
         expect(scan(fromHex(hexes.join('')), cuts)).toEqual(hexes);
       }),
@@ -191,8 +191,8 @@ describe('an object scanner', () => {
     expect(scanner.pending).toBe(200_005);
   });
 
-  test('returns objects or throws a DecodeError for arbitrary bytes', () => {
-    fc.assert(
+  test('returns objects or throws a DecodeError for arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.array(fc.nat(300)), (bytes, cuts) => {
         try {
           scan(bytes, cuts);

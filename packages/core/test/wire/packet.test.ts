@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeCompound } from '../../src/wire/compound.js';
 import { encodeCompressed } from '../../src/wire/compression.js';
@@ -42,11 +42,11 @@ const anySeal: fc.Arbitrary<PacketSeal> = fc.record({
   verifyOutgoing: fc.constant(true),
 });
 
-test('a packet round-trips its parts and its label', () => {
+test('a packet round-trips its parts and its label', async () => {
   const part = fc
     .uint8Array({ minLength: 1, maxLength: 400 })
     .map((bytes) => Uint8Array.of(8, ...bytes));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(part, { minLength: 1, maxLength: 255 }),
       fc.boolean(),
@@ -63,8 +63,8 @@ test('a packet round-trips its parts and its label', () => {
   );
 });
 
-test('the reported overhead is the maximum overhead', () => {
-  fc.assert(
+test('the reported overhead is the maximum overhead', async () => {
+  await fc.assert(
     fc.property(anySeal, fc.boolean(), (seal, checksum) => {
       const part = crypto.getRandomValues(user(100));
       part[0] = 8;

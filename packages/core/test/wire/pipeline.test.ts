@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Keyring } from '../../src/wire/keyring.js';
 import type { PacketSeal } from '../../src/wire/packet.js';
@@ -26,11 +26,11 @@ const message: fc.Arbitrary<PipelineMessage> = fc.oneof(
   fc.record({ type: fc.constant('goodbye'), reason: fc.string() }),
 );
 
-test.each(seals)('a hello and its frames are decoded from chunks of any size: %#', (seal) => {
+test.each(seals)('a hello and its frames are decoded from chunks of any size: %#', async (seal) => {
   const address = Uint8Array.of(10, 0, 0, 1);
   const hello = { version: 1, node: 'b', from: 'a', address, port: 7, isWatch: false };
   const frames = fc.array(fc.array(message, { minLength: 1, maxLength: 4 }), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(frames, fc.integer({ min: 1, max: 900 }), (sent, chunkBytes) => {
       const bytes = joined([sealHello(hello, seal), ...sent.map((each) => frameOf(each, seal))]);
       const first = new StreamDecoder(seal, 'accepting');

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeMessage } from '../../src/wire/message-codec.js';
 import type { PushPullNode } from '../../src/wire/messages.js';
@@ -56,8 +56,8 @@ function failureOf(work: () => unknown): Pick<StreamDecodeError, 'code' | 'reply
   return undefined;
 }
 
-test('a push/pull is decoded with every combination of layers, in both directions, for any chunk size', () => {
-  fc.assert(
+test('a push/pull is decoded with every combination of layers, in both directions, for any chunk size', async () => {
+  await fc.assert(
     fc.property(
       pushPullState,
       fc.constantFrom(...seals),

@@ -174,7 +174,7 @@ export function programOf(command: readonly string[]): readonly string[] {
  */
 export function textOf(output: Buffer): string {
   const pieces: Buffer[] = [];
-  for (let at = 8; at <= output.length; ) {
+  for (let at = 8; at <= output.length;) {
     const end = at + output.readUInt32BE(at - 4);
     pieces.push(output.subarray(at, end));
     at = end + 8;

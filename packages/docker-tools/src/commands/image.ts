@@ -17,13 +17,13 @@ const build = defineEngineCommand({
     ),
     base: text(
       'IMAGE',
-      "The base image. It needs Node.js and either Alpine's apk or tini. Default: node:24-alpine.",
+      "The base image. It needs Node.js and either Alpine's apk or tini. Default: node:26-alpine.",
     ),
     t: list('NAME', 'A name for the image. Default: tserf:VERSION.'),
   },
   examples: [
     ['tserf docker image build -plugins=@acme/pager', 'Add a plugin to the default image.'],
-    ['tserf docker image build -base=registry.example/node:24-alpine', 'Use a private registry.'],
+    ['tserf docker image build -base=registry.example/node:26-alpine', 'Use a private registry.'],
   ],
   async run(context, { engine, signal }) {
     const { args, flags, io } = context;

@@ -17,7 +17,7 @@ export interface OwnImageOptions extends TransferOptions {
   readonly tserf: string;
   /** Directories of installed plugin packages to include. */
   readonly plugins?: readonly string[] | undefined;
-  /** A base image with Node.js and either `apk` or `tini`. Defaults to `node:24-alpine`. */
+  /** A base image with Node.js and either `apk` or `tini`. Defaults to `node:26-alpine`. */
   readonly base?: string | undefined;
   /** Tags for the image. Defaults to `tserf:<version>`. */
   readonly names?: readonly string[] | undefined;
@@ -34,7 +34,7 @@ export async function ownImage(docker: Engine, options: OwnImageOptions): Promis
  * pulled, if it is missing. Rejects with `OperationError`.
  */
 export async function buildOwnImage(docker: Engine, options: OwnImageOptions): Promise<string> {
-  const { tserf, plugins = [], base = 'node:24-alpine', names = [] } = options;
+  const { tserf, plugins = [], base = 'node:26-alpine', names = [] } = options;
   const [name = await ownImageName(tserf), ...more] = names;
   const context = await mkdtemp(join(tmpdir(), 'tserf-image-'));
   try {

@@ -8,7 +8,7 @@ import {
   sealPacket,
   sealStream,
 } from '@tserf/core/pure';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CaptureReader, captureHeader } from '../../src/listen/capture-reader.js';
 import { gossipText, readGossip } from '../../src/listen/gossip.js';
@@ -136,8 +136,8 @@ test('rejects input that is not a capture, and frames of impossible length', () 
   expect(() => new CaptureReader().read(damaged)).toThrow('corrupt capture');
 });
 
-test('handles arbitrary bytes in a frame or gossip packet without crashing', () => {
-  fc.assert(
+test('handles arbitrary bytes in a frame or gossip packet without crashing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       readPacket(bytes);
       const frame = frameOf(bytes);

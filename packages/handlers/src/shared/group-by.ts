@@ -1,11 +1,4 @@
-/** `Map.groupBy`, which Node.js 20 lacks. */
+/** `Map.groupBy`, with a type that says that no group is empty. */
 export function groupBy<T>(all: Iterable<T>, keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const each of all) {
-    const key = keyOf(each);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [each]);
-    else group.push(each);
-  }
-  return groups;
+  return Map.groupBy(all, keyOf) as Map<string, [T, ...T[]]>;
 }

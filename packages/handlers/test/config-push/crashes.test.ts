@@ -131,7 +131,7 @@ test('after a crash at any write, an undo is completed', async () => {
   const node = await nodeWithFirst();
   let number = 0;
 
-  for (let hasFailed = true; hasFailed; ) {
+  for (let hasFailed = true; hasFailed;) {
     number += 1;
     await node.open(second).activate(second, step);
     hasFailed = await interrupt(node, number, () => node.undo(second, first));

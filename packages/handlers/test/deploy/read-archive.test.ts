@@ -191,7 +191,7 @@ describe('refuses', () => {
     ['up/new is inside up', { ...up, path: 'up/new/link' }],
     ['copy is a hard link to up/x', { type: 'Link', path: 'copy', linkpath: 'up/x' }],
     ['copy is a hard link to ../x', { type: 'Link', path: 'copy', linkpath: '../x' }],
-    ['is not a normalized path', { ...up, path: '.' }],
+    ['the path . for an entry that is not a directory', { ...up, path: '.' }],
     ['pipe is not a file, directory or link', { type: 'FIFO', path: 'pipe' }],
     ['rest is not a file, directory or link', { type: 'ContinuationFile', path: 'rest' }],
   ])('the entry: %s', async ([message, entry]) => {
@@ -232,11 +232,26 @@ describe('refuses', () => {
   });
 });
 
+test("a sparse file in Solaris's format is refused, but not a file that mentions its field", async () => {
+  const text = '25 SUN.holesdata= 0 4096\n';
+  const large = { path: 'large', text: text.repeat(50_000) };
+  const sparse = [{ path: 'pax', type: 'ExtendedHeader', text } as const, { path: 'holes' }];
+
+  await expect(read(craftTar(large, { path: 'plain' }))).resolves.toBeDefined();
+  await expect(read(craftTar(large, ...sparse))).rejects.toThrow('holes is a sparse file');
+});
+
 describe('damaged archives', () => {
   const texts = { 'a/b': 'x'.repeat(600), c: 'text' };
   const tar = craftTar(...Object.entries(texts).map(([path, text]) => ({ path, text })));
   const offsets = ({ length }: Buffer, step: number) =>
     Array.from({ length: Math.ceil(length / step) }, (_, index) => index * step);
+
+  test('a wiped header is not taken for the end', async () => {
+    const wiped = Buffer.from(tar).fill(0, 3 * 512, 4 * 512);
+
+    await expect(read(wiped)).rejects.toThrow('damaged at a/b (a header is empty)');
+  });
 
   test.for([
     ['tar', tar, 128],

@@ -1,6 +1,6 @@
 import { testMember } from '@tserf/agent/testing';
 import { type Answer, type DecodedPacket, decode, encode, type Question } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DnsRecordTable } from '../../src/dns/record-table.js';
 import { recordsOf } from '../../src/dns/records.js';
@@ -165,7 +165,7 @@ test('responses and fragments are ignored, so that two servers cannot loop forev
   expect(respond(Buffer.alloc(11), table, 'udp')).toBeUndefined();
 });
 
-test('arbitrary bytes get either a short, decodable response or none', () => {
+test('arbitrary bytes get either a short, decodable response or none', async () => {
   const valid = query('_web._tcp.cluster.test', 'SRV', [edns(4_096)]);
   const mutated = fc
     .array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { minLength: 1, maxLength: 6 })
@@ -176,7 +176,7 @@ test('arbitrary bytes get either a short, decodable response or none', () => {
     });
   const random = fc.uint8Array({ maxLength: 600 }).map((bytes) => Buffer.from(bytes));
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(mutated, random), (bytes) => {
       const response = respond(bytes, table, 'udp');
       if (response === undefined) return;

@@ -139,7 +139,7 @@ export class Operator {
   ): Promise<RolloutRef & { readonly isAttached: boolean }> {
     const { requests, by } = this.#options;
     const ticket = options.waits ? this.#environment.randomBytes(12).toString('hex') : undefined;
-    for (let redrafts = 0; redrafts < redraftsLimit; ) {
+    for (let redrafts = 0; redrafts < redraftsLimit;) {
       const turn = await requests.turn({ change, by, ticket });
       if (turn.status === 'no-release') throw new NoReleaseError(change.resource);
       if (turn.status === 'stopped') throw new StoppedError(change.resource, turn.stop);

@@ -219,7 +219,7 @@ export class Roster {
   ): Promise<void> {
     const host = this.#host;
     const untilMs = host.nowMs() + contendMs;
-    for (let timeouts = 0; timeouts < tries && !hasLost(); ) {
+    for (let timeouts = 0; timeouts < tries && !hasLost();) {
       const result = await node.keepLease();
       if (result.status === 'held') {
         const mustYield = result.by.id <= this.#context.holder.id;

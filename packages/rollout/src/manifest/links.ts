@@ -54,7 +54,7 @@ function resolve(link: LinkEntry, start: Directory): string | undefined {
   const pending: string[] = [];
   const remaining = () => pending.toReversed();
   let next: Directory | LinkEntry | undefined = link;
-  for (let follows = 0; next !== undefined; ) {
+  for (let follows = 0; next !== undefined;) {
     if ('target' in next) {
       follows += 1;
       if (follows > followLimit) return undefined;

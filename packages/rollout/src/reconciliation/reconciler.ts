@@ -95,7 +95,7 @@ export class Reconciler {
   /** A stop that arrives in the meantime doesn't wait, since it comes from a peer that is in contact. */
   async #awaitFirstRound(): Promise<void> {
     const host = this.#host;
-    for (const untilMs = host.nowMs() + startMs; host.nowMs() < untilMs; ) {
+    for (const untilMs = host.nowMs() + startMs; host.nowMs() < untilMs;) {
       await this.#wakeup.sleep(Math.ceil(untilMs - host.nowMs()));
       for (const executor of this.#parts.executors.all)
         if (executor.stop !== undefined && !executor.condition.isEmpty) this.#compare(executor);

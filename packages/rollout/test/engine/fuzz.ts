@@ -218,7 +218,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const total = Number(process.argv[2] ?? 200_000);
   const partInputs = 100_000;
   const outcomes: Record<string, number> = {};
-  for (let done = 0; done < total; ) {
+  for (let done = 0; done < total;) {
     const count = Math.ceil(Math.min(partInputs, total - done) / 2);
     for (const target of [signedEvents, rolloutMessages])
       for (const [outcome, times] of await fuzz(target, count))

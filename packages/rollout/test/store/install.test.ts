@@ -59,14 +59,14 @@ function install(name: string, previousDir?: string, { manifest } = release): st
   const previous = previousDir === undefined ? undefined : { dir: previousDir, manifest };
   mkdirSync(dir);
   const input = { storeDir, limits, manifest, dir, modifiedMs, previous };
-  for (let end = { next: 0, total: 1 }; end.next < end.total; )
+  for (let end = { next: 0, total: 1 }; end.next < end.total;)
     end = jobs.installSlice({ ...input, from: end.next });
   return dir;
 }
 
 function verify(dir: string, { manifest } = release) {
   const found = [];
-  for (let from = 0, total = 1; from < total; ) {
+  for (let from = 0, total = 1; from < total;) {
     const slice = jobs.verifySlice({ storeDir, limits, manifest, dir, from });
     found.push(...slice.differences);
     from = slice.next;
@@ -233,7 +233,7 @@ test('tar installs an archive exactly, with long names, links and files that spa
   fillStore(storeDir, files);
 
   const slices: Uint8Array[] = [];
-  for (let from: jobs.ArchivePosition | undefined = { entry: 0, chunk: 0 }; from; ) {
+  for (let from: jobs.ArchivePosition | undefined = { entry: 0, chunk: 0 }; from;) {
     const slice = jobs.archiveSlice({
       storeDir,
       limits,

@@ -140,7 +140,7 @@ function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certif
     throw new SshFormatError(`the certificate is not for a ${owner}`);
   reader.string(); // id
   const principals: string[] = [];
-  for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
+  for (const list = new SshReader(reader.string()); !list.isAtEnd;) principals.push(list.text());
   const validAfterMs = reader.uint64() * 1_000;
   const validBeforeMs = reader.uint64() * 1_000;
   // Reject critical options, which restrict the certificate in ways that cannot be enforced for a

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RandomSource, xoshiro128 } from '../../src/determinism/random-source.js';
 
@@ -38,8 +38,8 @@ test('numbers are uniform in [0, 1)', () => {
   for (const count of buckets) expect(Math.abs(count - 10_000)).toBeLessThan(500);
 });
 
-test('a sample has distinct elements, as many as requested if possible', () => {
-  fc.assert(
+test('a sample has distinct elements, as many as requested if possible', async () => {
+  await fc.assert(
     fc.property(
       fc.nat(),
       fc.uniqueArray(fc.nat(), { maxLength: 12 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { TraceHash } from '../../src/determinism/trace-hash.js';
 
@@ -8,8 +8,8 @@ function digestOf(texts: readonly string[]): string {
   return hash.digest();
 }
 
-test('different histories have different hashes, even if the same bytes are split differently', () => {
-  fc.assert(
+test('different histories have different hashes, even if the same bytes are split differently', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string(), { maxLength: 6 }),
       fc.array(fc.string(), { maxLength: 6 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { VirtualTime } from '../../src/determinism/virtual-time.js';
 
@@ -6,8 +6,8 @@ function runAll(time: VirtualTime, untilMs = Number.MAX_VALUE): void {
   while (time.step(untilMs));
 }
 
-test('actions run in time order, and ties in the order they were scheduled', () => {
-  fc.assert(
+test('actions run in time order, and ties in the order they were scheduled', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(8), { maxLength: 60 }), (times) => {
       const time = new VirtualTime();
       const ran: { atMs: number; index: number }[] = [];

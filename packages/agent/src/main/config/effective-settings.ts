@@ -5,11 +5,7 @@ import { type AgentConfig, type SettingKey, settingRows } from './agent-config.j
 
 /** A value as it would be written in a configuration file. */
 export type SettingValue =
-  | string
-  | number
-  | boolean
-  | readonly SettingValue[]
-  | { readonly [name: string]: SettingValue };
+  string | number | boolean | readonly SettingValue[] | { readonly [name: string]: SettingValue };
 
 /**
  * Converts a configuration back to settings that would reproduce it. Settings that only feed into

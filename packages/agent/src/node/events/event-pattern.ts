@@ -24,12 +24,7 @@ export interface EventPattern {
 
 /** A filter element as written in `on:`. */
 export type EventForm =
-  | MemberEventType
-  | '*'
-  | 'user'
-  | 'query'
-  | `user:${string}`
-  | `query:${string}`;
+  MemberEventType | '*' | 'user' | 'query' | `user:${string}` | `query:${string}`;
 
 /** All valid forms, for error messages. */
 export const eventForms =

@@ -81,7 +81,7 @@ export class Syslog {
 
   async #keepOpen(first: Channel): Promise<void> {
     const { signal } = this.#closed;
-    for (let channel: Channel | undefined = first; !signal.aborted; ) {
+    for (let channel: Channel | undefined = first; !signal.aborted;) {
       this.#channel = channel;
       const reason = await channel?.closed;
       if (signal.aborted) break;

@@ -1,5 +1,5 @@
 import { encode } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   queryFor,
@@ -91,13 +91,15 @@ describe('the response', () => {
   });
 });
 
-test('arbitrary, mutated or truncated messages never cause an error', () => {
+test('arbitrary, mutated or truncated messages never cause an error', async () => {
   const readAll = (bytes: Buffer): void => {
     readQuery(bytes);
     readFoundHosts(bytes, name);
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => readAll(Buffer.from(bytes))));
-  fc.assert(
+  await fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => readAll(Buffer.from(bytes))),
+  );
+  await fc.assert(
     fc.property(
       fc.constantFrom(ofSerf, answered('fd00::2'), queryFor(name)),
       fc.array(fc.tuple(fc.nat(150), fc.nat(255)), { maxLength: 4 }),

@@ -1,6 +1,6 @@
 import { IncomingRequest, QueryResponse, RequestError } from '@tserf/core';
 import { pause } from '@tserf/core/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { parseSchedule } from '../../../src/handlers/schedule/schedule.js';
 import { Schedules } from '../../../src/handlers/schedule/schedules.js';
@@ -301,7 +301,7 @@ describe('with `single`', () => {
       down: fc.integer({ min: 1, max: 30 }),
     });
     let lateRuns = 0;
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(outage, { minLength: 3, maxLength: 6 }),
       async (outages) => {
         vi.clearAllTimers();

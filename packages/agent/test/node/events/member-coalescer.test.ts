@@ -1,5 +1,5 @@
 import type { MemberEventType, Tags } from '@tserf/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MemberCoalescer } from '../../../src/node/events/member-coalescer.js';
 import { testMember } from '../../../src/testing/index.js';
@@ -118,12 +118,12 @@ describe('a flush returns', () => {
     expect(flush(coalescer, 'reap:a')).toEqual(['reap:a']);
   });
 
-  test('each member at most once', () => {
+  test('each member at most once', async () => {
     const kinds = fc.constantFrom('join', 'leave', 'failed', 'update', 'reap');
     const changes = fc.array(
       fc.tuple(kinds, fc.constantFrom('a', 'b', 'c')).map((pair) => pair.join(':')),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(changes), (rounds) => {
         const coalescer = new MemberCoalescer(periods);
         for (const round of rounds) {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OutputTail } from '../../../src/system/processes/output-tail.js';
 
-test('the last bytes of any output are kept', () => {
+test('the last bytes of any output are kept', async () => {
   const chunks = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, fc.nat(50), (written, limit) => {
       const tail = new OutputTail(limit);
       for (const chunk of written) tail.add(chunk);

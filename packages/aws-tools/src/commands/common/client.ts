@@ -62,8 +62,6 @@ async function connect(
   signal: AbortSignal,
 ): Promise<AwsSession> {
   refuseEmptyFlags(flags);
-  // Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   // Help and completion don't need the AWS SDK, which is slow to load.
   const tools = await import('./tools.js');
   const aws = tools.connectAws({

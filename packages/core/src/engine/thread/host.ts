@@ -48,7 +48,7 @@ export function workerHost(listener: HostListener): EngineHost {
       listener.ended(cause ?? (code === 0 ? undefined : new Error(`its thread exited (${code})`)));
     });
   });
-  worker.on('error', (error) => {
+  worker.on('error', (error: Error) => {
     cause = error;
   });
   port.on('messageerror', (error) => {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { compactionThreshold } from '../../../src/engine/files/snapshot-writer.js';
 import { Replay } from '../../../src/serf/snapshot/replay.js';
@@ -108,7 +108,7 @@ test('beyond its limits a snapshot drops the oldest peers', () => {
   expect(state.restored('self').peers.map(({ name }) => name)).toEqual(['b', 'c', 'y']);
 });
 
-test('a compacted snapshot has the same state as the original', () => {
+test('a compacted snapshot has the same state as the original', async () => {
   const name = fc.constantFrom('a', 'b', 'c d', 'e');
   const peer = fc.record({
     name,
@@ -123,7 +123,7 @@ test('a compacted snapshot has the same state as the original', () => {
     }),
     fc.record({ type: fc.constant('leave' as const) }),
   ) as fc.Arbitrary<SnapshotRecord>;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record), fc.boolean(), (records, rejoinAfterLeave) => {
       const whole = replay(records.map(lineOf), rejoinAfterLeave);
       const compacted = replay(whole.state.records().map(lineOf), rejoinAfterLeave);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { origin } from '../../../src/coordinates/coordinate.js';
 import {
@@ -79,9 +79,9 @@ test('a name with a line break or a NUL byte is not written, because it could in
   expect(encodeSnapshotRecord({ type: 'not-alive', name: 'x\0leave' })).toBeUndefined();
 });
 
-test('any other name round-trips', () => {
+test('any other name round-trips', async () => {
   const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !/[\n\0]/.test(text));
-  fc.assert(
+  await fc.assert(
     fc.property(name, (text) => {
       const record = { type: 'alive', peer: { name: text, endpoint } } as const;
       const line = encodeSnapshotRecord(record) ?? '';

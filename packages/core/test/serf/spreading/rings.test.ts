@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { positionsOf, Rings, ringCount } from '../../../src/serf/spreading/rings.js';
 import type { Member } from '../../../src/swim/member.js';
@@ -27,14 +27,14 @@ test('more transmissions allow more rings, up to five', () => {
   expect([2, 4, 8, 12, 16, 40].map(ringCount)).toEqual([1, 2, 3, 4, 5, 5]);
 });
 
-test('on one ring each member is the target of exactly one forwarder, its feeder', () => {
+test('on one ring each member is the target of exactly one forwarder, its feeder', async () => {
   const cluster = fc.uniqueArray(fc.record({ name: fc.string(), isForwarder: fc.boolean() }), {
     selector: ({ name }) => name,
     minLength: 2,
     // With more members, the next forwarder could lie beyond the limit of nine targets per ring.
     maxLength: 10,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(cluster, (members) => {
       const all = members.map(({ name, isForwarder }) => memberOf(name, isForwarder));
       const sendersOf = new Map(members.map(({ name }) => [name, [] as string[]]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { withMarker } from '../../../src/serf/marker.js';
 import { WatchRing } from '../../../src/serf/watching/watch-ring.js';
@@ -44,8 +44,8 @@ const cluster = fc
   })
   .map((rows) => rows.map(([each, host], index) => memberOf(index, each, host)));
 
-test('a member that asks has four tserf members as watchers, or all that there are', () => {
-  fc.assert(
+test('a member that asks has four tserf members as watchers, or all that there are', async () => {
+  await fc.assert(
     fc.property(fc.array(kind, { maxLength: 60, size: 'max' }), (kinds) => {
       const members = kinds.map((each, index) => memberOf(index, each));
       const others = kinds.filter((each) => each !== 'serf').length - 1;
@@ -74,8 +74,8 @@ test('a member that is alone at its address still watches only a few others', ()
   expect(new WatchRing('n0', () => members).watched()).toHaveLength(8);
 });
 
-test('following the changes gives the same result as reading the whole list', () => {
-  fc.assert(
+test('following the changes gives the same result as reading the whole list', async () => {
+  await fc.assert(
     fc.property(cluster, fc.array(fc.nat(), { size: 'large' }), (all, changes) => {
       const live = new Set([all[0] as Member]);
       const ring = new WatchRing('n0', () => [...live]);

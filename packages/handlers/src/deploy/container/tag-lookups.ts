@@ -63,7 +63,7 @@ export async function lookUpTag(
 async function awaitLookup(context: HandlerContext, node: string, request: LookupRequest) {
   const options = { nodes: [node], timeoutMs: queryTimeoutMs, signal: context.signal };
   const ask = () => context.ask(containerProtocol.queries.lookUpTag, request, options);
-  for (const untilMs = performance.now() + downloadLimitMs; performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + downloadLimitMs; performance.now() < untilMs;) {
     // Asking again is safe, because the ID identifies the lookup.
     const reply = (await askMembers([node], ask, { tries: 2 })).replies.get(node);
     if (reply?.status !== 'ok')

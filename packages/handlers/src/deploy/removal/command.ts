@@ -32,8 +32,7 @@ import {
 } from './protocol.js';
 
 type NodeOutcome =
-  | ({ readonly isRemoved: true } & Removal)
-  | { readonly isRemoved: false; readonly reason: string };
+  ({ readonly isRemoved: true } & Removal) | { readonly isRemoved: false; readonly reason: string };
 
 /** Each node's output is truncated to this many characters. */
 const outputLimit = 16_384;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { queryMessage } from '../../../src/dns/update/messages.js';
 import { sign, verify } from '../../../src/dns/update/tsig.js';
@@ -43,12 +43,12 @@ test.each([accepted, tooEarly])('signs and verifies as BIND does', (exchange) =>
   );
 });
 
-test('a response that was altered in transit is never accepted', () => {
+test('a response that was altered in transit is never accepted', async () => {
   const response = Buffer.from(accepted.response, 'hex');
   const { mac } = request(accepted.nowMs);
   const signatureAt = response.indexOf('ddns') - 1;
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(signatureAt - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
       const changed = Buffer.from(response);
       changed[at] = (changed[at] ?? 0) ^ change;

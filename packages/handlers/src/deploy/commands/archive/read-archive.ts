@@ -8,7 +8,7 @@ import {
   FileSet,
   type ManifestLimits,
 } from '@tserf/rollout/commands';
-import { Header } from 'tar/header';
+import { Header } from 'tar';
 import { ArchiveEntries } from './archive-entries.js';
 import { readTar } from './read-tar.js';
 import { readZip } from './read-zip.js';

@@ -5,19 +5,16 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { errorCode, errorText } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
-import type { ReadEntry } from 'tar';
-import { Parser } from 'tar/parse';
+import { type EntryData, Parser } from 'tar';
 import type { ArchiveEntries } from './archive-entries.js';
 import type { Spool } from './spool.js';
 
-/**
- * The block size for decompression. The parser has built-in decompression, but it is slower because
- * it works in 16 KiB pieces.
- */
+/** The block size for reading and decompression. Node.js's default of 16 KiB is slower. */
 const blockBytes = 512 * 1_024;
 
-/** The parser drops these pax fields, and would return a sparse file's packed form as its content. */
-const sparseField = /^\d+ (GNU\.sparse\.\w+|SUN\.holesdata)=/m;
+const recordBytes = 512;
+
+const fileTypes: ReadonlySet<string> = new Set(['File', 'OldFile', 'ContiguousFile']);
 
 /** Receives the output of the archive readers. */
 export interface ArchiveOutput {
@@ -33,39 +30,43 @@ export async function readTar(
 ): Promise<void> {
   const { size } = await stat(path);
   const file = createReadStream(path, { highWaterMark: blockBytes });
-  const parser = new Parser({ strict: true, brotli: false, zstd: false });
-  let last: string | undefined;
-  /** The extended header that marks the next entry as sparse. */
-  let sparseHeader: string | undefined;
+  const parser = new Parser({ strict: true });
+  let current: EntryData | undefined;
+  const headers = new RawHeaders();
   let isFirst = true;
-  let hasEndMarker = false;
+  let hasEnded = false;
   const damaged = (reason: string) =>
     new TserfError(
       'DAMAGED',
-      `the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`,
+      `the archive is damaged${current === undefined ? '' : ` at ${current.path}`} (${reason})`,
     );
-  const onEntry = (entry: ReadEntry) => {
-    last = entry.path;
-    if (entry.type === 'SparseFile' || sparseHeader) throw sparseError(entry, sparseHeader);
-    readEntry(entry, output);
+  const nextEvent = () => {
+    try {
+      return parser.next();
+    } catch (error) {
+      throw damaged(errorText(error));
+    }
   };
-  parser.on('meta', (text) => {
-    if (sparseField.test(text)) sparseHeader = text;
-  });
-  parser.on('entry', onEntry).on('ignoredEntry', onEntry);
-  parser.on('error', ({ message }) => {
-    throw damaged(message);
-  });
-  parser.on('eof', () => {
-    hasEndMarker = true;
-  });
   const parse = (block: Buffer) => {
     output.onProgress(file.bytesRead / size);
-    // Guard against two behaviors of the parser: it would decompress a nested gzip stream, and it
-    // would buffer everything after the end marker.
     if (isFirst && block[0] === 0x1f) throw damaged('it is compressed twice');
-    if (!hasEndMarker) parser.write(block);
     isFirst = false;
+    if (hasEnded && headers.rest.length >= recordBytes) return;
+    parser.push(block);
+    headers.push(block);
+    for (let event = nextEvent(); event !== undefined; event = nextEvent()) {
+      if (event.type === 'end') {
+        hasEnded = true;
+        headers.take(parser.offset, 0);
+      } else if (event.type === 'entry') {
+        current = event.entry;
+        refuseSparse(current, headers.take(parser.offset, current.size));
+        startEntry(current, output);
+      } else if (current !== undefined && fileTypes.has(current.type)) {
+        if (event.type === 'body') output.spool.write(event.data);
+        else output.entries.addFile(current.path, current.mode ?? 0o644, output.spool.endFile());
+      }
+    }
   };
   const sink = new Writable({
     write(block, _encoding, done) {
@@ -81,29 +82,57 @@ export async function readTar(
   await pipeline([file, ...decompression, sink]).catch((error) => {
     throw errorCode(error)?.startsWith('Z_') ? damaged(errorText(error)) : error;
   });
-  parser.end();
-  // An archive truncated between two entries parses without errors, so require the end marker.
-  if (!hasEndMarker) throw damaged('it is truncated');
+  // The end is two empty records. The parser stops at the first, which may be a header that was wiped.
+  const second = headers.rest.subarray(0, recordBytes);
+  if (!hasEnded || second.length < recordBytes) throw damaged('it is truncated');
+  if (second.some((byte) => byte !== 0)) throw damaged('a header is empty');
 }
 
-function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
+/** Adds any entry but a file, whose content is yet to come. */
+function startEntry(entry: EntryData, { entries }: ArchiveOutput): void {
   const { path, type, size, mode = 0o644, linkpath = '' } = entry;
   entries.reserve(path, size);
-  if (type === 'TapeVolumeHeader' || type === 'SolarisACL') return;
-  if (type === 'File' || type === 'OldFile' || type === 'ContiguousFile') {
-    entry.on('end', () => entries.addFile(path, mode, spool.endFile()));
-    entry.on('data', (bytes) => spool.write(bytes));
-  } else if (type === 'Directory' || type === 'GNUDumpDir') entries.addDirectory(path, mode);
+  if (type === 'TapeVolumeHeader' || type === 'SolarisACL' || fileTypes.has(type)) return;
+  if (type === 'Directory' || type === 'GNUDumpDir') entries.addDirectory(path, mode);
   else if (type === 'SymbolicLink') entries.addLink(path, linkpath);
   else if (type === 'Link') entries.addHardLink(path, linkpath);
   else throw new TserfError('INVALID', `${path} is not a file, directory or link (${type})`);
-  entry.resume();
 }
 
-function sparseError({ path }: ReadEntry, header = ''): Error {
-  const name = /^\d+ GNU\.sparse\.name=(.*)$/m.exec(header)?.[1] ?? path;
-  return new TserfError(
+/** The parser would return a sparse file's packed form as its content. It knows only GNU's formats. */
+function refuseSparse({ path, type, extended }: EntryData, headers: Buffer): void {
+  if (type !== 'SparseFile' && !extended?.sparse && !headers.includes(' SUN.holesdata=')) return;
+  const name = /\d+ GNU\.sparse\.name=(.*)$/m.exec(`${headers}`)?.[1] ?? path;
+  throw new TserfError(
     'INVALID',
     `${name} is a sparse file: repack the archive without --sparse (with the tar of macOS or BSD, add --format=gnutar), or deploy the directory`,
   );
+}
+
+/** Keeps the bytes between two entries' content, because the parser drops unknown pax fields. */
+class RawHeaders {
+  #bytes: Buffer = Buffer.alloc(0);
+  /** The offsets in the archive at which `#bytes` starts, and at which the input ends. */
+  #start = 0;
+  #end = 0;
+
+  /** The input after the last entry that was taken. */
+  get rest(): Buffer {
+    return this.#bytes;
+  }
+
+  push(block: Buffer): void {
+    const wanted = block.subarray(Math.max(0, this.#start - this.#end));
+    this.#bytes = this.#bytes.length === 0 ? wanted : Buffer.concat([this.#bytes, wanted]);
+    this.#end += block.length;
+  }
+
+  /** Returns the headers of the entry whose content starts at `offset`. */
+  take(offset: number, size: number): Buffer {
+    const headers = this.#bytes.subarray(0, offset - this.#start);
+    const next = offset + recordBytes * Math.ceil(size / recordBytes);
+    this.#bytes = this.#bytes.subarray(next - this.#start);
+    this.#start = next;
+    return headers;
+  }
 }

@@ -30,7 +30,7 @@ export class Spool implements ChunkSource {
 
   /** Appends to the current file. */
   write(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + chunkBytes - this.#filled);
       this.#chunk.set(part, this.#filled);
       this.#filled += part.length;

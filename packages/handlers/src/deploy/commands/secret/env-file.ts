@@ -33,7 +33,7 @@ export function parseEnvFile(
 ): Map<string, string> {
   const text = content.replaceAll('\r\n', '\n');
   const values = new Map<string, string>();
-  for (let offset = 0; offset < text.length; ) {
+  for (let offset = 0; offset < text.length;) {
     const match = matchAt(ignoredLine, text, offset) ?? matchAt(assignment, text, offset);
     const fail = (problem: string) =>
       new CommandError(`${file}, line ${text.slice(0, offset).split('\n').length}: ${problem}`);
