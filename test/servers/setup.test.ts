@@ -268,11 +268,12 @@ test("a failed upgrade shows the agent's error, and a way back that works", asyn
   expect(await tserf(`${line} -package=mirror`)).toContain('no changes');
 });
 
+const groupsOfAgent = () => on('demo-1', `ps -o supgrp= ${pidOf('demo-1')}`);
+
 test("only an app with 'image' in the operator's files gives the agent the group docker", async () => {
   const line = 'setup ssh://root@demo-1 -config=containers';
   const app =
     'handlers: [{ use: "@tserf/handlers/deploy", with: { apps: { shop: { image: shop } } } }]';
-  const groupsOfAgent = () => on('demo-1', `ps -o supgrp= ${pidOf('demo-1')}`);
   // The server is offline, so this stands in for Docker's packages.
   on(
     'demo-1',
@@ -300,6 +301,37 @@ test("only an app with 'image' in the operator's files gives the agent the group
   on('demo-1', 'gpasswd -d tserf docker; systemctl restart tserf');
   await eventually(() => on('demo-1', 'tserf members'), { withinMs: 60_000 });
   on('demo-1', 'gpasswd -a tserf docker');
+  await tserf(line);
+  expect(groupsOfAgent()).toContain('docker');
+});
+
+test('the group docker ends with the last container app, unless it was added by hand', async () => {
+  const line = 'setup ssh://root@demo-1 -config=containers';
+  const app = readFileSync(join(laptop.dir, 'containers/shop.yaml'), 'utf8');
+  laptop.write('containers/shop.yaml', 'tags: { app: none }');
+
+  laptop.write('containers/taken.yaml', 'rpc_addr: 127.0.0.1:22');
+  expect(await tserf(line, 1)).toMatch(/remove the agent from the group.*keeps its previous/s);
+  rmSync(join(laptop.dir, 'containers/taken.yaml'));
+  expect(groupsOfAgent()).toContain('docker');
+
+  // This stands in for "docker ps".
+  const fake = '/usr/local/bin/docker';
+  on('demo-1', `printf '#!/bin/sh\\necho shop shop:1@sha256:0' > ${fake}; chmod +x ${fake}`);
+  expect(await tserf(line)).toMatch(/stays in the group docker.*still runs shop/);
+  expect(groupsOfAgent()).toContain('docker');
+
+  on('demo-1', `rm ${fake}; echo '${app}' > /etc/tserf/own.yaml`);
+  expect(await tserf(line)).toMatch(/stays in the group docker.*own\.yaml/);
+
+  on('demo-1', 'rm /etc/tserf/own.yaml');
+  expect(await tserf(line)).toContain('remove the agent from the group docker');
+  expect(groupsOfAgent()).not.toContain('docker');
+
+  on('demo-1', 'gpasswd -a tserf docker');
+  laptop.write('containers/shop.yaml', app);
+  await tserf(line);
+  laptop.write('containers/shop.yaml', 'tags: { app: none }');
   await tserf(line);
   expect(groupsOfAgent()).toContain('docker');
 });

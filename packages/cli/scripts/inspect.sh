@@ -46,6 +46,16 @@ if gid=$(getent group docker | cut -d : -f 3 | grep .); then
   else
     say docker-group present
   fi
+  [ ! -e /etc/tserf-control/setup-docker-group ] || say docker-group-added "$(cat /etc/tserf-control/setup-docker-group)"
+  if id -G tserf 2>/dev/null | grep -qw "$gid" && command -v docker; then
+    # A deploy sets this label to an image with its digest. The containers of "tserf docker" have it without one.
+    if running=$(timeout 30 docker --host=unix:///var/run/docker.sock ps --filter=label=tserf.image \
+      --format='{{.Names}} {{.Label "tserf.image"}}' 2>/dev/null 9<&-); then
+      echo "$running" | grep @ | while read -r name _; do say container "$name"; done
+    else
+      say containers-unknown yes
+    fi
+  fi
 fi
 if [ -x /usr/lib/tserf/tserf ]; then
   say package "$(cat /etc/tserf-control/setup-package)"
@@ -79,6 +89,7 @@ for name in *.yaml *.yml *.json; do
   if [ ! -e "$name" ] || [ "$name" = config-push.yaml ]; then continue; fi
   agent grep -v '^encrypt_key: ' "./$name" | cmp -s - /usr/lib/tserf/agent.yaml || say unknown yes
   ! agent grep -q '^[^#]*@tserf/handlers/caddy' "./$name" || say caddy-file "$name"
+  ! agent grep -Eq "^([^#]*[^#_[:alnum:]])?image[\"']? *:" "./$name" || say image-file "$name"
 done
 for key in $(agent grep -Eo '[A-Za-z0-9+/=]{24,}' /var/lib/tserf/keyring); do
   say key "$(echo "$key" | sha256sum)"

@@ -20,6 +20,7 @@ import {
   isInDockerGroup,
   joinDockerGroup,
   leaveDockerGroup,
+  startDockerGroupRecord,
 } from './docker-group.js';
 import { asAgent, attempt, isActive, packagedTserf, run } from './programs.js';
 import {
@@ -45,6 +46,7 @@ export async function configure(request: Request, say: Say): Promise<Report> {
   if (user === undefined) throw new CommandError('there is no user tserf: reinstall the package');
   if (request.joinsDockerGroup && !hasDockerGroup()) throw new CommandError(noDockerGroupText);
   if (admit !== undefined) run(['usermod', '--append', '--groups=tserf', '--', admit]);
+  await startDockerGroupRecord();
   enableAgent();
   const wereRunning = isActive('tserf') && (!request.usesCaddy || isActive('caddy'));
   if (request.usesCaddy) startCaddy();
@@ -71,8 +73,9 @@ export async function configure(request: Request, say: Say): Promise<Report> {
 }
 
 /** Whether the agent is to start in another way, so that it needs a restart. */
-function changesService({ becomesSelfManaged, joinsDockerGroup }: Request): boolean {
-  return becomesSelfManaged || joinsDockerGroup;
+function changesService(request: Request): boolean {
+  const { becomesSelfManaged, joinsDockerGroup, leavesDockerGroup = false } = request;
+  return becomesSelfManaged || joinsDockerGroup || leavesDockerGroup;
 }
 
 /** Waits until the plugins run after a start or a reload, and the status has their sites. */
@@ -100,6 +103,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   // A reload doesn't load a plugin's code again.
   const mustRestart = wasUnfinished || changesService(request) || !names.every(isSettingsFile);
   const addsGroup = request.joinsDockerGroup && !isInDockerGroup();
+  const removesGroup = request.leavesDockerGroup && isInDockerGroup();
   const before = await readBaseline();
   const activate = async () => {
     if (request.init === undefined) say(`${await reloadAgent(mustRestart)} the agent`);
@@ -117,7 +121,8 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     await changeFiles({ write, remove }, user);
     checkConfiguration();
     if (becomesSelfManaged) await allowSelfManagement(user);
-    if (addsGroup) joinDockerGroup();
+    if (addsGroup) await joinDockerGroup();
+    if (request.leavesDockerGroup) await leaveDockerGroup();
     hasAgentSeenIt = true;
     await activate();
     const { node, sites } = await waitForAgent((now) => {
@@ -137,7 +142,8 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
       });
     say('restoring the previous configuration');
     try {
-      if (addsGroup) leaveDockerGroup();
+      if (addsGroup) await leaveDockerGroup();
+      if (removesGroup) await joinDockerGroup();
       await changeFiles(inverse, user);
       await recordFiles(recorded);
       if (hasAgentSeenIt) {

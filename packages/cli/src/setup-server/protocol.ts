@@ -15,6 +15,8 @@ export const records = {
   files: '/etc/tserf-control/setup-files',
   /** Exists while the running agent may not match its files. */
   unfinished: '/etc/tserf-control/setup-unfinished',
+  /** Whether setup has added the agent's user to the group docker: `yes` or `no`. */
+  dockerGroup: '/etc/tserf-control/setup-docker-group',
 } as const;
 
 export const selfManagedFile = 'self-managed.yaml';
@@ -59,6 +61,8 @@ export const requestSchema = z.strictObject({
   admit: z.string().optional(),
   /** Whether to add the agent's user to the group docker, and restart the agent. */
   joinsDockerGroup: z.boolean(),
+  /** The reverse. It is sent only if needed, because an older package refuses unknown fields. */
+  leavesDockerGroup: z.literal(true).optional(),
   /** Whether the cluster has another live member, which this server must reach. */
   needsPeer: z.boolean(),
   timeoutMs: z.number(),

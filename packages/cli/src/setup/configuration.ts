@@ -171,6 +171,20 @@ export function digestOf({ base64, isExecutable }: ConfigFile): string {
   return createHash('sha256').update(base64, 'base64').digest('hex') + (isExecutable ? '+x' : '');
 }
 
+/**
+ * Whether a file in /etc/tserf is neither replaced nor removed.
+ *
+ * @param written The server's files from earlier runs.
+ */
+export function staysOnServer(
+  name: string,
+  written: ReadonlyMap<string, string>,
+  configuration: Configuration | undefined,
+): boolean {
+  if (configuration === undefined) return true;
+  return !written.has(name) && configuration.files.every((file) => file.name !== name);
+}
+
 /** @throws {CommandError} If setup would have to resolve a reference to plan its changes. */
 async function refuseReferences(
   configPaths: readonly string[],

@@ -27,6 +27,12 @@ export interface Facts {
   readonly outsider: string | undefined;
   /** `joined` if the agent's user is in the group docker, and the running agent has it too. */
   readonly dockerGroup: 'absent' | 'present' | 'joined';
+  /** Whether setup has added the agent's user to that group. Earlier versions kept no record. */
+  readonly hasAddedDockerGroup: boolean | undefined;
+  /** The files in /etc/tserf that may have an app with `image`. */
+  readonly imageFiles: readonly string[];
+  /** The apps' running containers, if the agent's user is in the group docker. */
+  readonly containers: readonly string[] | 'unknown';
   /** Whether the agent runs, and no change of its configuration was interrupted. */
   readonly isRunning: boolean;
   /** As its agent reports it. */
@@ -108,6 +114,11 @@ export function factsOf(messages: Messages, requestedPackages: readonly string[]
     outsider: all('outsider')[0],
     dockerGroup:
       (['present', 'joined'] as const).find((each) => each === one('docker-group')) ?? 'absent',
+    hasAddedDockerGroup: messages.has('docker-group-added')
+      ? one('docker-group-added') === 'yes'
+      : undefined,
+    imageFiles: all('image-file'),
+    containers: messages.has('containers-unknown') ? 'unknown' : all('container'),
     isRunning: messages.has('running'),
     unreadableState: unreadableStateIn(decoded('status')),
     selfManaged: (['yes', 'partly'] as const).find((each) => each === one('self-managed')) ?? 'no',

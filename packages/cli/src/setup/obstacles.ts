@@ -12,7 +12,9 @@ export function obstaclesTo(plan: ServerPlan, bind: string | undefined): string[
   return [
     maskProblem('tserf', units.agent) ?? [],
     caddyProblem(plan) ?? [],
-    plan.joinsDockerGroup && !mayHaveDocker(plan.server.facts) ? noDockerGroupText : [],
+    plan.dockerGroup.action === 'join' && !mayHaveDocker(plan.server.facts)
+      ? noDockerGroupText
+      : [],
     portProblems(ports, listeners),
   ].flat();
 }

@@ -19,7 +19,10 @@ export function changesText(plan: ServerPlan): string[] {
     listed('restore', deletedPaths),
     listed('install', plan.systemPackages),
     outsider !== undefined && `add ${outsider} to the group tserf`,
-    plan.joinsDockerGroup && 'add the agent to the group docker, which makes it root in effect',
+    plan.dockerGroup.action === 'join' &&
+      'add the agent to the group docker, which makes it root in effect',
+    plan.dockerGroup.action === 'leave' &&
+      'remove the agent from the group docker, since no container app is left',
     membership !== 'keep' && `${membership} the cluster`,
     listed(
       'write',
@@ -44,6 +47,7 @@ export function notesText(plans: readonly ServerPlan[]): string[] {
   const notes = plans.flatMap((plan) => [
     ...(plan.server.configuration?.notes ?? []),
     ...webSocketNotes(plan),
+    ...dockerGroupNotes(plan),
   ]);
   return [...new Set(notes)].map((note) => `Note: ${note}`);
 }
@@ -115,6 +119,13 @@ function packageText({ source, version }: ServerPackage, installed: string | und
 
 function isStopped({ isActive, state }: Unit): boolean {
   return !isActive && (state === 'enabled' || state === 'disabled');
+}
+
+function dockerGroupNotes({ server, dockerGroup }: ServerPlan): string[] {
+  if (dockerGroup.action !== 'keep' || dockerGroup.reason === undefined) return [];
+  return [
+    `the agent on ${server.address} stays in the group docker, and so root in effect, because ${dockerGroup.reason}`,
+  ];
 }
 
 function webSocketNotes({ server, write, remove, restoresCaddyDropIn }: ServerPlan): string[] {

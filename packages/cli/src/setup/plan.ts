@@ -8,7 +8,8 @@ import { type Grant, grantsOf } from '../init/grants.js';
 import { lostStateText } from '../init/keyring.js';
 import { serviceState } from '../init/write-setup.js';
 import type { ConfigFile } from '../setup-server/protocol.js';
-import { type Configuration, digestOf } from './configuration.js';
+import { type Configuration, digestOf, staysOnServer } from './configuration.js';
+import { type DockerGroupPlan, planDockerGroup } from './docker-group-plan.js';
 import type { Facts, Membership } from './facts.js';
 import type { ServerPackage } from './released-package.js';
 
@@ -45,8 +46,7 @@ export interface ServerPlan {
   /** Whether it needs `caddy.service` to be enabled and running. */
   readonly usesCaddy: boolean;
   readonly restoresCaddyDropIn: boolean;
-  /** This makes the agent root in effect. */
-  readonly joinsDockerGroup: boolean;
+  readonly dockerGroup: DockerGroupPlan;
   readonly needsPeer: boolean;
 }
 
@@ -122,9 +122,7 @@ export function planServers(
         facts.selfManaged === 'partly' || (options.isSelfManaged && facts.selfManaged === 'no'),
       usesCaddy: drivesCaddy || (!isUserManaged && options.systemPackages.includes('caddy')),
       restoresCaddyDropIn: drivesCaddy && facts.caddy.isDropInDeleted,
-      // Files on the server don't count. The agent may be able to write them, and so make itself root.
-      joinsDockerGroup:
-        server.configuration?.hasContainers === true && facts.dockerGroup !== 'joined',
+      dockerGroup: planDockerGroup(facts, configuration),
       needsPeer: !isFirst,
     };
   });
@@ -190,9 +188,7 @@ function refuseEach(servers: readonly Server[], problemOf: (server: Server) => s
 function hasCaddyEntry({ facts, configuration }: Server): boolean {
   const entries = configuration?.caddyEntries ?? [];
   if (entries.some(({ isConditional }) => !isConditional)) return true;
-  const isKept = (name: string) =>
-    configuration === undefined ||
-    (!facts.files.has(name) && configuration.files.every((file) => file.name !== name));
+  const isKept = (name: string) => staysOnServer(name, facts.files, configuration);
   return facts.caddy.hasSites && (entries.length > 0 || facts.caddy.configFiles.some(isKept));
 }
 

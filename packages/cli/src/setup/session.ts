@@ -93,7 +93,8 @@ export class Session {
       usesCaddy: plan.usesCaddy,
       restoresCaddyDropIn: plan.restoresCaddyDropIn,
       admit: facts.outsider,
-      joinsDockerGroup: plan.joinsDockerGroup,
+      joinsDockerGroup: plan.dockerGroup.action === 'join',
+      ...(plan.dockerGroup.action === 'leave' && { leavesDockerGroup: true }),
       needsPeer,
       timeoutMs: timeout,
     };

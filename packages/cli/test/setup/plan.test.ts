@@ -236,6 +236,33 @@ describe('what else is on a server', () => {
     expect(obstacles(server)).toEqual([]);
   });
 
+  const joined = { 'docker-group': 'joined' };
+  const added = { ...joined, 'docker-group-added': 'yes' };
+  const oldApp = { 'image-file': 'shop.yaml' };
+  const leaves = /^remove the agent from the group docker[^\n]*$/;
+  const silent = /^$/;
+
+  test.each<[string, Server, RegExp]>([
+    ['its app is removed', member('a', { ...added, ...oldApp }), leaves],
+    ['its app is gone', unconfigured(member('a', added)), leaves],
+    ['an earlier version has added it', member('a', { ...joined, ...oldApp }), leaves],
+    ['its app stays', withImage(member('a', added)), silent],
+    ['there is no -config', unconfigured(member('a', { ...added, ...oldApp })), silent],
+    ['an app was pushed', member('a', { ...added, 'image-file': 'b.yaml' }), /^Note.*b\.yaml$/],
+    ['a container runs', member('a', { ...added, container: 'shop' }), /^Note.*still runs shop/],
+    ['Docker is down', member('a', { ...added, 'containers-unknown': 'yes' }), /^Note.*not say/],
+    [
+      'it was added by hand',
+      member('a', { ...added, ...oldApp, 'docker-group-added': 'no' }),
+      silent,
+    ],
+    ['nobody knows who has added it', member('a', joined), /^Note.*gpasswd --delete tserf docker/],
+  ])('the agent keeps the group docker only while it may be needed: %s', (_, server, text) => {
+    const plans = plansOf(server);
+
+    expect([...plans.flatMap(changesText), ...notesText(plans)].join('\n')).toMatch(text);
+  });
+
   test('the way back names the installed version only if its agent has responded', () => {
     const wayBack = (server: Server) => plansOf(server).flatMap(wayBackText).join();
 
