@@ -1,4 +1,5 @@
 import { isLoopback, OperationError } from '@tserf/core/internal';
+import { parseDocument } from 'yaml';
 import { tagKeys } from '../api/tags.js';
 
 const nodeUrl = 'https://nodejs.org/dist/latest-v26.x';
@@ -16,9 +17,13 @@ export interface AgentUserData {
  * Generates a user data script that installs Node.js and tserf and starts the agent as a service.
  * EC2 runs it as root on first boot. The script, including the configuration, is readable by any
  * process on the instance and by anyone who is allowed to describe the instance.
+ *
+ * @throws {OperationError} If the agent would refuse to start for lack of a gossip key. No key is
+ *   ever added to the script.
  */
 export function agentUserData({ config, cluster, packages }: AgentUserData): string {
   for (const source of packages) refusePlainHttp(source);
+  refuseMissingKey(config);
   const provider = `provider=aws tag_key=${tagKeys.cluster} tag_value=${cluster}`;
   // This file is loaded first, so agent.yaml overrides it.
   const defaults = `retry_join: [${JSON.stringify(provider)}]\nec2: { node_name: instance-id }\n`;
@@ -65,6 +70,39 @@ install -d /etc/systemd/system/tserf.service.d
 ${writeFile('/etc/systemd/system/tserf.service.d/ephemeral.conf', '[Service]\nEnvironment=TSERF_EPHEMERAL=true')}
 systemctl enable --now tserf
 `;
+}
+
+/** Returns where the agents would look for their gossip key, if that is outside the user data. */
+export function externalKeyOf(config: string): string | undefined {
+  const { encrypt_key: key, keyring_file: keyring } = settingsIn(config);
+  if (typeof key === 'string' && key.startsWith('${')) return key;
+  return !key && keyring && typeof keyring === 'string' ? keyring : undefined;
+}
+
+/** An invalid configuration has no settings here, and is left to the agent's own checks. */
+function settingsIn(config: string): Record<string, unknown> {
+  const document = parseDocument(config);
+  return document.errors.length > 0 ? {} : (document.toJS() ?? {});
+}
+
+/** Applies the agent's rule. */
+function refuseMissingKey(config: string): void {
+  const settings = settingsIn(config);
+  const { handlers, operators, bind } = settings;
+  const hasHandlers = Array.isArray(handlers) && handlers.length > 0;
+  if (!hasHandlers && !operators) return;
+  if (settings['encrypt_key'] || settings['keyring_file'] || settings['trusted_network']) return;
+  const host = typeof bind === 'string' ? bind.replace(/^([^:]*|\[.*\]):\d+$/, '$1') : '';
+  if (settings['interface'] === 'lo' || isLoopback(host)) return;
+  const setting = hasHandlers ? 'handlers' : 'operators';
+  throw new OperationError(
+    'INVALID',
+    `the agents would not start: '${setting}' needs a gossip key, and user data is not secret, so none is added`,
+    {
+      remedy:
+        'launch without -agent, and run "tserf setup", which sends a key through SSH; or add an encrypt_key from "tserf keygen", which every process on the instances can then read; or, if only members can reach port 7946 or the cluster already runs without a key, set "trusted_network: true"',
+    },
+  );
 }
 
 function refusePlainHttp(source: string): void {

@@ -41,6 +41,52 @@ test('the script contains the configuration, but the printed version does not', 
   expect(userData?.notices).toEqual([expect.stringMatching(/user data.* can read 'rpc_auth'/)]);
 });
 
+const handlers = 'handlers: [{ name: log, script: "true", on: user }]';
+
+test.each([
+  handlers,
+  `{ ${handlers}, encrypt_key: "" }`,
+  `${handlers}\nbind: 0.0.0.0:7946`,
+  'operators: /etc/operators',
+])('an agent that would not start without a key is refused, with advice: %j', async (config) => {
+  // The instances don't have this machine's environment.
+  vi.stubEnv('TSERF_TRUSTED_NETWORK', 'true');
+  onTestFinished(() => void vi.unstubAllEnvs());
+
+  await expect(launching(config)).rejects.toMatchObject({
+    message: expect.stringMatching(/needs a gossip key.*user data/),
+    remedy: expect.stringMatching(/tserf setup.*encrypt_key.*trusted_network/),
+  });
+});
+
+test.each([
+  'tags: { role: web }',
+  `${handlers}\ntrusted_network: true`,
+  `${handlers}\nkeyring_file: /var/lib/tserf/keyring`,
+  `${handlers}\nbind: 127.0.0.1:7946`,
+  `${handlers}\nbind: "[::1]:7946"`,
+])('the script has no key for %j', async (config) => {
+  expect((await launching(config))?.script).not.toContain('encrypt_key');
+});
+
+test.each([
+  ['keyring_file', '/var/lib/tserf/keyring'],
+  ['encrypt_key', `\${env:KEY}`],
+  ['encrypt_key', `\${file:/etc/gossip-key}`],
+])('a key that the instances may lack gets a warning: %s: %s', async (setting, source) => {
+  const userData = await launching(`${handlers}\n${setting}: ${source}`);
+
+  expect(userData?.notices).toContainEqual(
+    expect.stringContaining(`key from ${source} on the instances, and don't start without it`),
+  );
+});
+
+test("the user's own key is accepted with a warning", async () => {
+  const userData = await launching(`${handlers}\nencrypt_key: ${btoa('k'.repeat(32))}`);
+
+  expect(userData?.notices).toEqual([expect.stringMatching(/user data.* can read 'encrypt_key'/)]);
+});
+
 test.each([
   [[], "'tserf@1.2.3' '@tserf/aws-tools@1.2.3'"],
   [['tserf-backup'], "'tserf@1.2.3' '@tserf/aws-tools@1.2.3' 'tserf-backup'"],

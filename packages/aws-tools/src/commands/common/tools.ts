@@ -24,7 +24,7 @@ export { changeInstances, consoleOutput } from '../../instances/change.js';
 export { findInstances, listInstances } from '../../instances/find.js';
 export { checkKeyFile, openSsh } from '../../instances/ssh.js';
 export { waitForInstances } from '../../instances/wait.js';
-export { agentUserData } from '../../launch/agent-user-data.js';
+export { agentUserData, externalKeyOf } from '../../launch/agent-user-data.js';
 export { downloadWarnings } from '../../launch/download-warnings.js';
 export { checkLaunch, launchInstances } from '../../launch/launch.js';
 export { planLaunch } from '../../launch/plan.js';

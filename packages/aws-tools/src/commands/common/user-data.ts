@@ -9,7 +9,7 @@ export const userDataFlags = {
   'user-data': text('FILE', 'A script to run on first boot.'),
   agent: text(
     'FILE',
-    'Install tserf and run an agent with this configuration. The agent discovers the other instances in the cluster by tag, which requires -instance-profile.',
+    'Install tserf and run an agent with this configuration. The agent discovers the other instances in the cluster by tag, which requires -instance-profile. The file is stored in the user data, and no gossip key is added to it.',
   ),
   'agent-package': list(
     'PACKAGE',
@@ -54,11 +54,13 @@ export async function userDataOf(
       { remedy: 'remove it; the nodes are then named after their instances' },
     );
   }
+  const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });
+  // This comes first, because its advice on a missing key takes user data into account.
+  const script = make(config);
   const { checkConfigFiles, readGivenLayers, secretsIn } = await import('@tserf/agent');
   const reports = await checkConfigFiles([agent], { isForOtherHost: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
-  const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });
   const notices = reports.flatMap(({ warnings, notes, unchecked }) => [
     ...warnings,
     ...notes.map((text) => `note: ${text}`),
@@ -69,7 +71,12 @@ export async function userDataOf(
     notices.push(
       `Warning: ${agent} is stored in the user data, where every process on the instances, and anyone in the account who may view their attributes, can read ${secrets.join(', ')}.`,
     );
-  return { script: make(config), shown: make(`# (the content of ${agent})`), notices };
+  const externalKey = tools.externalKeyOf(config);
+  if (externalKey !== undefined)
+    notices.push(
+      `Warning: the agents read their gossip key from ${externalKey} on the instances, and don't start without it. Unless the image has it, provide it there, and run "sudo systemctl restart tserf".`,
+    );
+  return { script, shown: make(`# (the content of ${agent})`), notices };
 }
 
 /** Adds tserf to the packages, unless the user has chosen one, as in `tserf@1.2.3` or `tserf-1.2.3.tgz`. */
