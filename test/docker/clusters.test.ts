@@ -16,6 +16,7 @@ import {
   expect,
   onTestFinished,
   test,
+  vi,
 } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { docker } from '../harness/docker.ts';
@@ -23,6 +24,7 @@ import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness
 import { eventually } from '../harness/eventually.ts';
 import { expectNoPlaceholders } from '../harness/placeholders.ts';
 import { killAll, run } from '../harness/processes.ts';
+import { thisClone } from '../harness/released.ts';
 import { cli, start } from './cli.ts';
 
 /** The name is unique, because other clusters may share this engine. */
@@ -147,6 +149,62 @@ describe('up', () => {
   });
 });
 
+describe('agents with handlers', () => {
+  const image = `tserf-test/${name}`;
+  const config = '-agent-arg=-config-file=/etc/tserf.yaml';
+  const handlers = 'handlers: [{ name: hello, script: "echo hello", on: user }]';
+
+  function buildImage(settings: string): void {
+    writeFileSync(join(dir, 'agent.yaml'), settings);
+    const from = `FROM tserf:${thisClone.version}`;
+    writeFileSync(join(dir, 'Dockerfile'), `${from}\nCOPY agent.yaml /etc/tserf.yaml\n`);
+    const id = docker('build', '-q', dir, '-t', image);
+    onTestFinished(() => void docker('image', 'rm', '-f', id));
+  }
+
+  test('get a key, which stays out of sight, and the cluster keeps it', async () => {
+    buildImage(handlers);
+    const up = ['cluster', 'up', name, image, config];
+    expect(await succeed(...up, '-n=1', '-dry-run')).toContain(`volume tserf-${name}`);
+
+    const { code, stderr } = await cli(...up, '-n=1');
+    await succeed(...up, '-n=2');
+
+    expect(code, stderr).toBe(0);
+    expect(stderr).toContain(`-v tserf-${name}:/run/tserf-secrets:ro`);
+    const keys = docker('exec', two, 'tserf', 'keys', '-list');
+    const [key = ''] = /[\w+/]{43}=(?=.*2\/2)/.exec(keys) ?? [];
+    expect(key, keys).not.toBe('');
+    expect(stderr + docker('inspect', one)).not.toContain(key);
+    expect(docker('ps', '-aq', `--filter=ancestor=${image}`).split('\n')).toHaveLength(2);
+    const capture = await succeed('listen', one, '-count=4', '-stats');
+    expect(capture).toMatch(/^(ping|ack) /m);
+  });
+
+  test("don't join a cluster that needed no key when it was created", async () => {
+    buildImage('tags: { role: web }');
+    await succeed('cluster', 'up', name, image, config, '-n=1');
+    buildImage(handlers);
+
+    const { code, stderr } = await cli('cluster', 'scale', name, '-n=2');
+
+    expect(stderr).toMatch(/needs a gossip key.*-encrypt -recreate/s);
+    expect(code).toBe(1);
+  });
+});
+
+test("a cluster keeps an earlier version's default image", async () => {
+  const earlier = `tserf:0.0.${process.pid}`;
+  docker('tag', serfImage, earlier);
+  onTestFinished(() => void docker('image', 'rm', earlier));
+  await succeed('cluster', 'up', name, earlier, '-n=1');
+
+  const { code, stderr } = await cli('cluster', 'up', name, '-n=2');
+
+  expect(code, stderr).toBe(0);
+  expect(stderr).toContain(`keeps the image ${earlier}`);
+});
+
 test('heal brings back a node whose address another container has taken', async () => {
   await succeed('cluster', 'up', name, serfImage, fast);
   const addressOf = (container: string) =>
@@ -238,6 +296,29 @@ describe('chaos', () => {
       expect(rules).toMatch(/^-A INPUT -s [\d.]+\/32 .*--probability 0\.25\d* -j DROP$/m);
     }
     expect([one, two].map(rulesOf).join()).not.toContain('-A');
+  });
+
+  test('a user who cannot end a packet loss is told so, until the containers restart', async () => {
+    await succeed('cluster', 'up', name, serfImage, '-n=2');
+    await succeed('cluster', 'chaos', name, 'lossy', one, '-loss=1', '-for=1ms', '-keep');
+    const user = vi.spyOn(process, 'getuid').mockReturnValue(1_000);
+    onTestFinished(() => user.mockRestore());
+
+    for (const args of [
+      ['heal', name],
+      ['heal', name, '-dry-run'],
+      ['chaos', name, 'heal'],
+      ['chaos', name, 'pause', one],
+    ]) {
+      const { code, stderr } = await cli('cluster', ...args);
+      expect(stderr).toMatch(/still drops packets.*docker restart/s);
+      expect(code).toBe(3);
+    }
+
+    docker('restart', one, two);
+    await succeed('cluster', 'heal', name);
+    expect([one, two].map(rulesOf).join()).not.toContain('-A');
+    expect(docker('volume', 'ls', '-q', `--filter=name=${name}`)).toBe('');
   });
 
   test('an interrupted experiment restores the node', { tags: ['nightly'] }, async () => {

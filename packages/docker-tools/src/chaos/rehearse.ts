@@ -5,7 +5,7 @@ import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
-import { dropPackets } from '../network/packet-loss.js';
+import { checkRestorable, dropPackets } from '../network/packet-loss.js';
 import { type TimedSighting, Watch } from './watch.js';
 
 /**
@@ -62,6 +62,7 @@ export async function rehearseFailure(
 ): Promise<Rehearsal> {
   const { lastsMs = 30_000, keepsFault = false, signal, onSighting } = options;
   const { cluster, chosen, others } = await chooseNodes(docker, name, nodes);
+  if (!keepsFault) await checkRestorable(docker, cluster);
   const watch = await Watch.start(docker, cluster.nodes, onSighting);
   try {
     await injectFault(docker, name, fault, [chosen, others], options);
@@ -92,7 +93,8 @@ export async function previewRehearsal(
   fault: Fault,
   { keepsFault = false }: Pick<RehearsalOptions, 'keepsFault'> = {},
 ): Promise<readonly PlannedStep[]> {
-  const { chosen } = await chooseNodes(docker, name, nodes);
+  const { cluster, chosen } = await chooseNodes(docker, name, nodes);
+  if (!keepsFault) await checkRestorable(docker, cluster);
   const names = chosen.map(nameOf);
   const isStopped = fault === 'pause' || fault === 'kill';
   const failures = isStopped ? names : [names.join(', ')];
@@ -167,7 +169,7 @@ async function injectFault(
   if (fault === 'cut' || fault === 'lossy') {
     const percent = fault === 'cut' ? 100 : lossPercent;
     await doStep(options, fault, chosen.map(nameOf).join(', '), () =>
-      dropPackets(docker, [chosen, others], percent),
+      dropPackets(docker, cluster, [chosen, others], percent),
     );
     return;
   }

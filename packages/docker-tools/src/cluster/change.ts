@@ -32,7 +32,8 @@ export async function clusterScale(
 
 /**
  * Repairs a cluster by starting stopped containers, recreating removed ones, and undoing pauses and
- * packet loss. Resolves once all agents see each other. Rejects with `OperationError`.
+ * packet loss. Resolves once all agents see each other. Rejects with `OperationError`, also if
+ * there is packet loss and this process is not root on the Docker host.
  */
 export async function clusterHeal(
   docker: Engine,
@@ -51,7 +52,11 @@ export async function repairNodes(
   name: string,
   options: StartOptions = {},
 ): Promise<void> {
-  const { nodes } = await requireContainers(docker, name);
-  await restorePackets(docker, nodes);
-  await startNodes(docker, nodes, options);
+  const cluster = await requireContainers(docker, name);
+  try {
+    await restorePackets(docker, cluster);
+  } finally {
+    // Any user of the engine can undo the other faults.
+    await startNodes(docker, cluster.nodes, options);
+  }
 }

@@ -14,6 +14,9 @@ import { hasSecrets, secretsDir, secretsOption, tokenVariable } from './secrets.
 
 const rpcPort = 7373;
 
+/** Lets an agent with handlers run without a key. Unlike the flag, older versions ignore it. */
+export const trustedNetworkVariable = 'TSERF_TRUSTED_NETWORK=true';
+
 const ports: Readonly<Record<Publishable, readonly string[]>> = {
   gossip: ['7946/tcp', '7946/udp'],
   rpc: [`${rpcPort}/tcp`],
@@ -36,13 +39,20 @@ export async function needsInit(docker: Engine, image: string): Promise<boolean 
   return program !== undefined && !ownInit.test(program);
 }
 
+/** What a node's container depends on, besides the cluster's settings. */
+export interface NodeContext {
+  readonly hasInit?: boolean | undefined;
+  /** See `Cluster.isNetworkTrusted`. */
+  readonly isNetworkTrusted?: boolean | undefined;
+}
+
 /** Builds the container options for one node of a cluster with `nodes` nodes. */
 export function containerOptions(
   cluster: string,
   index: number,
   nodes: number,
   settings: ClusterSettings,
-  hasInit?: boolean,
+  { hasInit, isNetworkTrusted = false }: NodeContext = {},
 ): Docker.ContainerCreateOptions {
   const { image, agentArgs = [], seeds = maxSeeds, publish = [] } = settings;
   const name = nodeName(cluster, settings, index);
@@ -71,13 +81,17 @@ export function containerOptions(
       ...(hasRpc ? [`-rpc-addr=0.0.0.0:${rpcPort}`] : []),
       ...agentArgs,
     ],
-    Env: hasRpc ? [tokenVariable] : [],
+    Env: [
+      ...(hasRpc ? [tokenVariable] : []),
+      ...(isNetworkTrusted ? [trustedNetworkVariable] : []),
+    ],
     ExposedPorts: Object.fromEntries(published.map((port) => [port, {}])),
     Labels: {
       [labels.cluster]: cluster,
       [labels.index]: String(index),
       [labels.node]: name,
       [labels.settings]: JSON.stringify(settings),
+      [labels.trustedNetwork]: String(isNetworkTrusted),
     },
     // Stop with SIGINT so that the agent leaves gracefully. After SIGTERM, the other members would
     // mark it as failed.
@@ -87,13 +101,20 @@ export function containerOptions(
       NetworkMode: networkName(cluster, settings),
       PortBindings: Object.fromEntries(published.map((port) => [port, [binding]])),
       Mounts: isSecret ? [{ Type: 'volume', Source: sharedName(cluster), Target: secretsDir }] : [],
-      CapDrop: ['ALL'],
-      SecurityOpt: ['no-new-privileges'],
-      ReadonlyRootfs: true,
-      Tmpfs: { '/tmp': 'rw,noexec,nosuid,size=16m' },
-      PidsLimit: settings.pidsLimit ?? 256,
-      Memory: (settings.memoryMib ?? 256) * 1_024 * 1_024,
-      LogConfig: { Type: 'json-file', Config: { 'max-size': '10m', 'max-file': '1' } },
+      ...confinement(settings),
     },
+  };
+}
+
+/** Returns the limits of every container that runs the cluster's image. */
+export function confinement(settings: ClusterSettings): Docker.HostConfig {
+  return {
+    CapDrop: ['ALL'],
+    SecurityOpt: ['no-new-privileges'],
+    ReadonlyRootfs: true,
+    Tmpfs: { '/tmp': 'rw,noexec,nosuid,size=16m' },
+    PidsLimit: settings.pidsLimit ?? 256,
+    Memory: (settings.memoryMib ?? 256) * 1_024 * 1_024,
+    LogConfig: { Type: 'json-file', Config: { 'max-size': '10m', 'max-file': '1' } },
   };
 }

@@ -20,6 +20,12 @@ type Views = ReadonlyMap<string, MemberView>;
  */
 const nameConflictMessage = 'minority in name conflict resolution';
 
+/** tserf logs this before exiting when it has `handlers` or `operators`, and no key. */
+const missingKeyMessage = 'needs a gossip key';
+
+const missingKeyRemedy =
+  'only a new cluster can get a key: run "tserf docker cluster up" with -encrypt -recreate';
+
 /**
  * Waits until every node sees all `nodes` alive at their current addresses. Rejects with
  * `OperationError` if a container exits, or after `timeoutMs` with a summary of each agent's view.
@@ -122,7 +128,9 @@ async function handleExit(
   const log = textOf(await container.logs({ stdout: true, stderr: true, tail: 20 })).trimEnd();
   if (isLate || !log.includes(nameConflictMessage)) {
     const text = `the agent in ${name} exited with code ${State.ExitCode}`;
-    throw new OperationError('FAILED', log === '' ? text : `${text}:\n${log}`);
+    throw new OperationError('FAILED', log === '' ? text : `${text}:\n${log}`, {
+      remedy: log.includes(missingKeyMessage) ? missingKeyRemedy : undefined,
+    });
   }
   if (!isListedAlive(views, [...views.keys()], name)) await container.start();
 }

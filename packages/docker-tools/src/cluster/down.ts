@@ -3,6 +3,7 @@ import type { Engine } from '../engine/engine.js';
 import { statusOf, toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type ClusterNode, findCluster } from '../inventory/find.js';
+import { forgetLoss } from '../network/loss-records.js';
 import { type StopOptions, stopNodes } from './lifecycle.js';
 
 interface Resource {
@@ -35,6 +36,7 @@ export async function clusterDown(
     volumes: volume ? [{ id: volume, name: volume }] : [],
   };
   await removeNodes(docker, nodes, shared, options);
+  await forgetLoss(docker, name);
   return cluster.nodes.length;
 }
 

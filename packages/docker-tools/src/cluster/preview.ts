@@ -3,7 +3,9 @@ import type { Engine } from '../engine/engine.js';
 import { needsDownload } from '../image/docker-cli.js';
 import { type Cluster, findCluster, requireCluster, requireContainers } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
+import { checkRestorable } from '../network/packet-loss.js';
 import { containerOptions, needsInit } from './container.js';
+import { withKnownKey, withNeededKey } from './encryption.js';
 import { expectedNodes } from './members.js';
 import { type DesiredCluster, planCluster } from './plan.js';
 import type { UpOptions } from './up.js';
@@ -24,11 +26,15 @@ export async function previewUp(
   docker: Engine,
   name: string,
   nodes: number,
-  settings: ClusterSettings,
-  { isRecreated = false, pull }: Pick<UpOptions, 'isRecreated' | 'pull'> = {},
+  given: ClusterSettings,
+  { isRecreated = false, pull, signal }: Pick<UpOptions, 'isRecreated' | 'pull' | 'signal'> = {},
 ): Promise<readonly PlannedStep[]> {
   const found = await findCluster(docker, name);
   const existing = isRecreated ? undefined : found;
+  const known = withKnownKey(given, existing);
+  // The image must not run with settings that `clusterUp` would refuse, such as the host's network.
+  await planCluster(docker, { name, nodes, settings: known, existing });
+  const settings = await withNeededKey(docker, known, existing, signal);
   return [
     ...((await needsDownload(docker, settings.image, pull)) ? [step('pull', settings.image)] : []),
     ...(isRecreated && found !== undefined ? removalOf(found) : []),
@@ -55,6 +61,7 @@ export async function previewScale(
 /** Returns the steps that {@link clusterHeal} would take, without changing anything. */
 export async function previewHeal(docker: Engine, name: string): Promise<readonly PlannedStep[]> {
   const cluster = await requireContainers(docker, name);
+  await checkRestorable(docker, cluster);
   return previewScale(docker, name, await expectedNodes(docker, cluster));
 }
 
@@ -67,9 +74,10 @@ async function previewCreation(
   docker: Engine,
   desired: DesiredCluster,
 ): Promise<readonly PlannedStep[]> {
-  const { name, nodes, settings } = desired;
+  const { name, nodes, settings, existing } = desired;
   const { needsNetwork, needsVolume, missing, stopped } = await planCluster(docker, desired);
   const hasInit = await needsInit(docker, settings.image);
+  const context = { hasInit, isNetworkTrusted: existing?.isNetworkTrusted };
   const shared = sharedName(name);
   const started = [
     ...missing.map((index) => nodeName(name, settings, index)),
@@ -79,7 +87,7 @@ async function previewCreation(
     ...(needsNetwork ? [networkStep(shared, settings.subnet)] : []),
     ...(needsVolume ? [step('volume', shared)] : []),
     ...missing.map((index) => {
-      const options = containerOptions(name, index, nodes, settings, hasInit);
+      const options = containerOptions(name, index, nodes, settings, context);
       const { name: node = '', ...parameters } = options;
       const summary = `from ${settings.image}: ${options.Cmd?.join(' ')}`;
       return { ...step('create', node), parameters, summary };

@@ -8,7 +8,7 @@ import type { ClusterSettings } from '../inventory/settings.js';
 
 /** Secrets that are shared with a cluster's containers. */
 export interface ClusterSecrets {
-  /** The gossip encryption key: 16, 24 or 32 bytes. */
+  /** The gossip encryption key: 16, 24 or 32 bytes. It turns encryption on. */
   readonly encryptionKey?: Uint8Array | undefined;
   /** The token that RPC clients must present. */
   readonly rpcToken?: string | undefined;
@@ -41,7 +41,16 @@ export async function provideSecrets(
   given: ClusterSecrets,
 ): Promise<void> {
   const existing = await readSecrets(container);
-  if (existing !== undefined) return checkSame(given, existing);
+  if (existing !== undefined) {
+    // The volume may be all that is left of a cluster with other settings.
+    const lacksKey = isEncrypted === true && existing.encryptionKey === undefined;
+    const lacksToken = publish?.includes('rpc') === true && existing.rpcToken === undefined;
+    if (!lacksKey && !lacksToken) return checkSame(given, existing);
+    const missing = lacksKey ? 'encryption key' : 'RPC token';
+    throw new OperationError('CONFLICT', `the cluster's volume has no ${missing}`, {
+      remedy: 'add -recreate to replace the cluster',
+    });
+  }
   const { encryptionKey = randomBytes(32), rpcToken = randomBytes(24).toString('base64url') } =
     given;
   const hasToken = publish?.includes('rpc') === true;

@@ -11,9 +11,10 @@ import {
 } from '../image/docker-cli.js';
 import { type Cluster, findCluster, findCreated, labels } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
-import { containerOptions, needsInit } from './container.js';
+import { containerOptions, type NodeContext, needsInit } from './container.js';
 import { waitForMembers } from './converge.js';
 import { clusterDown, type Resources, remove } from './down.js';
+import { withKnownKey, withNeededKey } from './encryption.js';
 import { defaultConcurrency, type StartOptions, startNodes } from './lifecycle.js';
 import { type Plan, planCluster } from './plan.js';
 import { type ClusterSecrets, hasSecrets, provideSecrets } from './secrets.js';
@@ -61,7 +62,7 @@ export async function createCluster<T>(
   docker: Engine,
   name: string,
   nodes: number,
-  settings: ClusterSettings,
+  given: ClusterSettings,
   options: UpOptions,
   finish: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
@@ -70,14 +71,20 @@ export async function createCluster<T>(
   const created: Resources = { containers: [], networks: [], volumes: [] };
   try {
     const existing = isRecreated ? undefined : await findCluster(docker, name);
-    const plan = await planCluster(docker, { name, nodes, settings, existing });
-    await ensureImage(docker, settings.image, options);
+    const known = withKnownKey(given, existing, options);
+    // Conflicts should show before a long download, although the plan depends on the image.
+    const draft = await planCluster(docker, { name, nodes, settings: known, existing });
+    await ensureImage(docker, known.image, options);
+    const settings = await withNeededKey(docker, known, existing, signal);
+    const plan =
+      settings === known ? draft : await planCluster(docker, { name, nodes, settings, existing });
     if (isRecreated) await clusterDown(docker, name, { signal, onStep });
     const steps = numberSteps(options, countSteps(plan));
     const run: Run = { docker, name, nodes, settings, options: steps, created, runId };
     await createShared(run, plan);
     const hasInit = await needsInit(docker, settings.image);
-    await inParallel(plan.missing, concurrency, (index) => createNode(run, index, hasInit));
+    const context = { hasInit, isNetworkTrusted: existing?.isNetworkTrusted };
+    await inParallel(plan.missing, concurrency, (index) => createNode(run, index, context));
     await startAll(run);
     return await finish(await waitUntilJoined(run));
   } catch (error) {
@@ -172,12 +179,12 @@ async function createShared(
 async function createNode(
   { docker, name, nodes, settings, options, created, runId }: Run,
   index: number,
-  hasInit: boolean | undefined,
+  context: NodeContext,
 ) {
   const node = nodeName(name, settings, index);
   await doStep(options, 'create', node, async () => {
     try {
-      const { Labels, ...container } = containerOptions(name, index, nodes, settings, hasInit);
+      const { Labels, ...container } = containerOptions(name, index, nodes, settings, context);
       const { id } = await docker.createContainer({
         ...container,
         Labels: { ...Labels, [labels.run]: runId },

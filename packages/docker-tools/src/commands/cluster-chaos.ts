@@ -15,7 +15,7 @@ export const command = defineEngineCommand({
   description: [
     'Injects a fault into nodes and shows when each of the others detects it. Then repairs the nodes and shows when they are seen alive again.',
     '"pause" freezes the processes of a node, like a CPU-starved machine. "kill" kills them without a graceful leave. "cut" partitions the chosen nodes from the others, and "lossy" drops some of the packets between them. With -keep, the fault stays in place until "heal".',
-    '"cut" and "lossy" require root, iptables and nsenter on the Docker host. Their rules live in the network namespaces of the containers and disappear with them.',
+    '"cut" and "lossy" require root, iptables and nsenter on the Docker host, and so does healing them. Their rules live in the network namespaces of the containers and disappear with them.',
     'Status changes are read from the agent logs, so the log level must be INFO (the default) or lower.',
   ],
   flags: {

@@ -9,6 +9,7 @@ import {
   printLine,
   text,
 } from '@tserf/command';
+import type { CommandEnvironment } from '@tserf/command/experimental';
 import { stepJson } from '@tserf/command/operations';
 import { isLoopback, OperationError } from '@tserf/core/internal';
 import type { PlannedStep } from '../cluster/preview.js';
@@ -18,12 +19,15 @@ import type { Engine } from '../engine/engine.js';
 import { isRemote } from '../engine/locality.js';
 import type { PullPolicy } from '../image/docker-cli.js';
 import { ownImage, ownImageName } from '../image/own-image.js';
+import { findCluster } from '../inventory/find.js';
 import type { ClusterSettings, Publishable } from '../inventory/settings.js';
 import { initCluster } from '../setup/init.js';
 import { clusterJson, nodeTable } from './common/cluster-text.js';
 import {
   creationFlags,
   creationOptions,
+  noteNewKey,
+  noteTrustedNetwork,
   noteUnchanged,
   planResult,
   readKeyFile,
@@ -44,7 +48,10 @@ const settingFlags = {
     'N',
     'Number of seed nodes that the others join through, from 1 to 3. Default: 3.',
   ),
-  encrypt: bool('Encrypt gossip with a new key that only these containers have.', false),
+  encrypt: bool(
+    'Encrypt gossip with a new key. A new cluster whose agents have handlers or operators gets one anyway.',
+    false,
+  ),
   'encrypt-key-file': text('FILE', 'Encrypt gossip with the key in this file.'),
   publish: list(
     'WHAT',
@@ -94,9 +101,11 @@ export const command = defineEngineCommand({
     const { args, flags, io } = context;
     const [name = '', image] = args;
     const { pull } = flags;
-    const { engine } = session;
+    const { engine, signal } = session;
+    const existing = flags.recreate ? undefined : (await findCluster(engine, name))?.settings;
+    const given = image ?? (await earlierImage(context, name, existing));
     const settings: ClusterSettings = {
-      image: image ?? (await ownImageName(requireCliDir(context))),
+      image: given ?? (await ownImageName(requireCliDir(context))),
       ...settingsIn(flags),
     };
     const [encryptionKey] = await readKeyFile(flags['encrypt-key-file']);
@@ -105,11 +114,11 @@ export const command = defineEngineCommand({
     const policy: PullPolicy = image === undefined ? 'missing' : pull;
     const imageOptions = { isRecreated: flags.recreate, pull: policy };
     if (flags['dry-run']) {
-      const steps = await previewUp(engine, name, flags.n, settings, imageOptions);
-      return planResult(image === undefined ? steps.map(asBuildStep) : steps);
+      const steps = await previewUp(engine, name, flags.n, settings, { ...imageOptions, signal });
+      return planResult(given === undefined ? steps.map(asBuildStep) : steps);
     }
     const creation = creationOptions(context, session);
-    if (image === undefined) await ownImage(engine, { ...creation, tserf: requireCliDir(context) });
+    if (given === undefined) await ownImage(engine, { ...creation, tserf: requireCliDir(context) });
     warnOfPorts(io, engine, settings);
     if (flags.recreate) announceEngine(io, engine.name, flags.progress);
 
@@ -126,10 +135,28 @@ export const command = defineEngineCommand({
         ? await clusterUp(engine, name, n, settings, options)
         : (await initCluster(engine, name, n, settings, { ...options, dir })).cluster;
     noteUnchanged(io, name, creation);
+    noteNewKey(io, settings, cluster, creation);
+    noteTrustedNetwork(io, cluster, creation);
     const json = { ...clusterJson(cluster), steps: creation.steps.map(stepJson) };
     return { text: nodeTable(cluster.nodes), json };
   },
 });
+
+/** Returns the default image of another tserf version, if that has created the cluster. */
+async function earlierImage(
+  context: CommandEnvironment,
+  name: string,
+  existing: ClusterSettings | undefined,
+): Promise<string | undefined> {
+  if (existing === undefined || !/^tserf:\d/.test(existing.image)) return undefined;
+  const own = await ownImageName(requireCliDir(context));
+  if (existing.image === own) return undefined;
+  printLine(
+    context.io.stderr,
+    `${name} keeps the image ${existing.image}. Add -recreate to run ${own}.`,
+  );
+  return existing.image;
+}
 
 function settingsIn(flags: FlagValues<typeof settingFlags>): Omit<ClusterSettings, 'image'> {
   const publish = publishable.filter((each) => flags.publish.includes(each));

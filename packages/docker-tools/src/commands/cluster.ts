@@ -16,6 +16,7 @@ import {
   creationFlags,
   creationOptions,
   dryRunFlag,
+  noteTrustedNetwork,
   noteUnchanged,
   planResult,
   updateSetupFile,
@@ -55,6 +56,7 @@ const scale = defineEngineCommand({
     const options = creationOptions(context, session);
     const cluster = await clusterScale(engine, name, n, options);
     noteUnchanged(io, name, options);
+    noteTrustedNetwork(io, cluster, options);
     await updateSetupFile(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
@@ -72,7 +74,9 @@ const heal = defineEngineCommand({
     const [name = ''] = args;
     const { engine } = session;
     if (flags['dry-run']) return planResult(await previewHeal(engine, name));
-    const cluster = await clusterHeal(engine, name, creationOptions(context, session));
+    const options = creationOptions(context, session);
+    const cluster = await clusterHeal(engine, name, options);
+    noteTrustedNetwork(io, cluster, options);
     await updateSetupFile(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },

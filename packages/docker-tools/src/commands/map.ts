@@ -28,11 +28,13 @@ export const command = defineEngineCommand({
   isReadOnly: true,
   async run({ args: [cluster], flags }, { engine }) {
     const rows = await mapContainers(engine, { isAll: flags.all, cluster });
+    const isComplete = rows.every(({ address, veth }) => address === undefined || veth);
+    const note = isComplete ? undefined : await unknownInterfacesText(engine);
     if (flags.check !== undefined) {
       const file = await readGivenFile(flags.check, 'the file');
       const changes = compareSetup(parseSetupDb(file), rows);
       const text = changes.join('\n') || `${flags.check} is up to date`;
-      return { text, json: { changes }, exitCode: changes.length === 0 ? 0 : 1 };
+      return { text, json: { changes }, note, exitCode: changes.length === 0 ? 0 : 1 };
     }
     const table = formatTable(
       ['NODE', 'CONTAINER', 'NETWORK', 'ADDRESS', 'VETH'],
@@ -44,8 +46,6 @@ export const command = defineEngineCommand({
         row.veth,
       ]),
     );
-    const isComplete = rows.every(({ address, veth }) => address === undefined || veth);
-    const note = isComplete ? undefined : await unknownInterfacesText(engine);
     return { text: table, json: toJson(rows), note };
   },
 });

@@ -10,6 +10,12 @@ export const labels = {
   index: 'tserf.index',
   node: 'tserf.node',
   settings: 'tserf.settings',
+  /** Whether the agent may run without a key: `true` or `false`. */
+  trustedNetwork: 'tserf.trusted-network',
+  /** The cluster's name, on a volume that records packet loss. */
+  packetLoss: 'tserf.packet-loss',
+  /** On such a volume, the containers that have rules. */
+  lossyContainers: 'tserf.lossy-containers',
   /** The UUID of the call that created the resource. */
   run: 'tserf.run',
   /** Set on images that tserf built, and inherited by their containers. */
@@ -49,6 +55,11 @@ export interface Cluster {
   readonly network: { readonly id: string; readonly name: string } | undefined;
   /** Name of the volume with the cluster's secrets. */
   readonly volume: string | undefined;
+  /**
+   * Whether its agents may run handlers without a key. That is so only for a cluster that a version
+   * without this rule has created, because a running cluster can't turn encryption on.
+   */
+  readonly isNetworkTrusted: boolean;
 }
 
 /** Lists all clusters on the engine, sorted by name. Rejects with `OperationError`. */
@@ -134,6 +145,10 @@ async function find(docker: Engine, label: string): Promise<readonly Cluster[]> 
       nodes: own.map((each) => nodeOf(name, settings, each)).sort((a, b) => a.index - b.index),
       network: network && { id: network.Id, name: network.Name },
       volume: volumes.find(({ Labels }) => Labels?.[labels.cluster] === name)?.Name,
+      isNetworkTrusted:
+        settings !== undefined &&
+        !settings.isEncrypted &&
+        own.every(({ Labels }) => Labels[labels.trustedNetwork] !== 'false'),
     };
   });
 }

@@ -28,7 +28,10 @@ export interface ClusterSettings {
   readonly memoryMib?: number | undefined;
   /** The limit on processes and threads per container. Defaults to 256. */
   readonly pidsLimit?: number | undefined;
-  /** Whether gossip is encrypted. */
+  /**
+   * Whether gossip is encrypted. By default, an existing cluster stays as it is, and a new one is
+   * encrypted if its agents have `handlers` or `operators`, and no key of their own.
+   */
   readonly isEncrypted?: boolean | undefined;
   /** The ports to publish on the Docker host. Defaults to none. Published RPC requires a token. */
   readonly publish?: readonly Publishable[] | undefined;

@@ -3,8 +3,11 @@ import { promisify } from 'node:util';
 import { OperationError } from '@tserf/core/internal';
 import type { Engine } from '../engine/engine.js';
 import { inParallel } from '../engine/in-parallel.js';
-import type { ClusterNode } from '../inventory/find.js';
+import type { Cluster, ClusterNode } from '../inventory/find.js';
 import { isProcessOf } from './host-interfaces.js';
+import { forgetLoss, lossyNodes, recordLoss } from './loss-records.js';
+
+type Nodes = Pick<Cluster, 'name' | 'nodes'>;
 
 /**
  * Drops packets between two groups of nodes, in both directions. The rules live in the containers'
@@ -13,6 +16,7 @@ import { isProcessOf } from './host-interfaces.js';
  */
 export async function dropPackets(
   docker: Engine,
+  cluster: string,
   [one, other]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
   percent: number,
 ): Promise<void> {
@@ -20,34 +24,65 @@ export async function dropPackets(
     ...one.map((node) => ({ node, from: other })),
     ...other.map((node) => ({ node, from: one })),
   ];
-  await inParallel(losses, 4, async ({ node, from }) => {
-    const pid = await pidOf(docker, node);
-    if (pid === undefined) {
-      const text = `cannot reach the network of ${node.name} on ${docker.name}`;
-      throw new OperationError('UNREACHABLE', text, {
-        remedy: 'run this as root on the Docker host',
-      });
-    }
-    try {
-      await setRules(pid, lossRules(from, percent));
-    } catch (error) {
-      const { message, stderr } = error as ProgramError;
-      const text = `cannot drop packets for ${node.name}: ${stderr?.trim() || message}`;
+  const drop = async (node: ClusterNode, rules: readonly string[]) => {
+    const pid = await requirePid(docker, node);
+    await setRules(pid, rules).catch((cause) => {
+      const text = `cannot drop packets for ${node.name}: ${outputOf(cause)}`;
       throw new OperationError('FAILED', text, {
-        cause: error,
+        cause,
         remedy: 'this requires nsenter, iptables and the xt_statistic kernel module',
       });
-    }
+    });
+  };
+  // Try it first, because a record could not be cleared on a machine that can't change rules.
+  for (const node of one.slice(0, 1)) await drop(node, []);
+  await recordLoss(docker, cluster, [...one, ...other]);
+  await inParallel(losses, 4, ({ node, from }) => drop(node, lossRules(from, percent)));
+}
+
+/** Removes all packet loss rules. Rejects with `OperationError` if any remain. */
+export async function restorePackets(docker: Engine, cluster: Nodes): Promise<void> {
+  const lossy = await checkRestorable(docker, cluster);
+  await inParallel(cluster.nodes, 4, async (node) => {
+    const pid = await pidOf(docker, node);
+    if (pid === undefined) return;
+    // Rules from an earlier version have no record, so this is tried for every node. For one without
+    // a record, a failure only means that this machine lacks the programs that add rules.
+    await setRules(pid, []).catch((cause) => {
+      if (!lossy.includes(node)) return;
+      const text = `cannot end the packet loss of ${node.name}: ${outputOf(cause)}`;
+      throw new OperationError('FAILED', text, { cause, remedy: restartRemedy(lossy) });
+    });
+  });
+  await forgetLoss(docker, cluster.name);
+}
+
+/**
+ * Returns the nodes that have rules. Rejects with `OperationError` if this process can't reach their
+ * networks.
+ */
+export async function checkRestorable(
+  docker: Engine,
+  cluster: Nodes,
+): Promise<readonly ClusterNode[]> {
+  const lossy = await lossyNodes(docker, cluster);
+  const pids = await inParallel(lossy, 4, (node) => pidOf(docker, node));
+  if (!pids.includes(undefined)) return lossy;
+  const text = `${cluster.name} still drops packets, which only root on the Docker host can undo`;
+  throw new OperationError('UNREACHABLE', text, {
+    remedy: `run this as root there, or ${restartRemedy(lossy)}`,
   });
 }
 
-/** Removes all packet loss rules. */
-export async function restorePackets(docker: Engine, nodes: readonly ClusterNode[]): Promise<void> {
-  await inParallel(nodes, 4, async (node) => {
-    const pid = await pidOf(docker, node);
-    // Ignore errors: if the rules can't be changed now, none can have been added earlier either.
-    if (pid !== undefined) await setRules(pid, []).catch(() => {});
-  });
+function restartRemedy(nodes: readonly ClusterNode[]): string {
+  return `restart the containers first: docker restart ${nodes.map(({ name }) => name).join(' ')}`;
+}
+
+async function requirePid(docker: Engine, node: ClusterNode): Promise<number> {
+  const pid = await pidOf(docker, node);
+  if (pid !== undefined) return pid;
+  const text = `cannot reach the network of ${node.name} on ${docker.name}`;
+  throw new OperationError('UNREACHABLE', text, { remedy: 'run this as root on the Docker host' });
 }
 
 /**
@@ -71,8 +106,8 @@ function lossRules(from: readonly ClusterNode[], percent: number): readonly stri
   );
 }
 
-interface ProgramError extends Error {
-  readonly stderr?: string;
+function outputOf({ stderr, message }: Error & { readonly stderr?: string }): string {
+  return stderr?.trim() || message;
 }
 
 /**

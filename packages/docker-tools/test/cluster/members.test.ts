@@ -59,7 +59,14 @@ test.each([
 ])('a missing member that is %s results in an expected size of %i', async (status, expected) => {
   const docker = engineSeeing({ 'lab-001': 'alive', 'lab-003': status, guest: 'alive' });
   const settings = { image: 'serf' };
-  const cluster = { name: 'lab', settings, nodes: [node], network: undefined, volume: undefined };
+  const cluster = {
+    name: 'lab',
+    settings,
+    nodes: [node],
+    network: undefined,
+    volume: undefined,
+    isNetworkTrusted: false,
+  };
 
   expect(await expectedNodes(docker, cluster)).toBe(expected);
 });

@@ -24,7 +24,13 @@ function sample(
     seenAliveBy: 1,
     ...node,
   }));
-  const cluster = { name: 'lab', settings: undefined, network: undefined, volume: undefined };
+  const cluster = {
+    name: 'lab',
+    settings: undefined,
+    network: undefined,
+    volume: undefined,
+    isNetworkTrusted: false,
+  };
   return { status: { ...cluster, nodes: all, isComplete: true }, atMs };
 }
 

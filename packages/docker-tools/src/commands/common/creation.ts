@@ -4,7 +4,10 @@ import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { Step } from '@tserf/core/internal';
 import { parseKeys } from '../../cluster/keys.js';
 import type { PlannedStep } from '../../cluster/preview.js';
+import { secretsDir, secretsOption } from '../../cluster/secrets.js';
 import type { UpOptions } from '../../cluster/up.js';
+import type { Cluster } from '../../inventory/find.js';
+import type { ClusterSettings } from '../../inventory/settings.js';
 import { refreshSetup } from '../../setup/write-setup.js';
 import type { EngineSession } from './engine.js';
 import { readGivenFile } from './given-file.js';
@@ -58,6 +61,36 @@ export function creationOptions(
 /** Prints a note if the cluster needed no changes. */
 export function noteUnchanged({ stderr }: Io, name: string, { steps }: CreationOptions): void {
   if (steps.every((step) => step.name === 'join')) printLine(stderr, `${name} is unchanged.`);
+}
+
+/** Says how other containers can join, if the cluster has just got a key without being asked to. */
+export function noteNewKey(
+  { stderr }: Io,
+  given: ClusterSettings,
+  { settings, volume }: Cluster,
+  { steps }: CreationOptions,
+): void {
+  if (given.isEncrypted || !settings?.isEncrypted) return;
+  if (!steps.some((step) => step.name === 'volume')) return;
+  printLine(
+    stderr,
+    `Gossip is encrypted, because the agents have handlers or operators. To add an agent, run its container with -v ${volume}:${secretsDir}:ro, and pass it ${secretsOption}.`,
+  );
+}
+
+/** Says so if a cluster from an earlier version has just got nodes that may run handlers without a key. */
+export function noteTrustedNetwork(
+  { stderr }: Io,
+  { name, settings, isNetworkTrusted }: Cluster,
+  { steps }: CreationOptions,
+): void {
+  // An agent has handlers only from the files that its flags name.
+  if (!isNetworkTrusted || !settings?.agentArgs?.length) return;
+  if (!steps.some((step) => step.name === 'create')) return;
+  printLine(
+    stderr,
+    `An earlier version has created ${name}, so its agents may run without a gossip key. To require one, run "tserf docker cluster up" with -recreate.`,
+  );
 }
 
 /** Updates the cluster's `setup.db` in the working directory, if there is one. */
