@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EventJournal } from '../../packages/agent/src/handlers/event-journal.ts';
@@ -167,6 +167,19 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
       expect(read(`${node}/apps/shop/current/index`)).toBe('shop 1');
     }
     expect(read('web-3/etc/motd')).toBe('first\n');
+  });
+
+  test('keeps the modes of pushed files, whatever their source has now', slow, async () => {
+    const modeOf = (path: string) => (statSync(copy.cluster.path(path)).mode & 0o777).toString(8);
+    copy.cluster.write('private/motd', 'third\n', 0o600);
+    // Each node gets this like a new one, from the push alone.
+    for (const node of ['web-2', 'web-3']) rmSync(copy.cluster.path(node, 'etc/motd'));
+
+    const output = await tserf('push ./private/motd -path=/etc/motd -batch=100%');
+
+    expect(output).toContain('more readable than the source');
+    for (const node of ['web-1', 'web-2', 'web-3'])
+      expect([read(`${node}/etc/motd`), modeOf(`${node}/etc/motd`)]).toEqual(['third\n', '644']);
   });
 
   if (hasStops)

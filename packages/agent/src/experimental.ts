@@ -121,6 +121,7 @@ export { escapeCredentials } from './http-client/url-credentials.js';
 
 export { freeBytes } from '@tserf/core/free-bytes';
 export { validEntries } from './state/format.js';
+export { type FileOnDisk, KeptFiles, readFileOnDisk } from './state/kept-files.js';
 export { ControlError, controlLines, requestControl } from './system/control-socket.js';
 export { createDir } from './system/create-dir.js';
 export { diskUsage, removeDir, withDiskTimeout } from './system/disk.js';

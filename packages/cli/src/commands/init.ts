@@ -181,7 +181,9 @@ async function setUp(
   const { text } = describe(invitation);
   await resolveConfig({ bind: own.address }, () => {});
   if (invited) printText(context, `${text}\n`);
-  const written = await writeSetup(dir, invitation, own, before);
+  const written = await writeSetup(dir, invitation, own, before, (note) =>
+    printLine(context.io.stderr, showValue(`Note: ${note}`)),
+  );
   if (own.note !== undefined) {
     const remedy = `replace the '${own.name ? 'interface' : 'bind'}' line of agent.yaml with "bind: ADDRESS"${invited ? '' : ', and run "tserf init" again'}`;
     printLine(context.io.stderr, `Note: ${own.note}. For another address, ${remedy}.`);

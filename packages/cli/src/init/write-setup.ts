@@ -2,13 +2,14 @@ import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { readSettings } from '@tserf/agent';
+import { KeptFiles, readFileOnDisk } from '@tserf/agent/experimental';
 import { untrustedPart } from '@tserf/agent/installation';
 import { CommandError } from '@tserf/command';
 import { systemErrorText } from '@tserf/core/internal';
 import type { Invitation } from './invitation.js';
 import { createKeyring } from './keyring.js';
 import type { OwnAddress } from './own-address.js';
-import { serviceUser } from './service-user.js';
+import { asUser, serviceUser } from './service-user.js';
 
 /** The OS packages copy this file into the service's configuration directory. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
@@ -43,8 +44,9 @@ export async function isPackaged(path: string): Promise<boolean> {
 
 /**
  * Writes a new member's files and returns their names. Writes nothing if that would overwrite a
- * user's edits. The last argument holds the settings already in the directory.
+ * user's edits. The fourth argument holds the settings already in the directory.
  *
+ * @param note Tells the user where a keyring that was in the way has been kept.
  * @throws {CommandError}
  */
 export async function writeSetup(
@@ -52,6 +54,7 @@ export async function writeSetup(
   invitation: Invitation,
   own: OwnAddress,
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
+  note: (text: string) => void,
 ): Promise<string[]> {
   const user = serviceUser(dir);
   // Refuse a directory that another user can modify, because root calls chown in it and would
@@ -86,6 +89,12 @@ export async function writeSetup(
   try {
     const isNew = await mkdir(dir, { recursive: true, mode: 0o700 });
     if (isNew && user) await setOwnerAndMode(dir, 0, user.gid, 0o750);
+    // An interrupted run leaves a keyring too, so one that exists is no reason to refuse.
+    await asUser(user, async () => {
+      const found = await readFileOnDisk(keyringIn(state));
+      if (found !== undefined && `${found.content}` !== JSON.stringify([invitation.key]))
+        await new KeptFiles({ dir: state }, note).keep(keyringIn(state), found, 'original');
+    });
     await createKeyring(keyringIn(state), invitation.key, user);
     // The service replaces its trust files in response to signed commands. They get their own
     // directory, because the service must not be able to add configuration files.

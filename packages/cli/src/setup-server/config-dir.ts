@@ -1,5 +1,6 @@
 import { chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { type KeptFiles, readFileOnDisk } from '@tserf/agent/experimental';
 import { untrustedPart } from '@tserf/agent/installation';
 import { systemConfigDir } from '@tserf/command/signing';
 import { errorCode, syncDir } from '@tserf/core/internal';
@@ -31,6 +32,23 @@ export async function inverseOf(change: FileChange, user: ServiceUser): Promise<
   return inverse;
 }
 
+/** Keeps a copy of each file that a change would destroy, unless an earlier change has written it. */
+export async function keepForeignFiles(
+  { write, remove }: FileChange,
+  user: ServiceUser,
+  kept: KeptFiles,
+  dir = systemConfigDir,
+): Promise<void> {
+  const changes = [
+    ...write.map(({ name, base64 }) => ({ name, next: [Buffer.from(base64, 'base64')] })),
+    ...remove.map((name) => ({ name, next: [] })),
+  ];
+  for (const { name, next } of changes) {
+    const path = join(dir, name);
+    await kept.beforeChange(path, await asOwnerOf(path, user, () => readFileOnDisk(path)), next);
+  }
+}
+
 export async function changeFiles({ write, remove }: FileChange, user: ServiceUser): Promise<void> {
   for (const name of remove) {
     const path = join(systemConfigDir, name);
@@ -42,7 +60,11 @@ export async function changeFiles({ write, remove }: FileChange, user: ServiceUs
   }
 }
 
-function asOwnerOf(path: string, user: ServiceUser, work: () => Promise<void>): Promise<void> {
+function asOwnerOf<Result>(
+  path: string,
+  user: ServiceUser,
+  work: () => Promise<Result>,
+): Promise<Result> {
   return asUser(untrustedPart(path) === undefined ? undefined : user, work);
 }
 

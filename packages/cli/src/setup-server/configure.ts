@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { KeptFiles } from '@tserf/agent/experimental';
 import { replaceFile, z } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { systemConfigDir } from '@tserf/command/signing';
@@ -14,7 +15,7 @@ import {
   siteMistake,
 } from './agent-health.js';
 import { readBaseline, reloadAgent, restartAgent, waitForAgent } from './agent-service.js';
-import { changeFiles, inverseOf } from './config-dir.js';
+import { changeFiles, inverseOf, keepForeignFiles } from './config-dir.js';
 import {
   hasDockerGroup,
   isInDockerGroup,
@@ -112,6 +113,8 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
   };
 
   const inverse = await inverseOf({ write, remove }, user);
+  const kept = new KeptFiles({ dir: records.copies }, say);
+  await keepForeignFiles({ write, remove }, user, kept);
   const recorded = await recordedFiles();
   await markUnfinished();
   await recordFiles([...recorded, ...names]);
@@ -120,7 +123,7 @@ async function changeConfiguration(request: Request, user: ServiceUser, say: Say
     say('checking the configuration');
     await changeFiles({ write, remove }, user);
     checkConfiguration();
-    if (becomesSelfManaged) await allowSelfManagement(user);
+    if (becomesSelfManaged) await allowSelfManagement(user, kept);
     if (addsGroup) await joinDockerGroup();
     if (request.leavesDockerGroup) await leaveDockerGroup();
     hasAgentSeenIt = true;

@@ -17,6 +17,8 @@ export const records = {
   unfinished: '/etc/tserf-control/setup-unfinished',
   /** Whether setup has added the agent's user to the group docker: `yes` or `no`. */
   dockerGroup: '/etc/tserf-control/setup-docker-group',
+  /** Holds copies of the files that setup has replaced or deleted without having written them. */
+  copies: '/etc/tserf-control/setup-copies',
 } as const;
 
 export const selfManagedFile = 'self-managed.yaml';

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { appendFile, lchown, lstat, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { type KeptFiles, readFileOnDisk } from '@tserf/agent/experimental';
 import { untrustedPart } from '@tserf/agent/installation';
 import { replaceFile } from '@tserf/agent/plugin';
 import { systemConfigDir } from '@tserf/command/signing';
@@ -58,7 +59,7 @@ export const agentExecutable = () =>
   existsSync(selfManagedDropIn) && existsSync(deployedTserf) ? deployedTserf : packagedTserf;
 
 /** Lets the agent replace its executable and its configuration, and restart itself. Idempotent. */
-export async function allowSelfManagement(user: ServiceUser): Promise<void> {
+export async function allowSelfManagement(user: ServiceUser, kept: KeptFiles): Promise<void> {
   const units = await readFile(unitsFile, 'utf8');
   if (!/^tserf$/m.test(units))
     await appendFile(unitsFile, units.endsWith('\n') ? 'tserf\n' : '\ntserf\n');
@@ -70,6 +71,7 @@ export async function allowSelfManagement(user: ServiceUser): Promise<void> {
       await symlink(dirname(packagedTserf), dirname(deployedTserf));
   });
   await mkdir(dirname(selfManagedDropIn), { recursive: true });
+  await kept.beforeChange(selfManagedDropIn, await readFileOnDisk(selfManagedDropIn), [dropIn]);
   await replaceFile(selfManagedDropIn, dropIn, 0o644);
   run(['systemctl', 'daemon-reload']);
 }

@@ -261,3 +261,13 @@ test('a machine with several addresses is told which one was chosen, and how to 
     expect.stringMatching(/^164\.90\.0\.5\b/),
   ]);
 });
+
+test('a keyring that is in the way is kept, and the command says where', async () => {
+  fs.mkdirSync(join(home, 'in-the-way'));
+  fs.writeFileSync(join(home, 'in-the-way/keyring'), '["mine"]');
+
+  const { code, stderr } = await init('in-the-way', ['-bind=127.0.0.1']);
+
+  const copy = /^Note: kept the original .*keyring as (.*)/m.exec(stderr)?.[1] ?? '';
+  expect([code, fs.readFileSync(copy, 'utf8')]).toEqual([0, '["mine"]']);
+});

@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '@tserf/core/internal';
 import type { Engine } from '../engine/engine.js';
@@ -75,8 +75,12 @@ async function readSetup(path: string): Promise<Setup | undefined> {
   }
 }
 
-/** Rejects if `setup.db` can't be written to the directory. */
+/** Rejects if `setup.db` can't be written to the directory, or would replace an unrelated file. */
 export async function checkSetupDir(dir: string): Promise<void> {
+  const path = join(dir, fileName);
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isFile() && found.size > 0 && (await readSetup(path)) === undefined)
+    throw new Error(`its ${fileName} is not a list of containers (move it away)`);
   const trial = join(dir, `${fileName}.new`);
   await writeFile(trial, '');
   await rm(trial);

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -69,6 +69,17 @@ test('creates nothing if setup.db cannot be written to the directory', async () 
     message: expect.stringContaining(`cannot write to ${dir}`),
   });
   expect(requests).toEqual([]);
+});
+
+test("creates nothing if setup.db is another program's file", async () => {
+  const { docker, requests } = await engine();
+  const dir = temporaryDir();
+  writeFileSync(join(dir, 'setup.db'), 'SQLite format 3');
+
+  const creation = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir });
+
+  await expect(creation).rejects.toThrow('move it away');
+  expect([requests, readFileSync(join(dir, 'setup.db'), 'utf8')]).toEqual([[], 'SQLite format 3']);
 });
 
 test('rolls back if the final write of setup.db fails', async () => {

@@ -1,4 +1,5 @@
 import { defineHandler, type HandlerDefinition, localPath, z } from '@tserf/agent/plugin';
+import { keptFilesOf } from '../shared/kept-files.js';
 import { type BackEnd, backEndOptions, checkBackEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
@@ -34,7 +35,7 @@ const options = z
       .min(1)
       .optional()
       .describe(
-        'The twemproxy configuration file. The plugin overwrites the entire file. At least one of `file` and `json` is required.',
+        'The twemproxy configuration file. The plugin replaces the entire file, and keeps a copy of yours. At least one of `file` and `json` is required.',
       ),
     validate: z
       .string()
@@ -82,14 +83,15 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { file, json, validate, reload } = context.options;
+    const kept = keptFilesOf(context);
     const targets: PoolTarget[] = [];
     if (file !== undefined) {
       const contentOf = (backEnds: readonly BackEnd[]) => twemproxyFile(context.options, backEnds);
-      targets.push(poolFile('twemproxy', { file, validate, reload }, contentOf));
+      targets.push(poolFile('twemproxy', { file, kept, validate, reload }, contentOf));
     }
     if (json !== undefined) {
       const ownReload = file === undefined ? reload : undefined;
-      targets.push(poolFile('list', { file: json, reload: ownReload }, listFile));
+      targets.push(poolFile('list', { file: json, kept, reload: ownReload }, listFile));
     }
     return keepPool(context, targets);
   },

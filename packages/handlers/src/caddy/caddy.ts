@@ -4,6 +4,7 @@ import {
   abortable,
   createPublicDir,
   joinHostPort,
+  type KeptFiles,
   reasonOf,
   requestControl,
   withSignal,
@@ -33,6 +34,7 @@ export class Caddy {
   /** Whether an attempt to load this plugin's sites has succeeded or failed. */
   hasOutcome = false;
   readonly #file: string;
+  readonly #kept: KeptFiles;
   readonly #address: string;
   readonly #reloadCommand: string | undefined;
   /** The digest of the last reload, until Caddy has confirmed it. */
@@ -41,9 +43,10 @@ export class Caddy {
   #loaded: string | undefined;
   readonly #sharedRequest = sharedRead((path: string) => this.#request(path));
 
-  constructor({ dir, reload, address, http_port }: CaddyOptions) {
+  constructor({ dir, reload, address, http_port }: CaddyOptions, kept: KeptFiles) {
     this.dir = resolve(dir ?? systemDir);
     this.#file = join(this.dir, 'sites.caddy');
+    this.#kept = kept;
     this.#address = joinHostPort(address, http_port);
     this.#reloadCommand = reload;
   }
@@ -69,7 +72,7 @@ export class Caddy {
       this.#unconfirmed = digest;
       hasReloaded = true;
     };
-    await writeChecked({ file: this.#file, validate: reload }, text, signal);
+    await writeChecked({ file: this.#file, kept: this.#kept, validate: reload }, text, signal);
     let answer = await this.#ask(statusPath(), signal);
     // Reloads lose requests, so one that hasn't helped is not repeated.
     if (answer.isRunning && answer.digest !== digest && this.#unconfirmed !== digest) {

@@ -6,6 +6,7 @@ import {
   TserfError,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
+import { keptFilesOf } from '../shared/kept-files.js';
 import { keepPool } from '../shared/pool/pool-keeper.js';
 import { Caddy } from './caddy.js';
 import { CaddyPool } from './caddy-pool.js';
@@ -46,7 +47,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   options: optionsSchema,
   review: (options) => ({ notes: fileServerNotes(options) }),
   async setup(context) {
-    const caddy = new Caddy(context.options);
+    const caddy = new Caddy(context.options, keptFilesOf(context));
     // Two entries would overwrite each other's sites, and keep reloading Caddy.
     if (claims.get(caddy.dir)?.aborted === false)
       throw new TserfError('MISCONFIGURED', 'another entry drives this Caddy: merge their sites');

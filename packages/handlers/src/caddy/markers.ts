@@ -1,4 +1,4 @@
-import { readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { lstat, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createPublicDir, removeDir, syncDir, withDiskTimeout } from '@tserf/agent/experimental';
 import { unlessMissing } from '../shared/unless-missing.js';
@@ -82,8 +82,20 @@ export class Markers {
 export async function keepOnlyMarkers(parent: string, kept: readonly Markers[]): Promise<void> {
   for (const name of (await namesIn(parent)) ?? []) {
     const path = join(parent, name);
-    if (name.startsWith(prefix) && !kept.some(({ dir }) => dir === path)) await removeDir(path);
+    if (!name.startsWith(prefix) || kept.some(({ dir }) => dir === path)) continue;
+    if (await hasOnlyMarkers(path)) await removeDir(path);
   }
+}
+
+/** With the `dir` option, the user's own files may have names with the same prefix. */
+async function hasOnlyMarkers(dir: string): Promise<boolean> {
+  if (!(await lstat(dir)).isDirectory()) return false;
+  for (const path of await readdir(dir, { recursive: true })) {
+    const stats = await lstat(join(dir, path));
+    const isSlot = /^\d+$/.test(path) && stats.isDirectory();
+    if (!isSlot && !(/^\d+\/[^/]+$/.test(path) && stats.isFile() && stats.size === 0)) return false;
+  }
+  return true;
 }
 
 function addressesIn(slots: Slots): string[] {

@@ -18,7 +18,7 @@ export const fileContentSchema = z.strictObject({
   secretFor: z.string().optional(),
   /**
    * Octal digits. Default: 600 for a secret, otherwise the mode of the existing file or the one in
-   * the manifest.
+   * the manifest: see modes.ts.
    */
   mode: z
     .string()
@@ -37,6 +37,24 @@ export const fileContentSchema = z.strictObject({
 });
 
 export type FileContent = Readonly<z.output<typeof fileContentSchema>>;
+
+/** The content of a spec that has each node put back what it had before the first push. */
+export const originalContentSchema = z.strictObject({ restores: z.literal('original') });
+
+export const original = { version: 'original', content: { restores: 'original' } } as const;
+
+export function isOriginal(content: unknown): boolean {
+  return originalContentSchema.safeParse(content).success;
+}
+
+/** The mode that a push gives to all its files, whether they exist or not. */
+export function requestedMode({ mode, secretFor }: FileContent): number | undefined {
+  if (mode !== undefined) return Number.parseInt(mode, 8);
+  return secretFor === undefined ? undefined : 0o600;
+}
+
+/** Describes the fields that this version knows, in either kind of content. */
+export const knownContentSchema = z.union([fileContentSchema, originalContentSchema]);
 
 /** Formats schema validation errors as one line. */
 export function problemsOf({ issues }: z.ZodError): string {

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { withDiskTimeout } from '@tserf/agent/experimental';
+import { type KeptFiles, shortList, withDiskTimeout } from '@tserf/agent/experimental';
 import { type HandlerContext, type Services, TserfError } from '@tserf/agent/plugin';
 import {
   type Preview,
@@ -16,15 +16,30 @@ import {
 import { decryptSecret, hasHint } from '../shared/secrets/encryption.js';
 import type { NodeKey } from '../shared/secrets/node-key.js';
 import { type Accepted, accept, commandRefusal, requireRoles } from './acceptance.js';
-import { type FileContent, fileContentSchema, problemsOf } from './file-content.js';
+import {
+  type FileContent,
+  fileContentSchema,
+  isOriginal,
+  knownContentSchema,
+  problemsOf,
+  requestedMode,
+} from './file-content.js';
 import { FileService } from './file-service.js';
+import { ForeignFiles } from './foreign-files.js';
 import { type FileWrite, ManagedFiles } from './managed-files.js';
+import { limitReaders } from './modes.js';
 import type { Options, Rule } from './options.js';
 import { previewChanges } from './preview.js';
 import type { PushStates } from './push-states.js';
 import { renderTemplate } from './template.js';
 import type { TemplateMembers } from './template-members.js';
-import { checkTrustFile, refuseAliases, stampTrustFile, trustFileAt } from './trust-file.js';
+import {
+  checkTrustFile,
+  neverRolledBack,
+  refuseAliases,
+  stampTrustFile,
+  trustFileAt,
+} from './trust-file.js';
 
 export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
   readonly context: Pick<
@@ -32,6 +47,7 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
     'dir' | 'operators' | 'options' | 'self' | 'signal'
   > & { readonly services: Pick<Services, 'check'> };
   readonly states: PushStates;
+  readonly kept: KeptFiles;
   readonly members: Pick<TemplateMembers, 'current' | 'ready' | 'isStarting'>;
   key(): Promise<NodeKey>;
   isForgotten(resource: string): boolean;
@@ -51,12 +67,13 @@ export class FileResource implements Resource {
   readonly #accepted: Accepted;
   readonly #host: FileResourceHost;
   readonly #files: ManagedFiles;
+  readonly #foreign: ForeignFiles;
   readonly #service: FileService;
   readonly #isTrustFile: boolean;
 
   /** @throws {TserfError} If this node refuses the resource. */
   constructor(name: string, host: FileResourceHost) {
-    const { context, states } = host;
+    const { context, states, kept } = host;
     const { dir, signal, options } = context;
     const accepted = accept(name, context);
     const { destination } = accepted;
@@ -69,7 +86,10 @@ export class FileResource implements Resource {
     this.#name = name;
     this.#accepted = accepted;
     this.#host = host;
-    this.#files = new ManagedFiles(name, { dir, signal, states, root: options.root, createsDirs });
+    const { root } = options;
+    const foreign = new ForeignFiles(name, { states, kept, root });
+    this.#foreign = foreign;
+    this.#files = new ManagedFiles(name, { dir, signal, states, foreign, root, createsDirs });
     this.#service = new FileService(accepted, host);
     this.#isTrustFile = trustFileAt(name, context) !== undefined;
   }
@@ -79,12 +99,13 @@ export class FileResource implements Resource {
   }
 
   get knownContent() {
-    return fileContentSchema;
+    return knownContentSchema;
   }
 
   async refuses({ content }: VersionSpec): Promise<string | undefined> {
     const problem = this.#host.states.problem(this.#name);
     if (problem !== undefined) return problem;
+    if (isOriginal(content)) return this.#refusesOriginal();
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
     if (data.isTemplate && this.#isTrustFile)
@@ -123,10 +144,16 @@ export class FileResource implements Resource {
   async activate(spec: VersionSpec, step: StepContext): Promise<void> {
     const files = this.#files;
     await files.sweep();
+    const reload = this.#reloadOf(spec);
     if (!step.isResuming) await files.begin();
     const writes = await this.#writes(spec, step);
     await this.#refuseToLoseEdits(spec, writes, step);
-    await files.replace({ key: keyOf(spec), writes, reload: contentOf(spec).reload });
+    const outcome = isOriginal(spec.content) ? 'restored' : 'managed';
+    const removals = outcome === 'restored' ? files.removals(writes) : [];
+    await files.replace({ key: keyOf(spec), writes, reload, outcome });
+    if (removals.length > 0)
+      step.remark?.(`removed what did not exist before: ${shortList(removals, 3)}`);
+    this.#remarkOnCopies(step);
   }
 
   async restore(spec: VersionSpec | undefined, step: StepContext): Promise<Restoration> {
@@ -146,6 +173,7 @@ export class FileResource implements Resource {
     // Prefer the backups, because a template may render differently by now.
     if (spec === undefined || (journal && journal.previous?.key === key)) await files.undo();
     else if (wouldChange || journal?.isComplete === false) await this.activate(spec, step);
+    this.#remarkOnCopies(step);
     if (this.#changedPaths.length > 0) return;
     await this.#service.findChecks();
     return 'unchanged';
@@ -153,10 +181,10 @@ export class FileResource implements Resource {
 
   async start(spec: VersionSpec | undefined, step: StepContext): Promise<void> {
     await this.#service.findChecks();
-    const { journal } = this.#files.state;
     const changed = this.#changedPaths;
-    const override = spec === undefined ? journal?.reload : contentOf(spec).reload;
-    await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, step);
+    if (changed.length === 0 && isOriginal(spec?.content)) return;
+    const paths = changed.length > 0 ? changed : this.#paths;
+    await this.#service.reload(paths, this.#reloadOf(spec), step);
   }
 
   describeUndo(spec: VersionSpec | undefined): string | undefined {
@@ -184,6 +212,7 @@ export class FileResource implements Resource {
   }
 
   async isStale(spec: VersionSpec): Promise<boolean> {
+    if (isOriginal(spec.content)) return false;
     const { isTemplate, manifest } = contentOf(spec);
     if (this.#host.states.problem(this.#name) !== undefined) return false;
     const edits = await this.#files.manualEdits();
@@ -212,8 +241,35 @@ export class FileResource implements Resource {
     return Object.keys(this.#files.state.journal?.backups ?? {});
   }
 
+  /** The managed paths that had a file before they were first pushed. */
+  get #replacedPaths(): readonly string[] {
+    const files = Object.entries(this.#files.state.applied?.files ?? {});
+    return files.flatMap(([path, { isCreated }]) => (isCreated ? [] : path));
+  }
+
   #relative(path: string): string {
     return posix.relative(this.#accepted.destination.dir, path);
+  }
+
+  /** What goes back to the state before the first push is reloaded the way it was pushed. */
+  #reloadOf(spec: VersionSpec | undefined): string | undefined {
+    if (spec !== undefined && !isOriginal(spec.content)) return contentOf(spec).reload;
+    // The node may have stopped accepting commands since the last push.
+    const isAllowed =
+      spec === undefined || this.#accepted.rules.some((rule) => rule.allow_commands);
+    return isAllowed ? this.#files.state.journal?.reload : undefined;
+  }
+
+  #remarkOnCopies(step: StepContext): void {
+    const remark = this.#foreign.takeRemark();
+    if (remark !== undefined) step.remark?.(remark);
+  }
+
+  async #refusesOriginal(): Promise<string | undefined> {
+    if (this.#isTrustFile) return neverRolledBack;
+    for (const path of this.#replacedPaths)
+      if ((await this.#foreign.original(path)) === undefined) return noOriginal(path);
+    return undefined;
   }
 
   async #refusesSecret({ secretFor, isTemplate, mode }: FileContent) {
@@ -260,7 +316,7 @@ export class FileResource implements Resource {
     step: StepContext,
   ) {
     const isPush = spec !== undefined && spec.type === 'update' && !step.isReconciling;
-    if (isPush && contentOf(spec).overwrites) return;
+    if (isPush && !isOriginal(spec.content) && contentOf(spec).overwrites) return;
     const removals = this.#files.removals(writes);
     for (const { path, isDeleted } of await this.#files.manualEdits()) {
       const write = writes.find((each) => each.path === path);
@@ -280,10 +336,10 @@ export class FileResource implements Resource {
    * Fetches a spec's files, checks that this node accepts each one, and computes their contents.
    */
   async #writes(spec: VersionSpec, step: Step): Promise<FileWrite[]> {
+    if (isOriginal(spec.content)) return this.#originalWrites(step);
     const content = contentOf(spec);
     const { destination } = this.#accepted;
     const isSecret = content.secretFor !== undefined;
-    const { mode = isSecret ? '600' : undefined, owner } = content;
     const writes: FileWrite[] = [];
     for (const entry of await (await step.fetchFiles()).read()) {
       if (entry.type === 'directory') continue;
@@ -298,15 +354,44 @@ export class FileResource implements Resource {
       writes.push({
         path,
         content: await this.#contentAt(path, Buffer.from(entry.bytes), spec, step.signal),
-        mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
+        mode: requestedMode(content) ?? (await this.#limitedMode(path, entry.mode)),
         newFileMode: entry.mode,
-        owner,
+        owner: content.owner,
         isSecret,
         validate: this.#validator(path, rule, spec, step),
       });
     }
     if (destination.type === 'files' && writes.length < destination.paths.length)
       throw new TserfError('INVALID', `the spec is missing some files of ${this.#name}`);
+    return writes;
+  }
+
+  /** Returns a new mode for a file that is pushed for the first time, if it has too many readers. */
+  async #limitedMode(path: string, limit: number): Promise<number | undefined> {
+    if (this.#files.state.applied?.files[path] !== undefined) return undefined;
+    const found = await this.#files.read(path);
+    if (found === undefined || limitReaders(found.mode, limit) === found.mode) return undefined;
+    if (![0, found.uid].includes(process.geteuid?.() ?? 0))
+      throw new TserfError(
+        'MISCONFIGURED',
+        `${path} is more readable than its source, and the agent cannot change that because it doesn't own the file (to keep its mode, push with -mode=${(found.mode & 0o777).toString(8)})`,
+      );
+    return limitReaders(found.mode, limit) & 0o777;
+  }
+
+  async #originalWrites(step: Step): Promise<FileWrite[]> {
+    const writes: FileWrite[] = [];
+    for (const path of this.#replacedPaths) {
+      const original = await this.#foreign.original(path);
+      if (original === undefined) throw new TserfError('NOT_FOUND', noOriginal(path));
+      const { content, mode, uid, gid } = original;
+      const now = await this.#files.read(path);
+      const owner = now?.uid === uid && now.gid === gid ? undefined : `${uid}:${gid}`;
+      const rule = this.#accepted.ruleOf(path);
+      // Whoever may push a file need not be allowed to read the one that was there.
+      const validate = this.#commandValidator(path, rule, rule.validate, step, true);
+      writes.push({ path, content, mode: mode & 0o777, owner, validate });
+    }
     return writes;
   }
 
@@ -323,12 +408,21 @@ export class FileResource implements Resource {
   }
 
   #validator(path: string, rule: Rule, spec: VersionSpec, step: Step): FileWrite['validate'] {
-    const { validate = rule.validate } = contentOf(spec);
+    const { validate = rule.validate, secretFor } = contentOf(spec);
     if (this.#isTrustFile) return (draft) => checkTrustFile(spec, draft, this.#host.context);
+    return this.#commandValidator(path, rule, validate, step, secretFor !== undefined);
+  }
+
+  #commandValidator(
+    path: string,
+    rule: Rule,
+    validate: string | undefined,
+    step: Step,
+    isSecret: boolean,
+  ): FileWrite['validate'] {
     if (validate === undefined) return undefined;
     return async (draft) => {
       step.enter('validating');
-      const isSecret = contentOf(spec).secretFor !== undefined;
       await this.#service
         .run('validate', validate, step, { rule, file: draft, isSecret })
         .catch((error) => {
@@ -339,9 +433,13 @@ export class FileResource implements Resource {
   }
 }
 
+function noOriginal(path: string): string {
+  return `this node has no copy of the original ${path}: it was removed, or an older tserf replaced the file`;
+}
+
 /** Returns a key that is equal for all specs that produce the same files. */
 function keyOf(spec: VersionSpec): string {
-  return sha256Of(JSON.stringify(contentOf(spec)));
+  return sha256Of(JSON.stringify(knownContentSchema.parse(spec.content)));
 }
 
 /**

@@ -4,14 +4,16 @@ import { reasonOf, withDiskTimeout } from '@tserf/agent/experimental';
 import { shellWord, TserfError } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts, type Spec } from '@tserf/rollout';
 import { parseCommand } from '@tserf/signing';
+import { keptFilesOf } from '../shared/kept-files.js';
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
-import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
+import { fileContentSchema, isOriginal, problemsOf, pushLimits } from './file-content.js';
 import { FileResource } from './file-resource.js';
 import { type Options, options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
+import { findPushedModes, ownPushedModes } from './pushed-modes.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { recordInitialFiles, trustFileAt } from './trust-file.js';
@@ -50,7 +52,8 @@ export default defineRolloutPlugin({
     const states = await PushStates.open(context);
     const { files, specs } = rollouts;
     const isForgotten = (name: string) => rollouts.desired(name)?.type === 'forget';
-    const host = { context, states, members, key, files, specs, isForgotten };
+    const kept = keptFilesOf(context);
+    const host = { context, states, kept, members, key, files, specs, isForgotten };
     let checked = await checkedFiles(context.options);
 
     return {
@@ -65,6 +68,7 @@ export default defineRolloutPlugin({
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
       async admit(update) {
         await rollouts.requireSpecs();
+        if (isOriginal(update.content)) return requirePushed(update.resource, rollouts);
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])
           if (type === 'file') await renderTemplate(path, bytes, context);
@@ -74,16 +78,21 @@ export default defineRolloutPlugin({
       requests: {
         key: async () => (await key()).publicKey,
         keys: (input) => askForKeys(context, protocol, input),
+        pushedModes: (push) => findPushedModes(context, rollouts, push),
       },
       queries: {
         claim: ({ resource }) =>
           unlessRefused(() => accept(resource, context)) ? claim(context.options.root) : null,
+        pushedModes: (push) => ownPushedModes(rollouts, push),
       },
     };
   },
 });
 
-function repeatCommand({ resource, envelope }: Spec, targets: readonly string[]): string {
+function repeatCommand(spec: Spec, targets: readonly string[]): string {
+  const { resource, envelope } = spec;
+  if ('content' in spec && isOriginal(spec.content))
+    return ['tserf push rollback', shellWord(resource), spec.version, ...targets].join(' ');
   if (parseCommand(envelope.spec.command)?.action === adminAction)
     return 'tserf operators sign (add -revoked-keys for the file of revoked keys)';
   // Several files are named `DIR/{A,B}`, and pushed to their directory.
@@ -106,6 +115,11 @@ async function checkedFiles({ files, root }: Options): Promise<string[]> {
       ),
     );
   return (await Promise.all(found)).flat();
+}
+
+function requirePushed(resource: string, rollouts: Rollouts): void {
+  if (!rollouts.specs().some((spec) => spec.resource === resource))
+    throw new TserfError('NOT_FOUND', `${resource} has not been pushed, or was forgotten`);
 }
 
 /**

@@ -2,6 +2,8 @@ import { mkdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   createPublicDir,
+  type FileOnDisk,
+  readFileOnDisk,
   syncDir,
   withDiskFullContext,
   withDiskTimeout,
@@ -10,6 +12,7 @@ import { TserfError } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { type DraftHost, FileDraft, type NewContent } from './draft.js';
+import type { ForeignFiles } from './foreign-files.js';
 import type { Applied, Journal, PushState, PushStates } from './push-states.js';
 
 /** The new content of one file. */
@@ -27,17 +30,13 @@ export interface Change {
   readonly writes: readonly FileWrite[];
   /** The `reload` command from the spec. */
   readonly reload: string | undefined;
-}
-
-export interface FileOnDisk {
-  readonly content: Buffer;
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
+  /** Whether the files are tserf's afterwards. Those that are restored belong to the user again. */
+  readonly outcome: 'managed' | 'restored';
 }
 
 export interface ManagedFilesHost extends DraftHost {
   readonly states: PushStates;
+  readonly foreign: ForeignFiles;
   /** The directory that paths are resolved against. */
   readonly root: string;
   /** Whether missing directories are created. */
@@ -67,14 +66,9 @@ export class ManagedFiles {
   }
 
   /** Reads a file. Resolves to undefined if it does not exist. */
-  async read(path: string): Promise<FileOnDisk | undefined> {
+  read(path: string): Promise<FileOnDisk | undefined> {
     const file = this.locate(path);
-    const stats = await unlessMissing(withDiskTimeout(file, () => stat(file)));
-    if (stats?.isFile() === false) throw new TserfError('MISCONFIGURED', `${file} is not a file`);
-    const content = stats && (await unlessMissing(withDiskTimeout(file, () => readFile(file))));
-    return (
-      content && stats && { content, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid }
-    );
+    return withDiskTimeout(file, () => readFileOnDisk(file));
   }
 
   /** Returns the files that were edited or deleted since this plugin wrote them. */
@@ -125,6 +119,7 @@ export class ManagedFiles {
    * runs.
    */
   async begin(): Promise<void> {
+    await this.#host.foreign.rescueOriginals();
     if (this.state.journal?.isComplete) await this.#updateState({ journal: undefined });
   }
 
@@ -161,6 +156,8 @@ export class ManagedFiles {
   async undo(): Promise<void> {
     const { journal, applied, refused } = this.state;
     if (journal === undefined || journal.isUndone) return;
+    for (const path of Object.keys(journal.backups))
+      await this.#host.foreign.keepBeforeUndo(path, await this.read(path));
     await this.#updateState({ journal: { ...journal, isComplete: false } });
     for (const [path, backup] of Object.entries(journal.backups))
       await (backup === null ? this.#remove(path) : this.#restore(path, backup, journal));
@@ -173,8 +170,13 @@ export class ManagedFiles {
   }
 
   /** Stops managing the files, and leaves them as they are. */
-  forget(): Promise<void> {
-    return this.#host.states.delete(this.#resource);
+  async forget(): Promise<void> {
+    const { states, foreign } = this.#host;
+    if (states.problem(this.#resource) === undefined) {
+      await foreign.rescueOriginals();
+      await foreign.release([]);
+    }
+    await states.delete(this.#resource);
   }
 
   /**
@@ -213,18 +215,27 @@ export class ManagedFiles {
     const removals = this.removals(change.writes);
     // This change was already completed just before the agent crashed, so keep its journal.
     if (last?.isComplete && old?.key === change.key && drafts.size + removals.length === 0) return;
+    const paths = change.writes.map(({ path }) => path);
+    const { foreign } = this.#host;
+    const interrupted = last?.isComplete === false ? Object.keys(last.backups) : [];
+    for (const path of new Set([...paths, ...removals, ...interrupted])) {
+      const next = change.writes.find((write) => write.path === path)?.content;
+      await foreign.keepBeforeChange(path, await this.read(path), next);
+    }
     const journal = await this.#writeJournal([...drafts.keys(), ...removals], change, createdDirs);
     for (const draft of drafts.values()) await draft.replaceTarget();
     for (const path of removals) await this.#remove(path);
     // An interrupted change may have replaced files that are not part of this one.
-    const covered = new Set([...change.writes.map(({ path }) => path), ...removals]);
+    const covered = new Set([...paths, ...removals]);
     for (const [path, backup] of Object.entries(journal.backups))
       if (backup !== null && !covered.has(path)) await this.#restore(path, backup, journal);
     const dirs = await this.#removeDirs([
       ...new Set([...(old?.dirs ?? []), ...journal.createdDirs]),
     ]);
+    const managed = change.outcome === 'managed' ? change.writes : [];
+    await foreign.release(managed.map(({ path }) => path));
     const files = filesOf(
-      change.writes,
+      managed,
       (path) => old?.files[path]?.isCreated ?? journal.backups[path] === null,
     );
     await this.#updateState({
@@ -248,7 +259,7 @@ export class ManagedFiles {
       const file = await this.read(path);
       backups[path] = file ? { mode: file.mode, uid: file.uid, gid: file.gid } : null;
       if (file === undefined) continue;
-      const backup = join(dir, sha256Of(path));
+      const backup = this.#host.states.backupOf(this.#resource, path);
       await withDiskFullContext(dir, writeFile(backup, file.content, { mode: 0o600, flush: true }));
     }
     await syncDir(dir);
@@ -257,6 +268,10 @@ export class ManagedFiles {
       previous: interrupted === undefined ? applied : interrupted.previous,
       backups,
       createdDirs: [...(interrupted?.createdDirs ?? []), ...createdDirs],
+      written: {
+        ...interrupted?.written,
+        ...Object.fromEntries(change.writes.map(({ path, content }) => [path, sha256Of(content)])),
+      },
       reload: change.reload,
     };
     // There must be no await between checking for another owner and claiming the files, so that the
@@ -284,9 +299,7 @@ export class ManagedFiles {
 
   async #restore(path: string, backup: Omit<FileOnDisk, 'content'>, journal: Journal) {
     const { mode, uid, gid } = backup;
-    const content = await readFile(
-      join(this.#host.states.backupDir(this.#resource), sha256Of(path)),
-    );
+    const content = await readFile(this.#host.states.backupOf(this.#resource, path));
     const now = await this.read(path);
     const isOwned = now?.uid === uid && now.gid === gid;
     if (isOwned && now.mode === mode && now.content.equals(content)) return;

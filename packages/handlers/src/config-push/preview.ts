@@ -1,10 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import { realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import type { FileOnDisk } from '@tserf/agent/experimental';
 import { runJob } from '@tserf/agent/plugin';
 import { type Preview, sha256Of } from '@tserf/rollout';
 import type { diffLines } from './diff-lines.js';
-import type { FileOnDisk, FileWrite, ManagedFiles } from './managed-files.js';
+import type { FileWrite, ManagedFiles } from './managed-files.js';
 
 type PreviewChange = Preview['changes'][number];
 

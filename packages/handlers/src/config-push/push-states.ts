@@ -31,6 +31,11 @@ const journalSchema = z.object({
    */
   backups: z.record(z.string(), z.object({ mode: z.int(), uid: z.int(), gid: z.int() }).nullable()),
   createdDirs: z.array(z.string()),
+  /**
+   * The SHA-256 of each file that the change writes, by path. A journal without this is from a version
+   * that kept no originals.
+   */
+  written: z.record(z.string(), z.string()).optional(),
   /** The change's `reload` command, if any. It also runs when the first push is undone. */
   reload: z.string().optional(),
 });
@@ -125,5 +130,10 @@ export class PushStates {
   /** The directory that holds the previous contents of a resource's files. */
   backupDir(resource: string): string {
     return join(this.#dir, sha256Of(resource));
+  }
+
+  /** The file that holds the previous content of one of them. */
+  backupOf(resource: string, path: string): string {
+    return join(this.backupDir(resource), sha256Of(path));
   }
 }

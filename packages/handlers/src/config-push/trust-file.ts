@@ -21,6 +21,9 @@ import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'dir' | 'options' | 'operators'>;
 
+export const neverRolledBack =
+  'this file is never rolled back (use "tserf operators add" or "remove")';
+
 /**
  * Returns which trust file is at this path, or undefined for any other file. Only admins may change
  * trust files.
@@ -92,11 +95,7 @@ export async function stampTrustFile(
   const { atMs, overrides = [] } = spec;
   // Refuse rollbacks. The operator who signs a rollback does not see the content, so the
   // coordinating agent could use it to restore any key.
-  if (isKept(spec))
-    throw new TserfError(
-      'DENIED',
-      'this file is never rolled back (use "tserf operators add" or "remove")',
-    );
+  if (isKept(spec)) throw new TserfError('DENIED', neverRolledBack);
   const next = withStamp(`${pushed}`, 'signed', atMs);
   const existing = await unlessMissing(readFile(file, 'utf8'));
   if (existing === undefined || existing === next) return Buffer.from(next);

@@ -6,6 +6,7 @@ import {
   printable,
   z,
 } from '@tserf/agent/plugin';
+import { keptFilesOf } from '../shared/kept-files.js';
 import {
   addressOf,
   type BackEnd,
@@ -102,8 +103,9 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
   options,
   setup(context) {
     const { haproxy, nginx, port } = context.options;
+    const kept = keptFilesOf(context);
     const targets: PoolTarget[] = [];
-    if (haproxy !== undefined) targets.push(haproxyBackend(haproxy));
+    if (haproxy !== undefined) targets.push(haproxyBackend(haproxy, kept));
     if (nginx !== undefined) {
       // A custom command may reload a different nginx from the one in the usual PID file.
       const pidFile = nginx.pid ?? (nginx.reload === usualReload ? usualPidFile : undefined);
@@ -111,7 +113,7 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         pidFile === undefined
           ? undefined
           : () => expectNginxReload(pidFile, (text) => context.log.warn(text));
-      const file = poolFile('nginx', { ...nginx, expectReload }, (backEnds) =>
+      const file = poolFile('nginx', { ...nginx, kept, expectReload }, (backEnds) =>
         upstreamFile(nginx.upstream, backEnds),
       );
       const throttled = throttleWeights(file, nginx.weight_interval);

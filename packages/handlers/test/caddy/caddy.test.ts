@@ -4,6 +4,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { KeptFiles } from '@tserf/agent/experimental';
 import { TestHandler, type TestInventoryNode, testMember } from '@tserf/agent/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Caddy } from '../../src/caddy/caddy.js';
@@ -198,7 +199,8 @@ test('a reload that has no effect is not repeated', async () => {
   const { handler, options, read } = await start({ importsSites: false });
   await handler.stop();
   const reload = `echo reload >> ${options.dir}/reloads`;
-  const driven = new Caddy(await optionsSchema.parseAsync({ ...options, reload }));
+  const kept = new KeptFiles({ dir: options.dir }, () => {});
+  const driven = new Caddy(await optionsSchema.parseAsync({ ...options, reload }), kept);
   const load = () => driven.load(sitesFile([]), new AbortController().signal);
 
   await expect(load()).rejects.toThrow('has not loaded');

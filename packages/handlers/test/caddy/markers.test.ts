@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Markers, rereadMs } from '../../src/caddy/markers.js';
+import { keepOnlyMarkers, Markers, rereadMs } from '../../src/caddy/markers.js';
+import { readTree, testDir, writeTree } from '../shared/files.js';
 
 test('markers that someone else has deleted come back with the next rereading', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
@@ -22,4 +23,15 @@ test('markers that someone else has deleted come back with the next rereading', 
   await markers.write(addresses);
 
   expect(await markers.read()).toEqual(addresses);
+});
+
+test("the markers of a service that is gone are deleted, but not the user's files", async () => {
+  const dir = testDir();
+  const own = { 'pool-notes.txt': 'mine', 'pool-party/1/a.jpg': 'mine' };
+  writeTree(dir, own);
+  await new Markers(dir, 'shop').write(['10.0.0.1:80']);
+
+  await keepOnlyMarkers(dir, []);
+
+  expect(readTree(dir)).toEqual(own);
 });

@@ -1,8 +1,12 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeEach, expect, test } from 'vitest';
+import { CallError } from '@tserf/client';
+import { FileSet } from '@tserf/rollout/commands';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { agentWith } from '../rollout-commands/fake-coordinator.js';
 import { run } from '../rollout-commands/run.js';
-import { fileSetOf, testDir, writeTree } from '../shared/files.js';
+import { fileSetOf, limits, testDir, writeTree } from '../shared/files.js';
 
 let dir: string;
 beforeEach(() => {
@@ -59,5 +63,84 @@ test.for([
     code: 1,
     stdout: expect.stringContaining(message),
     staged: undefined,
+  });
+});
+
+describe('the mode of a new file', () => {
+  const pushedWith = (mode: number) => ({
+    last: { atMs: 1, files: [{ name: 'a', mode }] },
+    hasOlderNodes: false,
+  });
+  const olderAgent = new CallError('INCOMPATIBLE', 'unknown request');
+  const statusOf = (desired?: string) => ({
+    resources: [{ resource: '/etc/a', nodes: [{ name: 'web-1', desired, isCurrent: true }] }],
+  });
+
+  async function expectPush(source: string, answers: Record<string, unknown[]>, mode: number) {
+    const agent = agentWith(answers);
+    const { code, stderr } = await run(['push', source, '-path=/etc/a'], agent);
+    const { manifest } = FileSet.of(new Map([['a', Buffer.from('key')]]), limits, () => mode);
+    expect([code, agent.inputOf('stage')]).toMatchObject([0, { content: { manifest } }]);
+    return stderr.match(/^Note: [a-z ]+/m)?.[0];
+  }
+
+  const limited = 'Note: as private as the source';
+  const wider = 'Note: more readable than the source';
+
+  test.for<[string, string, string, Record<string, unknown[]>, string?]>([
+    ['at first', '600', '600', {}, limited],
+    ['at first', '400', '600', {}, limited],
+    ['at first', '660', '640', {}, limited],
+    ['at first', '750', '750', {}, limited],
+    ['at first', '666', '644', {}],
+    ['after 600', '644', '600', { pushedModes: [pushedWith(0o600)] }],
+    ['after 644', '600', '644', { pushedModes: [pushedWith(0o644)] }, wider],
+    ['after 775', '644', '755', { pushedModes: [pushedWith(0o775)] }],
+    [
+      'after a push to older nodes',
+      '600',
+      '644',
+      { pushedModes: [{ last: { atMs: 1 }, hasOlderNodes: true }] },
+      wider,
+    ],
+    [
+      'at first, on an older agent',
+      '600',
+      '600',
+      { pushedModes: [olderAgent], status: [statusOf()] },
+      limited,
+    ],
+    [
+      'later, on an older agent',
+      '600',
+      '644',
+      { pushedModes: [olderAgent], status: [statusOf('1')] },
+      wider,
+    ],
+  ])('%s, from a source with %s, is %s', async ([, source, mode, answers, note]) => {
+    chmodSync(join(dir, 'tls.key'), source);
+
+    expect(await expectPush(join(dir, 'tls.key'), answers, Number.parseInt(mode, 8))).toBe(note);
+  });
+
+  test('comes with a warning if older nodes would not apply it to an existing file', async () => {
+    chmodSync(join(dir, 'tls.key'), 0o600);
+    const agent = agentWith({ pushedModes: [{ last: null, hasOlderNodes: true }] });
+
+    const { stderr } = await run(['push', join(dir, 'tls.key'), '-path=/etc/a'], agent);
+
+    expect(stderr).toContain('Warning: on nodes with an older tserf');
+  });
+
+  test('does not depend on that of a pipe or a here-document', async () => {
+    execFileSync('mkfifo', ['-m', '700', join(dir, 'pipe')]);
+    spawn('sh', ['-c', 'printf key > pipe'], { cwd: dir });
+    expect(await expectPush(join(dir, 'pipe'), {}, 0o644)).toBeUndefined();
+
+    chmodSync(join(dir, 'tls.key'), 0o600);
+    const file = openSync(join(dir, 'tls.key'), 'r');
+    rmSync(join(dir, 'tls.key'));
+    expect(await expectPush(`/dev/fd/${file}`, {}, 0o644)).toBeUndefined();
+    closeSync(file);
   });
 });

@@ -1,5 +1,15 @@
 // @module-tag ci
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -159,3 +169,53 @@ test('a service is checked before the first push, if its file exists', async () 
 
   await expect.poll(() => handler.services).toMatchObject([{ name: 'cache', state: 'down' }]);
 });
+
+test('a private file stays private on every node, and the original can be restored', async () => {
+  const optionsOf = (name: string) => {
+    mkdirSync(join(root, name, 'etc'), { recursive: true });
+    return { root: join(root, name), unsigned: true, files: [{ path: '/etc/*' }] };
+  };
+  const nodes = ['a', 'b', 'c'].map((name) => ({ name, options: optionsOf(name) }));
+  await using cluster = await TestCluster.start(configPush, { nodes });
+  const fileOn = (name: string) => {
+    const path = join(root, name, 'etc/a');
+    if (!existsSync(path)) return undefined;
+    return `${(statSync(path).mode & 0o777).toString(8)} ${readFileSync(path, 'utf8')}`;
+  };
+  const run = (node: string, ...args: string[]) =>
+    invokeCommand(command, args, { env: cluster.node(node).env() });
+  function pushVia(node: string, text: string, mode: number, ...flags: string[]) {
+    writeFileSync(join(root, text), text, { mode });
+    return run(node, join(root, text), '-path=/etc/a', ...flags);
+  }
+  writeFileSync(join(root, 'a/etc/a'), 'mine');
+  chmodSync(join(root, 'a/etc/a'), 0o664);
+  expect(await run('a', 'rollback', '/etc/a', 'original')).toMatchObject({ code: 1 });
+  // A push that has failed sets no mode.
+  expect(await pushVia('a', 'zero', 0o644, '-to=name=a', '-owner=no-such-user')).toMatchObject({
+    code: 1,
+  });
+
+  const dryRun = await pushVia('a', 'one', 0o600, '-to=name=a', '-dry-run');
+  expect(dryRun.stdout).toContain('mode 600');
+  const first = await pushVia('a', 'one', 0o600, '-to=name=a');
+  expect(first.stderr).toContain('as private as the source: /etc/a (600)');
+  const copy = /a: kept a copy of the previous file as (.*)/.exec(first.stdout)?.[1] ?? '';
+  expect([fileOn('a'), readFileSync(copy, 'utf8')]).toEqual(['600 one', 'mine']);
+  expect((await run('a', 'rollback', '/etc/a')).stdout).toContain(
+    'tserf push rollback /etc/a original',
+  );
+
+  // This agent has never had the first push's manifest, and b has never had the file.
+  const second = await pushVia('c', 'two', 0o644, '-to=name=a|b');
+  expect([fileOn('a'), fileOn('b')]).toEqual(['600 two', '600 two']);
+
+  const back = await run('c', 'rollback', '/etc/a', 'original');
+  expect(back).toMatchObject({ code: 0, stdout: expect.stringContaining('b: removed what') });
+  expect(['a', 'b', 'c'].map(fileOn)).toEqual(['664 mine', undefined, undefined]);
+  expect(await run('a', 'status', '/etc/a')).toMatchObject({ code: 0 });
+
+  const version = /(\w+) succeeded/.exec(second.stdout)?.[1] ?? '';
+  expect(await run('a', 'rollback', '/etc/a', version, '-to=name=a|b')).toMatchObject({ code: 0 });
+  expect(['a', 'b'].map(fileOn)).toEqual(['600 two', '600 two']);
+}, 120_000);

@@ -1,8 +1,10 @@
 // @module-tag ci
+
 import { renameSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { KeptFiles } from '@tserf/agent/experimental';
 import type { z } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
@@ -63,6 +65,7 @@ async function open(rule: Rule = {}, more = {}, { isStarting = false } = {}) {
     members: Object.assign(new TemplateMembers(context, () => undefined), { isStarting }),
     files: store.files,
     states: await openStates(context.dir),
+    kept: new KeptFiles(context, () => {}),
     key: nodeKeyIn(context.dir),
     specs: () => [],
   });

@@ -1,6 +1,6 @@
-import { mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { StateFiles } from '@tserf/agent/experimental';
+import { KeptFiles, StateFiles } from '@tserf/agent/experimental';
 import { testMember } from '@tserf/agent/testing';
 import type { VersionSpec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
@@ -56,11 +56,12 @@ export async function testNode(
   const context = { options, operators, signal, dir, self, services };
   const members = { current: () => [self], ready: async () => {}, isStarting: false };
   const key = nodeKeyIn(dir);
+  const kept = new KeptFiles({ dir }, () => {});
   let states = await openStates(dir);
 
   /** @throws {Error} If the node refuses the resource. */
   function open({ resource: name }: Pick<VersionSpec, 'resource'>) {
-    const host = { context, states, members, key, files: store.files, specs: () => [] };
+    const host = { context, states, kept, members, key, files: store.files, specs: () => [] };
     // Tests prune a file only to forget it.
     const resource = new FileResource(name, { ...host, isForgotten: () => true });
     return manageResource(resource, kind, store);
@@ -78,6 +79,12 @@ export async function testNode(
     key,
     open,
     files: () => readTree(etc),
+    dir,
+    /** The copies of the files in `/etc`, such as `a.conf/original.1`. */
+    copies() {
+      const copies = existsSync(join(kept.dir, etc)) ? readTree(join(kept.dir, etc)) : {};
+      return Object.fromEntries(Object.entries(copies).filter(([name]) => /\.\d+$/.test(name)));
+    },
     log: () => readFileSync(join(root, 'log'), 'utf8').split('\n').slice(0, -1),
     truncateState(prefix: string) {
       for (const name of readdirSync(join(dir, 'managed')))

@@ -6,7 +6,7 @@ import { agentProtocol } from '../../../agent/src/main/agent-queries.js';
 import { maintenanceProtocol } from '../../../agent/src/maintenance/protocol.js';
 import { controlSchema } from '../../../rollout/src/protocol/control.js';
 import { dryRunSpecSchema, specSchema } from '../../../rollout/src/protocol/spec.js';
-import { fileContentSchema } from '../../src/config-push/file-content.js';
+import { fileContentSchema, originalContentSchema } from '../../src/config-push/file-content.js';
 import { filesContentSchema, imageContentSchema } from '../../src/deploy/app/release.js';
 import { termsSchema as runTerms } from '../../src/deploy/console/protocol.js';
 import { termsSchema as logsTerms } from '../../src/deploy/logs/protocol.js';
@@ -53,6 +53,7 @@ export const contentSchemas: Readonly<Record<string, z.ZodType>> = {
   secrets: secretsContentSchema,
   grant: grantContentSchema,
   push: fileContentSchema,
+  pushOriginal: originalContentSchema,
 };
 
 /** Returns every state format in the source, by the name under which it is exported. */

@@ -47,6 +47,7 @@ export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
     limits: [limits],
     missing: [{ batches: [] }],
     upload: [null],
+    pushedModes: [{ last: null, hasOlderNodes: false }],
     stage: [{ content: {} }],
     turn: [readyTurn],
     start: [{ status: 'started', ...rollout }],
@@ -63,7 +64,7 @@ export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
   const { connect } = fakeAgent({
     handlers: handlers as unknown as HandlerRecord[],
     call({ name }, input: object) {
-      if (name !== 'signing' && name !== 'limits')
+      if (!['signing', 'limits', 'pushedModes'].includes(name))
         requests.push({ name, input: JSON.parse(JSON.stringify(input)) });
       const list = answers[name] ?? [new Error(`unexpected request ${name}`)];
       const answer = list.length > 1 ? list.shift() : list[0];

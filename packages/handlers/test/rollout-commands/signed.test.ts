@@ -38,6 +38,7 @@ async function give(
       if (name === 'limits') return limits;
       if (name === 'missing') return { batches: [] };
       if (name === 'stage') return { content };
+      if (name === 'pushedModes') return { last: null, hasOlderNodes: false };
       if (name === 'turn')
         return { status: 'ready', draft: { subject: { ...lie, content }, earliestMs } };
       const { command, signature } = input.envelope.spec;

@@ -69,7 +69,7 @@ export const guards: Readonly<Record<string, Readonly<Record<string, Guard>>>> =
     ...all('read-only', 'request.list request.check query.describe query.retirement query.fetch'),
     'query.compare': { unsignedEffect: 'makes the node fetch records, which it verifies' },
   },
-  'config-push': rolloutGuards,
+  'config-push': { ...rolloutGuards, ...all('read-only', 'request.pushedModes query.pushedModes') },
   deploy: {
     ...rolloutGuards,
     ...all('signature', 'request.run query.logs query.remove'),

@@ -161,11 +161,15 @@ function pauseProblem({ flags }: UpdateContext<FlagTable>): string | undefined {
 }
 
 function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
+  const { original } = definition;
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description: [
       'Goes back to the version that you name: the previous one, or any that all selected nodes have kept. In a terminal, you can omit the version, and confirm the previous one. If the nodes had different versions, or others would keep the one being undone, the command lists the rollbacks to choose from instead.',
       'There is no canary and no migration. A failed rollout is rolled back automatically, so naming the version that is still desired on all selected nodes changes nothing and exits with 1, unless it repeats a rollback. For a node that is behind, the desired version counts, not the one that it runs.',
+      ...(original
+        ? [`To restore ${original.description}, name the version "${original.version}".`]
+        : []),
     ],
     flags: { ...toFlag, ...(definition.canStop && startFlag), ...paceFlags, ...signerFlags },
     examples: example(
@@ -189,7 +193,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
       const pace = { plan, waits: !flags['no-queue'] };
       const request = { version: args[1], to: flags.to, starts: hasStart(flags) || undefined };
-      return submitRollback(submitter, request, pace)
+      return submitRollback(submitter, request, pace, original)
         .catch(withHint(submitter))
         .then(
           (rollout) => followRollout(submitter, rollout, { review: definition.review }),

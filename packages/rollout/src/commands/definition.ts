@@ -80,6 +80,16 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   readonly canMigrate?: boolean;
   /** Adds `-start` to updates and rollbacks. Set it if the kind has commands to stop and start. */
   readonly canStop?: boolean;
+  /**
+   * Lets `rollback RESOURCE VERSION` go back to before the first rollout. No operator has signed that
+   * state, so the command rolls out this content as an update, and the plugin restores what each node
+   * had. The `description` continues "To restore".
+   */
+  readonly original?: {
+    readonly version: string;
+    readonly content: C;
+    readonly description: string;
+  };
   /** A sample resource name for the examples in the subcommands' help. */
   readonly exampleResource?: string;
   /** The prefix for error messages. Default: `Error starting the rollout`. */

@@ -154,8 +154,11 @@ export function openRolloutView({
     const shown = nodes.length <= room ? nodes : changing;
     const title = `${titleOf(progress)}: ${countInState(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
-    const lines = [title, ...nodeLines(shown.slice(0, room), progress), ...footerLines];
-    draw(lines.map((line) => `${line.slice(0, width)}\n`).join(''));
+    const clip = (line: string) => line.slice(0, width);
+    const lines = [title, ...nodeLines(shown.slice(0, room), progress)].map(clip);
+    // A remark may end in a path. It can wrap in the last view, because that is never erased.
+    lines.push(...(progress.end === undefined ? footerLines.map(clip) : footerLines));
+    draw(lines.map((line) => `${line}\n`).join(''));
   };
 }
 

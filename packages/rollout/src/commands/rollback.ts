@@ -1,10 +1,12 @@
 import { shellWord } from '@tserf/agent/plugin';
-import { CommandError, isConfirmed, printLine, showValue } from '@tserf/command';
+import { CommandError, type FlagTable, isConfirmed, printLine, showValue } from '@tserf/command';
 import { type Patterns, showDuration } from '@tserf/command/experimental';
 import { type HistoryEntry, isInEffect } from '../protocol/history.js';
+import type { Content } from '../protocol/kind.js';
 import { sampleText } from '../protocol/limits.js';
 import { type RollbackProposal, RollbackRefusedError } from '../protocol/rollback.js';
 import type { RolloutRef } from '../protocol/status.js';
+import type { RolloutCommandDefinition } from './definition.js';
 import type { Pace, Submitter } from './submit.js';
 
 /** How far back to look for the rollouts that led up to a rollback. */
@@ -25,8 +27,13 @@ export async function submitRollback(
   submitter: Submitter,
   { version: named, to, starts }: RollbackRequest,
   pace: Pace,
+  original: RolloutCommandDefinition<FlagTable, Content>['original'],
 ): Promise<RolloutRef> {
   const { kind, resource } = submitter.options;
+  if (original !== undefined && named === original.version) {
+    const staged = await submitter.stage({ content: original.content }, { version: named, to });
+    return submitter.submit({ ...staged, starts }, pace);
+  }
   try {
     const version = named ?? (await confirmedVersion(submitter, to));
     return await submitter.submit({ type: 'rollback', resource, version, to, starts }, pace);
@@ -35,6 +42,9 @@ export async function submitRollback(
     const lines = [
       showValue(error.message),
       ...error.refusal.choices.map((choice) => choiceText(submitter, choice)),
+      ...(original
+        ? [`To restore ${original.description}:\n  ${commandText(submitter, { ...original, to })}`]
+        : []),
       `To put any version on all nodes, roll it out with "tserf ${kind.command}".`,
     ];
     throw new CommandError(lines.join('\n'));
@@ -89,14 +99,20 @@ function historyNotes({ replaces }: RollbackProposal, rollouts: readonly History
   return notes;
 }
 
-function choiceText({ options }: Submitter, choice: RollbackProposal): string {
+function choiceText(submitter: Submitter, choice: RollbackProposal): string {
+  return `To replace ${effectOf(choice)}:\n  ${commandText(submitter, choice)}`;
+}
+
+function commandText(
+  { options }: Submitter,
+  choice: Pick<RollbackProposal, 'version' | 'to'>,
+): string {
   const flags = Object.entries(choice.to).flatMap((pair) => ['-to', pair.join('=')]);
   const args = [options.resource, choice.version];
   const words = args.some((word) => word.startsWith('-'))
     ? [...flags, '--', ...args]
     : [...args, ...flags];
-  const command = `tserf ${options.kind.command} rollback ${words.map(shellWord).join(' ')}`;
-  return `To replace ${effectOf(choice)}:\n  ${showValue(command)}`;
+  return showValue(`tserf ${options.kind.command} rollback ${words.map(shellWord).join(' ')}`);
 }
 
 function effectOf({ replaces, version, nodes }: RollbackProposal): string {

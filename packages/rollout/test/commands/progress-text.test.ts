@@ -55,3 +55,17 @@ test.each([
 
   expect(stdout().split(lines)).toHaveLength(2);
 });
+
+test('a terminal shows all of a long remark once the rollout has ended', () => {
+  const { io, stdout } = recordIo();
+  const show = openRolloutView({ ...io, stdout: { ...io.stdout, isTTY: true } });
+  const remark = `kept it as ${'/long'.repeat(50)}`;
+  const nodes = [{ name: 'web-1', state: 'done', remark }];
+  const progress = { resource: 'shop', version: '1.2', action: 'update', nodes } as Progress;
+
+  show(progress, undefined);
+  expect(stdout()).not.toContain(remark);
+  show({ ...progress, end: { result: 'succeeded', atMs: 1 } }, undefined);
+
+  expect(stdout()).toContain(remark);
+});

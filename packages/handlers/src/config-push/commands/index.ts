@@ -10,7 +10,9 @@ import {
 } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import { recipientsFlags } from '../../shared/recipients/choose-recipients.js';
+import { original } from '../file-content.js';
 import { adminAction, kind, protocol } from '../protocol.js';
+import { chooseModes } from './choose-modes.js';
 import { encrypt, refuseKnownSecret } from './encrypt.js';
 import { withMissedNodes } from './missed-nodes.js';
 import { readFiles, resourceOf, versionOf } from './read-files.js';
@@ -30,7 +32,7 @@ export const command = defineRolloutCommand(kind, {
     ),
     mode: text(
       'MODE',
-      'Mode of the file, such as 640. Default: the existing mode; for a new file, 644, or 755 if it is executable.',
+      'Mode of the file, such as 640. Default: the existing mode, or 644 for a new file (755 if it is executable). The first push of a path makes it no more readable than its source.',
     ),
     owner: text('USER:GROUP', 'Owner of the file. Default: the existing owner.'),
     validate: text(
@@ -45,7 +47,10 @@ export const command = defineRolloutCommand(kind, {
       'Render the file on each node as a Liquid template, using the member list.',
       false,
     ),
-    overwrite: bool('Replace the file even on nodes where it was edited by hand.', false),
+    overwrite: bool(
+      'Replace the file even on nodes where it was edited by hand. They keep a copy.',
+      false,
+    ),
     secret: bool(
       'Encrypt the file for the target nodes. You confirm the key of each node on first use. The mode defaults to 600.',
     ),
@@ -67,6 +72,11 @@ export const command = defineRolloutCommand(kind, {
   },
   failure: 'Error pushing the file',
   exampleResource: '/etc/haproxy/haproxy.cfg',
+  original: {
+    ...original,
+    description:
+      'what each node had before the first push, which removes the files that pushes have created',
+  },
   otherActions: [adminAction],
   commands: commandTable({
     key: ["Shows this node's public key for secrets", async () => showKey],
@@ -89,9 +99,12 @@ export const command = defineRolloutCommand(kind, {
       for (const warning of await trustWarnings(client, resource, text))
         printLine(io.stderr, showText(`Warning: ${warning}`));
     }
+    const setsMode = mode !== undefined || secret;
+    const chosen = setsMode ? undefined : await chooseModes(client, { resource, to }, files);
+    for (const note of chosen?.notes ?? []) printLine(io.stderr, showText(note));
     const { template: isTemplate, overwrite: overwrites } = flags;
     return {
-      ...versionOf(resource, files, limits),
+      ...versionOf(resource, files, limits, chosen?.modes),
       content: { isTemplate, overwrites, mode, owner, validate, reload, secretFor },
       params: { isPlain: secret === false },
     };

@@ -10,6 +10,7 @@ import {
   sha256Of,
 } from '@tserf/rollout/commands';
 import { checkPath, filesResource, parseDestination } from '../destination.js';
+import { usualMode } from '../modes.js';
 
 /** Maximum length of a resource name. */
 const resourceLimit = 1_024;
@@ -21,7 +22,8 @@ export interface LocalFile {
   /** The name on this machine, if it may differ from the one on the nodes. */
   readonly localName?: string;
   readonly bytes: Uint8Array;
-  readonly isExecutable: boolean;
+  /** Undefined unless the source is a regular file. */
+  readonly sourceMode: number | undefined;
 }
 
 /**
@@ -63,20 +65,20 @@ export async function readFiles(
   const budget = new ManifestBudget(limits);
   const files: LocalFile[] = [];
   for (const source of sources) {
-    const { size, mode } = await statOf(source);
-    budget.spend(source, size);
+    const stats = await statOf(source);
+    budget.spend(source, stats.size);
     const bytes = await readFile(source).catch((error) => {
       throw unreadable(source, error);
     });
     const path =
       sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
-    // Never treat a pipe such as /dev/stdin (size 0) as executable, because its mode is
-    // meaningless.
+    // The mode of a pipe is meaningless, and so is that of the deleted file behind a here-document.
+    const sourceMode = stats.isFile() && stats.nlink > 0 ? stats.mode : undefined;
     files.push({
       path,
       localName: basename(source),
       bytes,
-      isExecutable: size > 0 && (mode & 0o100) !== 0,
+      sourceMode,
     });
   }
   return files;
@@ -85,12 +87,20 @@ export async function readFiles(
 /**
  * Returns the file set and its version. The version is a prefix of the file's SHA-256 for a single
  * file, and of the manifest's SHA-256 otherwise.
+ *
+ * @param modes By path. Undefined if the push sets a mode for all files.
  */
-export function versionOf(resource: string, local: readonly LocalFile[], limits: ManifestLimits) {
+export function versionOf(
+  resource: string,
+  local: readonly LocalFile[],
+  limits: ManifestLimits,
+  modes: ReadonlyMap<string, number> | undefined,
+) {
   const dir = resource.endsWith('/') ? resource : posix.dirname(resource);
   const byName = new Map(local.map((file) => [posix.relative(dir, file.path), file]));
   const contents = new Map([...byName].map(([name, { bytes }]) => [name, bytes]));
-  const modeOf = (name: string) => (byName.get(name)?.isExecutable ? 0o755 : 0o644);
+  const modeOf = (name: string) =>
+    modes?.get(posix.join(dir, name)) ?? usualMode(byName.get(name)?.sourceMode);
   const files = FileSet.of(contents, limits, modeOf);
   const single = local.find(({ path }) => path === resource);
   return { files, version: (single ? sha256Of(single.bytes) : files.manifest).slice(0, 8) };
@@ -107,7 +117,7 @@ function readTree(source: string, dir: string, limits: ManifestLimits): LocalFil
       );
     checkPath(path);
     const bytes = Buffer.concat(entry.sha256.map((hash) => tree.read(hash)));
-    return { path, bytes, isExecutable: (entry.mode & 0o100) !== 0 };
+    return { path, bytes, sourceMode: entry.mode };
   });
 }
 

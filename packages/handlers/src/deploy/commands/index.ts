@@ -9,7 +9,7 @@ import { definitionContent, schemaCommand } from './definition.js';
 import { versionFromGit } from './git-version.js';
 import { askProcessDetails } from './process-details.js';
 import { refuseProcfile } from './procfile.js';
-import { readSource } from './read-source.js';
+import { directoryOf, readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
 
 /**
@@ -20,7 +20,7 @@ export const command = defineRolloutCommand(kind, {
   argument: 'file',
   description: [
     'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. The deploy stops if it would take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues even if this command is interrupted. Exits with 0 when all live targets run the release.',
-    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Its tserf.yaml says how to build and run the app, and is validated first. Only changed data is sent. A .tserfignore in the source works like .gitignore. Files that look like secrets are refused, unless it has a line such as !.env for each. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
+    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Its tserf.yaml says how to build and run the app, and is validated first. Only changed data is sent. A .tserfignore in the source works like .gitignore. Files that look like secrets, and database dumps and state files that Git ignores, are refused, unless it has a line such as !.env for each. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
     'No source is needed for a container, or for a release that is still stored on the nodes. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
@@ -103,7 +103,7 @@ export const command = defineRolloutCommand(kind, {
     const keepsTopDir = flags['keep-top-dir'];
     const files = await readSource(source, { sha256, keepsTopDir, limits, progress, printNote });
     try {
-      const { refusal, warnings } = reviewFiles(files);
+      const { refusal, warnings } = reviewFiles(files, await directoryOf(source));
       if (refusal !== undefined) throw new CommandError(refusal);
       await refuseProcfile(files, { client, app: resource, to: flags.to });
       for (const warning of warnings) printNote(`Warning: ${warning}`);

@@ -43,6 +43,11 @@ export async function readSource(source: string, options: SourceOptions): Promis
   return readDirectory(source, limits, (fraction) => progress.show('reading files', fraction));
 }
 
+/** Returns a source that `readSource` has read, if it is a directory. */
+export async function directoryOf(source: string): Promise<string | undefined> {
+  return !isUrl(source) && (await stat(source)).isDirectory() ? source : undefined;
+}
+
 async function readUrl(url: string, options: SourceOptions): Promise<FileSet> {
   const { sha256, limits, progress } = options;
   const limitBytes = limits.maxBytes + headerBytes * limits.maxEntries;

@@ -1,6 +1,7 @@
 import { shortList } from '@tserf/agent/experimental';
 import type { FileEntry, FileSet } from '@tserf/rollout/commands';
 import { describeSecret } from '../../shared/secret-files.js';
+import { findLocalData } from './local-data.js';
 
 /** Keys, env files and scripts are small, so larger files are not read a second time. */
 const reviewedLimitBytes = 64 * 1_024;
@@ -17,16 +18,23 @@ export interface FilesReview {
   readonly warnings: readonly string[];
 }
 
-/** Finds the files of a release that would leak a secret, or cannot work on a server. */
-export function reviewFiles(files: FileSet): FilesReview {
+/**
+ * Finds the files of a release that would leak a secret, or cannot work on a server.
+ *
+ * @param dir The directory that they were read from. Undefined for an archive.
+ */
+export function reviewFiles(files: FileSet, dir: string | undefined): FilesReview {
   const entries = files.contents.entries.filter((entry) => entry.type === 'file');
   const refused = new Map<string, string>();
   const warnings = layoutWarnings(entries);
+  const local = dir === undefined ? undefined : findLocalData(files, dir);
+  if (local?.warning !== undefined) warnings.push(local.warning);
   for (const { path, mode, size, sha256 } of entries) {
-    if (size > reviewedLimitBytes || skippedDir.test(path)) continue;
-    const content = Buffer.concat(sha256.map((hash) => files.read(hash)));
+    const isRead = size <= reviewedLimitBytes && !skippedDir.test(path);
+    if (!isRead && !local?.found.has(path)) continue;
+    const content = Buffer.concat(isRead ? sha256.map((hash) => files.read(hash)) : []);
     const start = content.toString('latin1', 0, 256);
-    const secret = describeSecret(path, content);
+    const secret = describeSecret(path, content) ?? local?.found.get(path);
     const problem = secret ? `${secret} (${secretAdvice})` : describeDefect(start);
     if (problem !== undefined && !files.includedByName.has(path)) refused.set(path, problem);
     else if (secret !== undefined && mode & 0o004)

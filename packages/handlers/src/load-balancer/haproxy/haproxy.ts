@@ -1,4 +1,9 @@
-import { errorCode } from '@tserf/agent/experimental';
+import {
+  errorCode,
+  type KeptFiles,
+  readFileOnDisk,
+  withDiskTimeout,
+} from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import type { BackEnd } from '../../shared/pool/back-ends.js';
 import { replace } from '../../shared/pool/checked-file.js';
@@ -32,8 +37,14 @@ const stepLimit = 10;
 /** Only HAProxy and the agent need this file. HAProxy reads it as root. */
 const stateFileMode = 0o640;
 
+/** A state file is HAProxy's own output, whoever has saved it. */
+const stateFile = /^(\d+\s+# be_id |\s*$)/;
+
 /** An HAProxy backend, updated through the runtime API without a reload. */
-export function haproxyBackend({ socket, backend, state }: HaproxyOptions): PoolTarget {
+export function haproxyBackend(
+  { socket, backend, state }: HaproxyOptions,
+  kept: KeptFiles,
+): PoolTarget {
   const held: HeldStates = new Map();
   const placed: Placements = new Map();
   let savedServers = '';
@@ -113,6 +124,8 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   async function save(servers: readonly HaproxyServer[], text: string): Promise<void> {
     const key = JSON.stringify(servers.map((server) => ({ ...server, unchangedForMs: 0 })));
     if (state === undefined || key === savedServers) return;
+    const found = await withDiskTimeout(state, () => readFileOnDisk(state));
+    if (found && !stateFile.test(`${found.content}`)) await kept.keep(state, found, 'original');
     await replace(state, `${text.trim()}\n`, stateFileMode);
     savedServers = key;
   }

@@ -1,6 +1,11 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { systemErrorText, withDiskTimeout } from '@tserf/agent/experimental';
+import {
+  type KeptFiles,
+  readFileOnDisk,
+  systemErrorText,
+  withDiskTimeout,
+} from '@tserf/agent/experimental';
 import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
@@ -8,6 +13,8 @@ import type { PoolTarget } from './pool-keeper.js';
 
 interface CheckedFile {
   readonly file: string;
+  /** Gets a copy of whatever someone else has written to the file. */
+  readonly kept: KeptFiles;
   /** Fails if the file is invalid. In a command, `{}` is replaced with the file's path. */
   readonly validate?: string | (() => Promise<void>) | undefined;
   /** A command that makes the service reload the file. */
@@ -45,17 +52,23 @@ export function poolFile(
  * This lets the next call complete an update that was interrupted, even by an agent crash.
  */
 export async function writeChecked(
-  { file, validate, reload, expectReload }: CheckedFile,
+  { file, kept, validate, reload, expectReload }: CheckedFile,
   content: string,
   signal: AbortSignal,
 ): Promise<boolean> {
   // Hidden, because services often include all files in a directory with `*`.
   const backup = join(dirname(file), `.${basename(file)}.previous`);
-  const current = (await textOf(file)) ?? '';
-  const previous = await textOf(backup);
+  const found = await reading(file, () => readFileOnDisk(file));
+  const current = `${found?.content ?? ''}`;
+  const previous = await reading(backup, () => unlessMissing(readFile(backup, 'utf8')));
+  const next = [content, previous ?? content];
+  await kept.beforeChange(file, current === '' ? undefined : found, next).catch(async (error) => {
+    // A node whose data directory is unusable has no records, and must still update its own file.
+    if (!current.startsWith('# Written by tserf') || (await kept.written(file))) throw error;
+  });
   if (content === current && previous === undefined) return false;
 
-  if (previous === undefined) await replace(backup, current);
+  if (previous === undefined) await replace(backup, current, 0o600);
   if (content !== current) await replace(file, content);
   const limits = { file, signal, timeoutMs: commandLimitMs };
   const reloaded = await expectReload?.();
@@ -72,8 +85,8 @@ export async function writeChecked(
   return true;
 }
 
-function textOf(path: string): Promise<string | undefined> {
-  return unlessMissing(withDiskTimeout(path, () => readFile(path, 'utf8'))).catch((cause) => {
+function reading<Result>(path: string, read: () => Promise<Result>): Promise<Result> {
+  return withDiskTimeout(path, read).catch((cause) => {
     throw new TserfError('FAILED', `cannot read ${path}: ${systemErrorText(cause)}`, { cause });
   });
 }

@@ -1,0 +1,67 @@
+import { isDeepStrictEqual } from 'node:util';
+import { askMembers, type HandlerContext, nodesWithPlugin, outputsOf } from '@tserf/agent/plugin';
+import type { Rollouts, VersionSpec } from '@tserf/rollout';
+import { fileContentSchema, requestedMode } from './file-content.js';
+import { kind, type ModesSurvey, type PushedModes, protocol } from './protocol.js';
+
+type Push = Pick<VersionSpec, 'resource' | 'to'>;
+type Source = Pick<Rollouts, 'specs' | 'files'>;
+
+const timeoutMs = 3_000;
+
+/**
+ * Finds out which modes a resource's files were last pushed with. Only the targets of that push and its
+ * coordinator have its manifest, so this agent may have to ask them.
+ */
+export async function findPushedModes(
+  context: HandlerContext,
+  rollouts: Source,
+  push: Push,
+): Promise<ModesSurvey> {
+  const own = await ownPushedModes(rollouts, push);
+  if (own?.files !== undefined) return { last: own, hasOlderNodes: false };
+  const listed = new Set(
+    nodesWithPlugin(await context.inventory(), kind.plugin).map(({ name }) => name),
+  );
+  const names = context
+    .members()
+    .filter(({ name, status }) => status === 'alive' && listed.has(name))
+    .map(({ name }) => name);
+  const ask = (nodes: readonly string[]) =>
+    context.ask(protocol.queries.pushedModes, push, { nodes, timeoutMs });
+  const asked = await askMembers(names, ask, { tries: 2 });
+  const known = [own, ...outputsOf(asked).outputs.values()].filter((each) => each !== null);
+  const newest = known.sort((one, other) => other.atMs - one.atMs);
+  return {
+    last: newest.find(({ files }) => files !== undefined) ?? newest[0] ?? null,
+    hasOlderNodes: [...asked.replies.values()].some(
+      (reply) => reply.status === 'error' && reply.code === 'INCOMPATIBLE',
+    ),
+  };
+}
+
+/** Goes by the last push to the same targets that has succeeded, or else by the last one to any. */
+export async function ownPushedModes(
+  rollouts: Source,
+  { resource, to }: Push,
+): Promise<PushedModes> {
+  const committed = rollouts
+    .specs()
+    .filter((spec) => spec.resource === resource && spec.envelope.commit !== undefined)
+    .sort((one, other) => other.atMs - one.atMs);
+  const spec =
+    committed.find((each) => isDeepStrictEqual({ ...each.to }, { ...to })) ?? committed[0];
+  if (spec === undefined) return null;
+  const { atMs } = spec;
+  const content = fileContentSchema.safeParse(spec.content).data;
+  // The originals have been restored, so each file's next push is its first.
+  if (content === undefined) return { atMs, files: [] };
+  const entries = await rollouts
+    .files(content.manifest)
+    .read()
+    .catch(() => undefined);
+  const files = entries?.flatMap((entry) =>
+    entry.type === 'file' ? { name: entry.path, mode: requestedMode(content) ?? entry.mode } : [],
+  );
+  return { atMs, files };
+}
