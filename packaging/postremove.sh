@@ -1,5 +1,20 @@
 #!/bin/sh
 set -e
+
+# Usage: set_aside APP_DIR VERSION
+#
+# Keeps what an app has written to a release's writable directories since the switch, as pruning does.
+set_aside() {
+  dir=$1/writable/$2 since=$1/control/switched.$2
+  [ -e "$since" ] || since=$1/control/inventory.$2
+  if [ -e "$since" ] && [ -n "$(find "$dir" -xdev -type f -cnewer "$since" -print -quit)" ]; then
+    find "$dir" -xdev '(' -type d -empty -o ! -type d ! '(' -type f -cnewer "$since" ')' ')' -delete
+    mv -T "$dir" "$1/writable/__set-aside-$2-$(date -u +%Y%m%dT%H%M%SZ)"
+  else
+    rm -rf --one-file-system "$dir"
+  fi
+}
+
 # During an upgrade, dpkg runs this after it has unpacked the new files, while it can still restore the old ones. It does
 # that if both the old package's "upgrade" and then the new one's "failed-upgrade" fail, so only the latter explains why.
 case "$1" in
@@ -11,7 +26,11 @@ esac
 if [ "$1" = purge ]; then
   rm -rf /etc/tserf /etc/tserf-control /var/lib/tserf /var/lib/tserf-caddy
   if [ -d /var/lib/tserf-apps ]; then
-    find /var/lib/tserf-apps -mindepth 2 -maxdepth 2 ! -name shared -exec rm -rf --one-file-system {} +
+    for path in /var/lib/tserf-apps/*/writable/*; do
+      case ${path##*/} in __set-aside-* | '*') ;; *) set_aside "${path%/writable/*}" "${path##*/}" ;; esac
+    done
+    find /var/lib/tserf-apps -mindepth 2 -maxdepth 2 ! -name shared ! '(' -name writable ! -empty ')' -exec rm -rf --one-file-system {} +
+    find /var/lib/tserf-apps -mindepth 2 -maxdepth 2 -name writable -printf 'tserf: kept the files that an app has written in %p\n'
     rmdir --ignore-fail-on-non-empty /var/lib/tserf-apps
   fi
 fi

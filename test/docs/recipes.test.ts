@@ -137,6 +137,15 @@ describe('PHP-FPM', () => {
     await expect(deploy).rejects.toThrow('Parse error');
   });
 
+  test('with a secret, lets only nginx read the release', async () => {
+    await server.run('echo a-secret | tserf secret set blog TOKEN -new-recipients=accept');
+
+    await server.request('blog');
+    await expect(
+      server.run('runuser -u nobody -- ls /var/lib/tserf-apps/blog/control/current/'),
+    ).rejects.toThrow('Permission denied');
+  });
+
   test('lets only nginx open the socket', async () => {
     const client = 'IO::Socket::UNIX->new(shift) or die $!';
     const connect = `perl -MIO::Socket::UNIX -e '${client}' /run/tserf-apps/blog/web/php.sock`;

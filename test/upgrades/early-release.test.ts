@@ -95,7 +95,13 @@ test('a third server gets the release, the secret, the file and the stop, and se
     await tserf('secret grant shop -new-recipients=accept');
 
     await untilServed('2', 'swordfish', allHosts);
-    await eventually(() => tserf('status'), patiently);
+    await eventually(() => reportsOf(tserf), patiently);
+    // The shop is from before private releases, also on the new server.
+    await eventually(async () => {
+      expect(await tserf('status', 1)).toMatch(/web-3.*shop has secrets, and every user/);
+    }, patiently);
+    for (const host of allHosts)
+      expect(on(host, 'stat -c %a /var/lib/tserf-apps/shop/releases/2')).toBe('755');
     expect(on('web-3', `cat ${pushedPath}`)).toBe('Closed on Sundays');
     expect(await tserf('deploy status admin')).toMatch(/stopped by ada.*in sync on 3 of 3/);
     expect(processesOn(['web-3']).join()).not.toContain('admin');

@@ -15,6 +15,7 @@ import {
   thisClone,
 } from '../harness/released.ts';
 import {
+  orWarning,
   patiently,
   processesOn,
   pushedPath,
@@ -127,7 +128,9 @@ describe('by package', () => {
     );
 
     for (const tserf of [oldTserf, newTserf])
-      expect(await tserf('status')).toContain(`${newVersion} on web-1\n${oldVersion} on web-2`);
+      expect(await tserf(`status ${orWarning}`)).toContain(
+        `${newVersion} on web-1\n${oldVersion} on web-2`,
+      );
   });
 
   test.for([

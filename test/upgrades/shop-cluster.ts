@@ -95,22 +95,23 @@ export function processesOn(hosts: readonly string[], apps = '*'): string[] {
 /** Fields that change by themselves, or with the version of tserf. */
 const changingFields = new Set(['at_ms', 'since_ms', 'in_grace', 'memory_bytes', 'tserf_version']);
 
-const reports = [
-  'status',
-  'deploy status',
-  'secret list shop',
-  'push status',
-  'operators',
-  'history',
-];
+/** Lets `status` exit with 1. */
+export const orWarning = '|| test $? = 1';
 
-/** Resolves to what an operator can find out about the cluster, by command. All of them must succeed. */
+const reports = ['deploy status', 'secret list shop', 'push status', 'operators', 'history'];
+
+/** An upgraded node asks this about the shop, which has a secret. */
+const readersQuestion = /^shop has secrets, and every user can read its releases: [^;]*$/;
+
+/**
+ * Resolves to what an operator can find out about the cluster, by command, apart from
+ * `readersQuestion`. Nothing else may be wrong.
+ */
 export async function reportsOf(tserf: Tserf): Promise<Record<string, unknown>> {
-  const entries = [];
+  const entries: [string, unknown][] = [['status', await statusOf(tserf)]];
   for (const command of reports) {
     const json = await tserf(`${command} -format=json 2> /dev/null`);
-    const report = JSON.parse(json, (key, value) => (changingFields.has(key) ? undefined : value));
-    entries.push([command, report]);
+    entries.push([command, JSON.parse(json, comparable)]);
   }
   return Object.fromEntries(entries);
 }
@@ -118,9 +119,26 @@ export async function reportsOf(tserf: Tserf): Promise<Record<string, unknown>> 
 /** Waits until each node has this version of tserf, as the CLI's agent knows it. */
 export async function untilVersions(tserf: Tserf, versions: readonly string[]): Promise<void> {
   await eventually(async () => {
-    const { nodes } = JSON.parse(await tserf('status -format=json 2> /dev/null'));
+    const { nodes } = JSON.parse(await tserf(`status -format=json 2> /dev/null ${orWarning}`));
     expect(nodes).toMatchObject(versions.map((version) => ({ tserf_version: version })));
   }, patiently);
+}
+
+async function statusOf(tserf: Tserf): Promise<unknown> {
+  const json = await tserf(`status -format=json 2> /dev/null ${orWarning}`);
+  const { headline, ...status } = JSON.parse(json, comparable);
+  // The headline names only the worst problem, which may be the question.
+  if (!/ (has a warning|have warnings)$/.test(headline.text))
+    expect(headline.level, headline.text).toMatch(/ok|notice/);
+  for (const node of status.nodes) expect(node.warnings).toEqual([]);
+  return status;
+}
+
+function comparable(key: string, value: unknown): unknown {
+  if (changingFields.has(key)) return undefined;
+  if (key === 'warning' && readersQuestion.test(String(value))) return null;
+  if (key !== 'warnings' || !Array.isArray(value)) return value;
+  return value.filter((warning) => !readersQuestion.test(warning.message ?? warning));
 }
 
 function requestTo(proxy: string) {

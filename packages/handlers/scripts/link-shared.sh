@@ -1,12 +1,13 @@
 #!/bin/sh
-# Usage: link-shared.sh COPY_PROGRAM SHARED_DIR PATH...
+# Usage: link-shared.sh COPY_PROGRAM SHARED_DIR used|unused PATH...
 #
 # Replaces paths in the current directory (a release) with links to the directories of the same name in SHARED_DIR, and
 # prints a line for each new link. Files that the release has at those paths are first copied by COPY_PROGRAM, which is
-# the text of copy-missing.sh. Nothing in SHARED_DIR is ever deleted or overwritten.
+# the text of copy-missing.sh. Nothing in SHARED_DIR is ever deleted or overwritten. If the app has used the release, the
+# files that can't be copied for that reason stay in it, under .tserf-replaced.
 set -eu
-copy_program=$1 shared=$2
-shift 2
+copy_program=$1 shared=$2 use=$3
+shift 3
 
 for path; do
   mkdir -p "$shared/$path"
@@ -20,7 +21,9 @@ for path; do
   fi
   if [ ! -L "./$path" ] && [ -d "./$path" ]; then
     to=$(cd -P "$shared/$path" && pwd)
-    (cd "./$path" && find . -exec sh -c "$copy_program" sh "$to" "$path" {} +)
+    aside=
+    [ "$use" = unused ] || aside=$(pwd -P)/.tserf-replaced/$(date +%s)/$path
+    (cd "./$path" && find . -exec sh -c "$copy_program" sh "$to" "$path" "$aside" {} +)
   elif [ ! -L "./$path" ] && [ -e "./$path" ]; then
     echo "cannot share $path: it is a file, and only directories can be shared" >&2
     exit 1

@@ -9,7 +9,11 @@
 #   seal                         syncs the release to disk, and prints its inventory
 #   verify INVENTORY PATH...     prints the number of damaged files, and describes the first three; PATH is a writable one
 #   recheck INVENTORY            like verify, if any inode has changed since the inventory was taken
-#   empty
+#   written SINCE TEST...        prints the number, the size and the first three of the files that the app has written
+#   empty SINCE TEST...          deletes everything else, and prints the same
+#
+# The app has written the files in WRITABLE_DIR that are newer than the file SINCE, if that exists, unless a TEST of find
+# matches them or a directory above them.
 set -eu
 export LC_ALL=C
 
@@ -34,10 +38,47 @@ list_files() {
 } 2>/dev/null
 
 # Tools such as Go make their directories read-only.
+unlock() { find "$@" -ignore_readdir_race -type d ! -perm -700 -exec chmod u+rwx {} ';'; }
+
+# Usage: clear_dirs DIRECTORY...
+clear_dirs() {
+  find "$@" -mindepth 1 -delete 2>/dev/null && return
+  unlock "$@"
+  find "$@" -mindepth 1 -delete
+}
+
+# Usage: written SINCE TEST... It also lists the files in /tmp/written.
+written() (
+  since=$1
+  shift
+  cd "$writable"
+  : >/tmp/written
+  : >/tmp/sizes
+  if [ -e "$since" ]; then
+    unlock .
+    find . -ignore_readdir_race -mindepth 1 '(' "$@" ')' -prune -o \
+      -type f -cnewer "$since" -fprint0 /tmp/written -fprintf /tmp/sizes '%s\n'
+  fi
+  sort -z -o /tmp/written /tmp/written
+  bytes=0
+  while read -r size; do bytes=$((bytes + size)); done </tmp/sizes
+  echo "$(wc -l </tmp/sizes) $bytes"
+  head -z -n 3 /tmp/written | tr '\n\0' '?\n' | cut -c 3-
+)
+
 empty() {
-  find "$release" "$writable" -mindepth 1 -delete 2>/dev/null && return
-  chmod -R u+rwX "$release" "$writable"
-  find "$release" "$writable" -mindepth 1 -delete
+  written "$@"
+  clear_dirs "$release"
+  if [ ! -s /tmp/written ]; then
+    clear_dirs "$writable"
+    return
+  fi
+  cd "$writable"
+  find . ! -type d -fprint0 /tmp/all
+  sort -z -o /tmp/all /tmp/all
+  comm -z -23 /tmp/all /tmp/written >/tmp/others
+  xargs -0 -r rm -f -- </tmp/others
+  find . -mindepth 1 -type d -empty -delete
 }
 
 # Leaves out manifests with random names, because Sprockets would use whichever it finds first.
@@ -65,6 +106,12 @@ make_writable() {
   mkdir -p "./$1" 2>/dev/null || fail "cannot make $1 writable: it is not a directory"
   [ "$(cd -P "./$1" && pwd)" = "$(pwd -P)/$1" ] || fail "cannot make $1 writable: it is a link, or is behind one"
   mirror_parents "./$1"
+  # It may hold a directory that was writable before.
+  if [ -n "$(find "$writable/$1" -type f -print -quit 2>/dev/null)" ]; then
+    aside=$writable/.tserf-replaced/$(date +%s)/$1
+    mkdir -p "${aside%/*}"
+    mv -T "$writable/$1" "$aside"
+  fi
   rm -rf "${writable:?}/$1"
   mv -T "./$1" "$writable/$1"
   ln -s "$writable/$1" "./$1"
@@ -91,6 +138,8 @@ verify() {
   fi
   list_files >/tmp/actual
   comm -13 /tmp/actual "$inventory" >/tmp/lost
+  # The mode of the release itself follows 'readable_by'.
+  sed -i '/^d75[05]\t$/d' /tmp/lost
   {
     cut -f 2- /tmp/lost
     for path; do [ ! -L "./$path" ] || [ -d "./$path" ] || echo "$path/"; done
@@ -105,7 +154,7 @@ verify() {
 # The unit has a private /tmp.
 case $action in
   unpack)
-    empty
+    clear_dirs "$release" "$writable"
     tar --extract --preserve-permissions --read-full-records --warning=no-timestamp --file=-
     ;;
   assets) add_assets "$@" ;;
@@ -116,8 +165,9 @@ case $action in
     ;;
   verify) verify "$@" ;;
   recheck)
-    if touched=$(find . -cnewer "$1" -print -quit 2>/dev/null) && [ -z "$touched" ]; then echo 0; else verify "$1"; fi
+    if touched=$(find . '(' -newer "$1" -o -cnewer "$1" ! -name . ')' -print -quit 2>/dev/null) && [ -z "$touched" ]; then echo 0; else verify "$1"; fi
     ;;
-  empty) empty ;;
+  written) written "$@" ;;
+  empty) empty "$@" ;;
   *) fail "unknown action: $action" ;;
 esac

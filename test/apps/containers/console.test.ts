@@ -103,6 +103,7 @@ test('loses no output if the command exits while the reader is stalled', async (
     writable: [],
     env: {},
     secrets: {},
+    privacy: 'public',
   };
   const receive = async (size: number) => {
     let received = 0;

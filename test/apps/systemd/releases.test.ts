@@ -78,6 +78,75 @@ describe('writable, assets and shared', () => {
   });
 });
 
+describe('an app that keeps uploads in a writable directory, and has a secret', () => {
+  const blog = '/var/lib/tserf-apps/blog';
+  const definition = {
+    install: { run: 'mkdir deps; echo "$TOKEN" > deps/config', inputs: [] },
+    build: 'echo "$TOKEN" > config; mkdir storage; echo > storage/built',
+    run: `cat config deps/config; mkdir -p storage/logs; echo > storage/logs/app; ${idle}`,
+    writable: ['storage'],
+  };
+  const read = (user: string, path: string) =>
+    sh(`runuser -u ${user} -- cat ${blog}/${path}`).catch(() => 'denied');
+  const upload = (text: string) =>
+    sh(
+      `runuser -u tserf-app-blog -- sh -c 'printf ${text} > ${blog}/control/current/storage/1.jpg'`,
+    );
+  const setAside = () => sh(`cd ${blog}/writable; grep -r '' __set-aside-* | sed 's/.*Z//' | sort`);
+  const setOptions = (options: string) =>
+    sh(`sed -i -E 's/"blog":\\{.*"drain"/"blog":{${options}"drain"/' /etc/tserf/apps.yaml
+      systemctl reload tserf`);
+
+  test('its first secret makes its releases and dependencies private', async () => {
+    const first = await deploy(definition, {}, 'blog');
+    expect(await read('nobody', 'control/current/config')).toBe('');
+
+    const output = await sh(`tserf secret grant blog -new-recipients=accept
+      echo hunter2 | tserf secret set blog TOKEN 2>&1`);
+    await sh('tserf deploy status -verify blog; tserf deploy blog secret ./release -reinstall');
+
+    expect(output).toContain("'readable_by'");
+    expect(await read('tserf-app-blog', 'control/current/deps/config')).toBe('hunter2');
+    for (const path of [`${first}/config`, 'secret/config', '__install-*-2/deps/config'])
+      expect(await read('nobody', `releases/${path}`)).toBe('denied');
+  });
+
+  test("a group in 'readable_by' can read them, and an unknown one changes nothing", async () => {
+    await setOptions('"readable_by":"www-data",');
+    await sh('tserf deploy restart blog; tserf deploy status -verify blog');
+    await setOptions('"readable_by":"typo",');
+    await expect(sh('tserf deploy restart blog')).rejects.toThrow(/group typo.*must exist/);
+
+    expect(await read('www-data', 'control/current/deps/config')).toBe('hunter2');
+    expect(await read('www-data', 'control/run.web')).toBe('denied');
+    expect(await read('nobody', 'control/current/config')).toBe('denied');
+    await setOptions('"keep":2,');
+    await sh('tserf deploy restart blog');
+    expect(await read('www-data', 'control/current/config')).toBe('denied');
+  });
+
+  test('the uploads are named, and survive pruning, a repair and the removal', async () => {
+    await upload('first');
+    expect(await sh('tserf deploy blog a ./release')).toContain('leaves storage/1.jpg (5 bytes)');
+    await eventually(() => sh('tserf deploy status blog | grep "5 bytes.*writable/secret"'), soon);
+    await sh('tserf deploy blog b ./release');
+    await eventually(() => sh('tserf deploy status blog | grep "5 bytes.*__set-aside"'), soon);
+
+    await upload('second');
+    await sh(`rm ${blog}/releases/b/config; tserf deploy blog b`);
+    await upload('third');
+    // A release of an earlier tserf has only its inventory.
+    await sh(`rm ${blog}/control/switched.b`);
+    expect(await sh('tserf deploy remove blog -yes')).toContain(`${blog}/writable`);
+
+    expect((await setAside()).split('\n')).toEqual(
+      ['first', 'second', 'third'].map((text) => `/storage/1.jpg:${text}`),
+    );
+    expect(await sh(`ls ${blog}/releases`)).toBe('');
+    await sh(`tserf deploy remove blog -yes -delete-data; test ! -e ${blog}`);
+  });
+});
+
 test('a Procfile is refused with a definition that can be deployed as it is', async () => {
   await sh(`mkdir heroku; cd heroku
     echo 'print("hello"); import time; time.sleep(600)' > app.py
@@ -161,4 +230,20 @@ test('a build that runs out of memory is killed instead of the larger app', asyn
   );
 
   expect(await pidOf('web')).toBe(pid);
+});
+
+test('a purge sets aside what the app has written, and deletes what its build has', async () => {
+  const version = await deploy({
+    build: 'mkdir -p storage/cache; echo secret > storage/cache/config',
+    run: `echo photo > storage/1.jpg; ${idle}`,
+    writable: ['storage'],
+  });
+  await eventually(() => sh(`cat ${current}/storage/1.jpg`), soon);
+
+  expect(await sh('dpkg --purge tserf')).toContain(`${shop}/writable`);
+
+  expect(await sh(`ls ${shop}`)).toBe('shared\nwritable');
+  expect(await sh(`cd ${shop}/writable/__set-aside-${version}-*; find . -mindepth 1`)).toBe(
+    './storage\n./storage/1.jpg',
+  );
 });

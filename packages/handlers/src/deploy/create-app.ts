@@ -51,7 +51,7 @@ export function createApp(context: AppContext, entry: Layer, files: AppFiles): A
       case 'systemd':
         return new SystemdRuntime(runtimeContext, list);
       case 'hooks':
-        return new HooksRuntime(runtimeContext, location.dir, files.open);
+        return new HooksRuntime(runtimeContext, location.dir, { list, stateFile: files.open });
       case 'container':
         return new ContainerRuntime(runtimeContext, { list, lookedUp: files.lookedUp });
     }

@@ -5,6 +5,7 @@ import { listenersOn } from '../shared/listeners.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { Sessions } from '../shared/sessions/sessions.js';
 import type { AppContext } from './app/app.js';
+import { askPrivacy } from './app/ask-privacy.js';
 import { inspectionProtocol, usageLimitMs } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema } from './app/names.js';
@@ -108,6 +109,7 @@ export default defineRolloutPlugin({
         },
         processes: ({ app }) => usageOf(context, apps, app),
         jobs: ({ app }) => jobs.reportsOf(app),
+        privacy: ({ app }) => apps.get(app)?.privacy ?? null,
         lostSecrets: async ({ app }) => (await apps.get(app)?.lostSecrets()) ?? null,
         overridden: async ({ app }) => (await apps.get(app)?.overridden()) ?? null,
         logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
@@ -155,6 +157,13 @@ export default defineRolloutPlugin({
           wait: refreshMs,
           waitsFirst: true,
         });
+        void context.supervise(
+          'looking for readable releases',
+          async () => warnOfReaders(context, apps),
+          {
+            wait: refreshMs,
+          },
+        );
       },
       async onRetire() {
         // An app whose entry has been deleted is still running.
@@ -201,6 +210,7 @@ async function appsOf(
       preparations,
       log: context.log,
       secrets: secrets.of(name),
+      privacyElsewhere: () => askPrivacy(context, name),
     };
     apps.set(name, createApp({ ...appContext, assignedPort: ports.get(name) }, entry, files));
   }
@@ -222,6 +232,11 @@ async function warnOfLostSecrets(
     }
   }
   services.warn('lost-secrets', problems.join('; ') || undefined);
+}
+
+function warnOfReaders({ services }: RolloutContext, apps: ReadonlyMap<string, App>): void {
+  const problems = [...apps.values()].flatMap((app) => app.undecidedReaders() ?? []);
+  services.warn('readable-releases', problems.join('; ') || undefined);
 }
 
 async function usageOf(

@@ -3,7 +3,7 @@ import { StateFiles } from '@tserf/agent/experimental';
 import type { AppContext } from '../../src/deploy/app/app.js';
 import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 
-interface ContextOptions extends Partial<Pick<AppContext, 'log'>> {
+interface ContextOptions extends Partial<Pick<AppContext, 'log' | 'privacyElsewhere'>> {
   readonly secrets?: Record<string, string>;
   readonly unrecorded?: Awaited<ReturnType<AppContext['secrets']['unrecorded']>>;
 }
@@ -15,6 +15,7 @@ export function appContext(given: ContextOptions = {}): AppContext {
     name: 'shop',
     appsOnPort: () => [],
     sites: async () => [],
+    privacyElsewhere: given.privacyElsewhere ?? (async () => []),
     log,
     preparations: new Map(),
     secrets: {

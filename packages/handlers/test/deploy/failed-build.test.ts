@@ -16,13 +16,14 @@ test.each(['install', 'repair'] as const)(
   async (action) => {
     vi.spyOn(AppProcesses.prototype, 'current').mockResolvedValue(undefined);
     vi.spyOn(AppUnits.prototype, 'hasRelease').mockResolvedValue(false);
+    vi.spyOn(AppUnits.prototype, 'hasWritable').mockResolvedValue(false);
     vi.spyOn(Dependencies.prototype, 'usedBy').mockResolvedValue([]);
     vi.spyOn(ReleaseJobs.prototype, 'replace').mockImplementation((build) => build());
     vi.spyOn(ReleaseJobs.prototype, 'unpack').mockRejectedValue(new Error('bad archive'));
     vi.spyOn(AppUnits.prototype, 'isDiskNearlyFull').mockRejectedValue(new Error('I/O error'));
     vi.spyOn(Dependencies.prototype, 'detach').mockRejectedValue(new Error('I/O error'));
     const warn = vi.fn();
-    const context = { name: 'shop', log: { warn }, optionsOf: () => ({}) };
+    const context = { name: 'shop', log: { warn }, options: {}, optionsOf: () => ({}) };
     const runtime = new SystemdRuntime(context as unknown as RuntimeContext, { good: [] });
 
     const building = runtime[action]({ version: '2' } as Settings, {} as InstallStep, 'damage');

@@ -1,4 +1,5 @@
 // @module-tag ci
+import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import type { Privacy } from '../../src/deploy/app/readers.js';
 import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '../shared/files.js';
@@ -40,10 +42,14 @@ beforeEach(async () => {
 });
 
 /** Opens the app as a freshly started agent would. */
-function open(options: object = {}, secrets: Record<string, string> = {}) {
+function open(options: object = {}, secrets: Record<string, string> = {}, others: Privacy[] = []) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
-    createApp(appContext({ log, secrets }), shop as AppOptions, state),
+    createApp(
+      appContext({ log, secrets, privacyElsewhere: async () => others }),
+      shop as AppOptions,
+      state,
+    ),
     kind,
     store,
   );
@@ -117,6 +123,7 @@ test.for([
       writable: [],
       stop_timeout: 30_000,
       env: {},
+      privacy: 'public' as const,
       secrets: {},
     };
     await state.settings.write({ active, healthy: [] });
@@ -384,6 +391,244 @@ describe('a damaged release', () => {
     await open({ before: 'true' }).deploy(spec);
 
     expect(readTree(current())).toEqual(files);
+  });
+});
+
+describe('who can read a release', () => {
+  const secrets = { TOKEN: 'hunter2' };
+  const modeOf = (version: string) => fs.statSync(join(dir, 'releases', version)).mode & 0o777;
+  const group = execFileSync('id', ['-gn'], { encoding: 'utf8' }).trim();
+
+  /** Makes the settings look like those of a version of tserf without private releases. */
+  async function forgetPrivacy(): Promise<void> {
+    const text = fs.readFileSync(state.settings.path, 'utf8');
+    fs.writeFileSync(state.settings.path, text.replace(/"privacy"/g, '"other"'));
+    state = await appFiles(root);
+  }
+
+  test('with secrets, only the agent can, even during the build, and the deploy says so', async () => {
+    const remark = vi.fn();
+
+    await open({ build: 'ls -ld . > mode' }, secrets).prepare(specFor('1'), { ...step, remark });
+
+    expect(fs.readFileSync(join(dir, 'releases/1/mode'), 'utf8')).toMatch(/^drwx------/);
+    expect(remark.mock.calls).toEqual([[expect.stringContaining("'readable_by'")]]);
+  });
+
+  test.for(['true', 'false'])('a build that ends with %s cannot leave it open', async (end) => {
+    const app = open({ build: `chmod 755 .; ${end}` }, secrets);
+
+    await Promise.allSettled([app.prepare(specFor('1'), step)]);
+
+    expect(modeOf('1')).toBe(0o700);
+  });
+
+  test.for([
+    ['app', {}, 0o700],
+    [group, secrets, 0o750],
+    ['everyone', secrets, 0o755],
+  ] as const)("'readable_by: %s' overrides the default", async ([readers, given, mode]) => {
+    await open({ readable_by: readers }, given).deploy(specFor('1'));
+
+    expect(modeOf('1')).toBe(mode);
+  });
+
+  test('an unknown group fails the deploy before the build', async () => {
+    const app = open({ readable_by: 'no-such-group', build: 'touch ../../built' }, secrets);
+
+    await expect(app.deploy(specFor('1'))).rejects.toThrow(/no-such-group.*must exist/);
+
+    expect(fs.existsSync(join(dir, 'built'))).toBe(false);
+  });
+
+  test('a first secret closes all releases, and they stay closed without it', async () => {
+    const second = specFor('2');
+    await open().deploy(specFor('1'));
+    await open().deploy(second);
+
+    await open({}, secrets).deploy({ ...second, id: 'restart' });
+    await open().deploy(specFor('3'));
+
+    expect(['1', '2', '3'].map(modeOf)).toEqual([0o700, 0o700, 0o700]);
+  });
+
+  test('a change that is undone leaves the running release as readable as it was', async () => {
+    const first = specFor('1');
+    await open().deploy(first);
+    const app = open({}, secrets);
+
+    for (const spec of [{ ...first, id: 'restart' }, specFor('2')]) {
+      await app.prepare(spec, step);
+      expect(modeOf('1')).toBe(0o755);
+      await app.activate(spec, step);
+      expect(modeOf(spec.version)).toBe(0o700);
+      await app.restore(first, step);
+      expect(modeOf('1')).toBe(0o755);
+    }
+
+    expect(modeOf('2')).toBe(0o700);
+  });
+
+  test('an app from before private releases keeps its modes, until its operator chooses', async () => {
+    await open().deploy(specFor('1'));
+    await forgetPrivacy();
+    const second = specFor('2');
+
+    await open({}, secrets).deploy(second);
+    expect(['1', '2'].map(modeOf)).toEqual([0o755, 0o755]);
+    expect(await open({}, secrets).warning?.()).toContain("set 'readable_by'");
+
+    const chosen = open({ readable_by: 'app' }, secrets);
+    expect(await chosen.difference?.(second)).toContain("restart pending: 'readable_by'");
+    await chosen.deploy({ ...second, id: 'restart' });
+    expect(['1', '2'].map(modeOf)).toEqual([0o700, 0o700]);
+    expect(await chosen.warning?.()).toBeUndefined();
+  });
+
+  test.for<[Privacy[], number]>([
+    [['undecided', 'undecided'], 0o755],
+    [['undecided', 'private'], 0o700],
+  ])('a new node follows the others, which are %j', async ([others, mode]) => {
+    await open({}, secrets, others).deploy(specFor('1'));
+
+    expect(modeOf('1')).toBe(mode);
+  });
+});
+
+describe('files that the app has written into a release', () => {
+  const uploads = { 'uploads/1.jpg': 'photo', 'lib/a.js': 'changed' };
+  const asideDir = () => join(dir, 'set-aside');
+  const setAside = () =>
+    fs.existsSync(asideDir())
+      ? fs.readdirSync(asideDir()).map((name) => readTree(join(asideDir(), name)))
+      : [];
+
+  async function deployAll(app: ReturnType<typeof open>, ...versions: string[]): Promise<void> {
+    for (const version of versions) await app.deploy(specFor(version));
+  }
+
+  test('are named by the next deploy, shown in the status, and outlive the release', async () => {
+    const app = open({ keep: 2, build: 'echo > built' });
+    const remark = vi.fn();
+    await deployAll(app, '1');
+    writeTree(current(), { ...uploads, 'uploads/cache/thumb': '' });
+    // A file that was moved in keeps its time.
+    fs.utimesSync(current('uploads/1.jpg'), 1, 1);
+
+    await app.prepare(specFor('2'), { ...step, remark });
+    await deployAll(app, '2');
+    expect(remark).toHaveBeenCalledWith(
+      expect.stringMatching(/lib\/a.js, uploads\/1.jpg \(12 bytes\) behind in 1.*'shared'/),
+    );
+    expect(await app.warning?.()).toContain(`12 bytes of the app's files in ${dir}/releases/1 `);
+
+    await deployAll(app, '3', '4');
+    expect(releases()).toEqual(['3', '4']);
+    expect(setAside()).toEqual([uploads]);
+    expect(fs.statSync(asideDir()).mode & 0o777).toBe(0o700);
+    expect(await open().warning?.()).toContain(`12 bytes of the app's files in ${asideDir()}/1-`);
+
+    fs.rmSync(asideDir(), { recursive: true });
+    expect(await app.warning?.()).toBeUndefined();
+  });
+
+  test("caches, logs and the hooks' files are deleted without a word, even after a rollback", async () => {
+    const app = open({ keep: 2, build: 'echo > built', before: 'date +%N > stamp' });
+    const remark = vi.fn();
+    await deployAll(app, '1', '2', '1');
+    const junk = ['lib/__pycache__/a.pyc', 'node_modules/.cache/x', 'app.log', 'logs/x', 'tmp/x'];
+    writeTree(current(), Object.fromEntries(junk.map((path) => [path, 'junk'])));
+
+    await app.prepare(specFor('3'), { ...step, remark });
+    await deployAll(app, '3', '4', '5');
+
+    expect(remark).not.toHaveBeenCalled();
+    expect([releases(), setAside()]).toEqual([['4', '5'], []]);
+    expect(await app.warning?.()).toBeUndefined();
+  });
+
+  test("'discard' replaces the default", async () => {
+    const app = open({ keep: 2, discard: ['/uploads/', '*.tmp'] });
+    await deployAll(app, '1');
+    const kept = { 'app.log': 'log', 'lib/uploads/x': 'x' };
+    writeTree(current(), { ...kept, 'uploads/1.jpg': '', 'lib/a.tmp': '' });
+
+    await deployAll(app, '2', '3');
+
+    expect(setAside()).toEqual([kept]);
+  });
+
+  test('survive a rollback to their release, and its repair', async () => {
+    const app = open({ keep: 2, before: 'true' });
+    await deployAll(app, '1');
+    writeTree(current(), uploads);
+
+    await deployAll(app, '2', '1', '3', '4', '5');
+
+    expect(setAside()).toEqual([{ 'lib/a.js': 'changed' }, { 'uploads/1.jpg': 'photo' }]);
+  });
+
+  test.for(['2', '3'])('survive a failed release that %s replaces', async (version) => {
+    const app = open();
+    const first = specFor('1');
+    const second = specFor('2');
+    await app.deploy(first);
+    await app.prepare(second, step);
+    await app.activate(second, step);
+    writeTree(current(), uploads);
+    await app.restore(first, step);
+
+    await deployAll(app, version);
+
+    expect(setAside()).toEqual([uploads]);
+  });
+
+  test('a failed build leaves none', async () => {
+    await expect(deployAll(open({ build: 'echo > half; false' }), '1')).rejects.toThrow();
+
+    await deployAll(open(), '1');
+
+    expect(setAside()).toEqual([]);
+  });
+
+  test('survive a shared directory that has another file of that name', async () => {
+    const spec = specFor('1');
+    await open().deploy(spec);
+    writeTree(current(), { 'data/db': 'real', 'data/other': 'other' });
+    writeTree(dir, { 'shared/data/db': 'seed' });
+    const app = open({ shared: ['data'], keep: 2 });
+
+    await app.deploy(spec);
+    await deployAll(app, '2', '3');
+
+    expect(setAside().flatMap(Object.values)).toEqual(['real']);
+  });
+
+  test('are kept for a release of an earlier tserf, with the copies from its repairs', async () => {
+    const app = open({ keep: 2 });
+    await deployAll(app, '1');
+    fs.rmSync(join(dir, '.tserf/1/own-files.json'));
+    writeTree(dir, { '.tserf/1/replaced-2030/app.js': 'edited' });
+    await vi.waitUntil(() => Date.now() > fs.statSync(join(dir, '.tserf/1')).mtimeMs + 20);
+    writeTree(current(), uploads);
+
+    await deployAll(app, '2', '3');
+
+    expect(setAside()).toEqual([uploads, { 'app.js': 'edited' }]);
+  });
+
+  test('outlast the removal of the app, unless that deletes its data', async () => {
+    await deployAll(open(), '1');
+    writeTree(current(), uploads);
+    const app = createApp(appContext(), { dir }, state);
+
+    expect(await app.remove({ deletesData: false, signal })).toMatchObject({
+      keptData: asideDir(),
+    });
+    expect(setAside()).toEqual([uploads]);
+
+    await app.remove({ deletesData: true, signal });
+    expect(setAside()).toEqual([]);
   });
 });
 

@@ -25,6 +25,7 @@ async function openApp({ isEmpty = true, hasFiles = true } = {}) {
       content,
       location: { runtime: 'systemd' },
       stop_timeout: 1,
+      privacy: 'private',
       shared: [],
       writable: [],
       env: {},

@@ -76,7 +76,8 @@ export const guards: Readonly<Record<string, Readonly<Record<string, Guard>>>> =
     ...all(
       'read-only',
       `request.secrets query.inspectApp query.overridden query.jobs query.isForHooks
-       query.canStop query.needsDefinition query.processes query.confirmSecrets query.fileKey`,
+       query.canStop query.needsDefinition query.processes query.confirmSecrets query.fileKey
+       query.lostSecrets query.privacy`,
     ),
     'query.lookUpTag': { unsignedEffect: 'pulls a tag of an image, without running it' },
   },

@@ -75,12 +75,20 @@ export class Owner {
     const { installed } = executor;
     // An owner that is about to be stopped gets the change with its next start.
     if (installed === undefined || executor.stop !== undefined) return;
-    const { enter, signal, mustOverlap, rollout } = this.#step;
+    const { enter, remark, signal, mustOverlap, rollout } = this.#step;
     const attempt =
       this.#step.attempt?.step === 'apply'
         ? { ...this.#step.attempt, auxiliary: rollout?.resource }
         : undefined;
-    const inherited = { enter, signal, mustOverlap, rollout, attempt, isReconciling: false };
+    const inherited = {
+      enter,
+      signal,
+      mustOverlap,
+      rollout,
+      attempt,
+      isReconciling: false,
+      ...(remark && { remark }),
+    };
     await tasks.runOrThrow((own) => work(installed, { ...own, ...inherited }), options);
   }
 

@@ -43,6 +43,7 @@ export class AppState {
     const isSupervised = release.location.runtime === 'systemd';
     const problem = isSupervised ? combinationProblem(this.#entry, release.definition) : undefined;
     if (problem !== undefined) throw new StepError(problem);
+    if (release.location.runtime !== 'container') await this.#settings.inheritPrivacy();
     return this.#settings.desired(release);
   }
 

@@ -1,5 +1,6 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
 import type { StepContext, VersionSpec } from '@tserf/rollout';
+import type { Privacy } from './readers.js';
 
 export interface LogOptions {
   /** The number of recent lines to start with. */
@@ -86,6 +87,8 @@ export interface AppContext {
   /** Resolves to the URLs of the app's sites, in the order in which its load balancers list them. */
   sites(): Promise<readonly string[]>;
   readonly secrets: AppSecrets;
+  /** Asks the other nodes that run the app for its privacy. */
+  privacyElsewhere(): Promise<readonly Privacy[]>;
   /** The last preparation of each app, until it starts. A reload replaces the apps, but not this. */
   readonly preparations: Map<string, Preparation>;
   readonly log: HandlerLog;

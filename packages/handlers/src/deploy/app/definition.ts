@@ -33,6 +33,7 @@ export const definableOptions: readonly string[] = [
   'shared',
   'writable',
   'assets',
+  'discard',
   'health',
   'health_timeout',
   'healthy_for',

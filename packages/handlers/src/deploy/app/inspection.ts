@@ -1,6 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { appNameSchema } from './names.js';
 import { processUsageSchema } from './process-usage.js';
+import { privacySchema } from './readers.js';
 
 /** How long a node waits for systemd or Docker to report on its processes. */
 export const usageLimitMs = 5_000;
@@ -37,6 +38,12 @@ export const inspectionProtocol = defineProtocol({
           }),
         )
         .max(1_000),
+    },
+    /** The privacy that the app was started with, for a node that is about to install it. */
+    privacy: {
+      permission: 'read',
+      input: z.object({ app: appNameSchema }),
+      output: privacySchema.nullable(),
     },
     /** Describes the secrets that the app has had on this node, if the cluster has no record of them. */
     lostSecrets: {

@@ -24,6 +24,7 @@ import type {
 import { type AppParts, AppState } from './app-state.js';
 import type { AppConsole } from './console.js';
 import { definitionDiff, processProblem } from './definition.js';
+import { FileCare } from './file-care.js';
 import { lostSecrets } from './lost-secrets.js';
 import { definitionFile, versionProblem } from './names.js';
 import type { AppOptions, Layer } from './options.js';
@@ -31,6 +32,7 @@ import { AppOverlap } from './overlap.js';
 import { assertPortIsFree } from './port-conflicts.js';
 import type { ProcessUsage } from './process-usage.js';
 import { companionsOf, mainServiceOf, separatedData } from './processes.js';
+import type { Privacy } from './readers.js';
 import {
   definedOptionsOf,
   isSameRelease,
@@ -70,6 +72,7 @@ export class App implements Resource {
   readonly #settings: AppSettings;
   readonly #state: AppState;
   readonly #overlap: AppOverlap;
+  readonly #files: FileCare;
   /** Set if `activate` has failed before it selected the release, as in the `before` hook. */
   #isUnswitched = false;
 
@@ -81,6 +84,7 @@ export class App implements Resource {
     this.#list = parts.list;
     this.#settings = parts.settings;
     this.#state = new AppState(entry, parts);
+    this.#files = new FileCare(context, parts, this.#state);
     this.#overlap = new AppOverlap(context, {
       state: this.#state,
       settings: parts.settings,
@@ -90,6 +94,7 @@ export class App implements Resource {
         version === parts.settings.active?.version,
       beforeStart: (settings, step) => this.#beforeStart(settings, step),
       beforeReturn: (settings, step) => this.#touch(settings, Date.now(), step),
+      afterSpare: (active, spare, signal) => this.#files.restoreReaders(active, spare, signal),
       markFailed: (settings) => this.#markFailed(settings),
     });
   }
@@ -146,6 +151,9 @@ export class App implements Resource {
     else damage = await this.#damageOf(settings, step);
     if (preparation === 'repair' && damage !== undefined)
       await runtime.repair?.(settings, step, damage);
+    // The running release changes only in a step that can be undone.
+    if (!(await this.#state.isCurrent(settings))) await this.#files.protect(settings, step);
+    await this.#files.announce(settings, step);
     this.#context.preparations.set(this.#context.name, { id: spec.id, entry: this.#entry, damage });
   }
 
@@ -239,6 +247,7 @@ export class App implements Resource {
   async prune(specs: readonly VersionSpec[]): Promise<void> {
     this.#settings.assertReadable();
     await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
+    await this.#files.settle();
     await this.#state.runtime.prune?.();
   }
 
@@ -408,6 +417,8 @@ export class App implements Resource {
     const warnings = await Promise.all([
       this.lostSecrets(),
       this.#state.runtime.warning?.(),
+      this.undecidedReaders(),
+      this.#files.leftFiles(),
       this.overridden(),
       active && ignoredDefinition(active),
       active && separatedData(active),
@@ -418,6 +429,14 @@ export class App implements Resource {
   /** Describes secrets that the app has had, or may have had, and that the cluster doesn't know. */
   async lostSecrets(): Promise<string | undefined> {
     return lostSecrets(this.#context, this.#state.runtime, this.#settings.active);
+  }
+
+  get privacy(): Privacy | undefined {
+    return this.#settings.active?.privacy;
+  }
+
+  undecidedReaders(): string | undefined {
+    return this.#files.undecidedReaders();
   }
 
   /** Describes the variables and secrets that have no effect. */
@@ -481,7 +500,15 @@ export class App implements Resource {
     const failed = this.#list.all.filter(hasFailed);
     await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));
     await this.#list.put(settings, 'installing');
-    await this.#runtimeAt(settings.location).install(settings, step);
+    try {
+      await this.#runtimeAt(settings.location).install(settings, step);
+    } catch (error) {
+      // A build can open its release by accident, as with `cp -a`, and a failed one is kept.
+      await this.#files
+        .protect(settings, step)
+        .catch((cause) => this.#warn('cannot protect the failed release', cause));
+      throw error;
+    }
     await this.#list.put(settings, 'prepared');
   }
 
@@ -497,6 +524,7 @@ export class App implements Resource {
 
   async #beforeStart(settings: Settings, step: InstallStep): Promise<void> {
     this.#context.preparations.delete(this.#context.name);
+    await this.#files.protect(settings, step);
     const state = this.#list.find(settings)?.state;
     if (state === 'prepared' || !(await this.#state.isCurrent(settings)))
       await this.#runIn(
@@ -553,6 +581,7 @@ export class App implements Resource {
     }
     if (settings === undefined) return this.#settings.clear().catch(warn);
     await this.#settings.restore(settings);
+    if (failed !== undefined) await this.#files.restoreReaders(settings, failed, step.signal);
     await this.#touch(settings, Date.now(), step);
     await runtime?.select(settings, step);
   }

@@ -1,4 +1,4 @@
-// Decides what to hide in an app's output. See docs/guides/secrets.md, "Masking".
+// Decides what to hide in an app's output. See docs/reference/secret-rules.md, "Masking".
 
 /** @param isContinuation Whether the text may be the rest of a line that was split. */
 export type Masker = (text: string, isContinuation?: boolean) => string;

@@ -5,8 +5,10 @@ import { absolutePath } from '../../shared/absolute-path.js';
 import { healthPathOf, healthSchema } from './health-path.js';
 import { checkSchedules, jobCronPattern, jobLimit } from './job-schedules.js';
 import { appNameSchema, processNameSchema, webProcess } from './names.js';
+import { readersSchema } from './readers.js';
 import { isWithin } from './shared-dirs.js';
 import { referenceProblem } from './variables.js';
+import { defaultDiscard, discardPatternSchema } from './written-files.js';
 
 /**
  * How long an app is drained before a restart, unless it sets the `drain` option. Apps that only
@@ -187,6 +189,18 @@ const appFieldsSchema = z.strictObject({
     .describe(
       "Directories of files with hashed names, such as `[public/assets]`. The previous release's files stay available in them, for pages that are still open. Only for apps that tserf runs.",
     ),
+  discard: z
+    .array(discardPatternSchema)
+    .max(100)
+    .default(defaultDiscard)
+    .describe(
+      'What may be deleted with a release although the app has written it, as names such as `*.log` or paths such as `/var/cache`. Its other files are moved aside. The list replaces the default, which covers caches, logs and dependencies. Not for apps with `image`.',
+    ),
+  readable_by: readersSchema
+    .optional()
+    .describe(
+      "Who can read the releases: only the `app` and the agent, also a group such as `www-data`, or `everyone`. By default, it is `app` once the app has had secrets. With `dir`, the agent's user must be in the group. Not for apps with `image`.",
+    ),
   before: commandSchema.describe(
     'A command that runs on each node after it is drained and before it switches to another release, even a kept one, but not when a failed change is undone. If it fails, the node keeps its release. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the host with `DEPLOY_IMAGE` set. In that case it does not receive `env` or secrets, and neither do `after`, `health` and `log`.',
   ),
@@ -268,6 +282,8 @@ const kindsWith: Partial<Record<keyof AppOptions, readonly Kind[]>> = {
   assets: ['run'],
   install: ['run'],
   build: ['run', 'dir'],
+  discard: ['run', 'dir'],
+  readable_by: ['run', 'dir'],
   before: ['dir', 'image'],
   after: ['dir', 'image'],
   log: ['dir', 'image'],

@@ -21,6 +21,8 @@ interface OverlapParts {
   beforeStart(settings: Settings, step: InstallStep): Promise<void>;
   /** The same for a release that a rollback returns to. */
   beforeReturn(settings: Settings, step: StepContext): Promise<void>;
+  /** Undoes what a spare that has stopped has changed for the active release. Never rejects. */
+  afterSpare(active: Settings, spare: Settings, signal: AbortSignal): Promise<void>;
   /** Records that the node has rolled back from a release. Never rejects. */
   markFailed(settings: Settings): Promise<void>;
 }
@@ -103,10 +105,12 @@ export class AppOverlap implements Overlap {
   }
 
   async stopSpare(signal: AbortSignal): Promise<void> {
-    const { state, settings } = this.#parts;
+    const { state, settings, afterSpare } = this.#parts;
     settings.assertReadable();
-    if (settings.spare === undefined) return;
-    await state.runtime.stopSpare?.(settings.spare, signal);
+    const { active, spare } = settings;
+    if (spare === undefined) return;
+    await state.runtime.stopSpare?.(spare, signal);
+    if (active !== undefined) await afterSpare(active, spare, signal);
     await settings.clearSpare();
   }
 

@@ -1,4 +1,5 @@
-import { listFormat, openEnum, type StateFile, type z } from '@tserf/agent/plugin';
+import { isDeepStrictEqual } from 'node:util';
+import { listFormat, openEnum, type StateFile, z } from '@tserf/agent/plugin';
 import { isSameRelease, isSameVersion, type Release, releaseSchema } from './release.js';
 
 const listedSchema = releaseSchema.extend({
@@ -7,6 +8,8 @@ const listedSchema = releaseSchema.extend({
    * until the node rolls back from it. A `found` release was on disk without being in the list.
    */
   state: openEnum(['installing', 'prepared', 'tried', 'good', 'found'], 'tried'),
+  /** What the app has written into the release. It is measured once the node has left it. */
+  written: z.object({ count: z.number(), bytes: z.number() }).optional(),
 });
 
 export type ListedRelease = Readonly<z.output<typeof listedSchema>>;
@@ -71,6 +74,13 @@ export class ReleaseList {
     const known = this.find(release);
     if (known?.state === state && isSameVersion(known, release)) return;
     await this.#file.update((all) => [...without(all, release), release]);
+  }
+
+  async setWritten(release: Release, written: ListedRelease['written']): Promise<void> {
+    if (isDeepStrictEqual(this.find(release)?.written, written)) return;
+    await this.#file.update((all) =>
+      all.map((each) => (isSameRelease(each, release) ? { ...each, written } : each)),
+    );
   }
 
   async drop(release: Release): Promise<void> {

@@ -88,6 +88,11 @@ export function hasFailed({ state }: ListedRelease): boolean {
   return state !== 'good' && state !== 'found';
 }
 
+/** Whether the app may have run in a release. */
+export function hasBeenUsed({ state }: ListedRelease): boolean {
+  return state !== 'installing' && state !== 'prepared';
+}
+
 /** Returns the oldest releases beyond `keep` that no spec needs, not counting failed ones. */
 export function expiredReleases(
   releases: readonly ListedRelease[],

@@ -7,6 +7,7 @@ import type { AppOptions, Job } from './options.js';
 import type { ProcessUsage } from './process-usage.js';
 import type { Current, Release } from './release.js';
 import type { Settings } from './settings.js';
+import type { LeftFiles, WrittenFiles } from './written-files.js';
 
 /**
  * Installs and runs the releases of one app: through hooks, under systemd, or in a container.
@@ -39,6 +40,8 @@ export interface Runtime {
   /** Resolves a tag to the digest of its image. */
   lookUp?(tag: Omit<Release, 'content'>, signal: AbortSignal): Promise<string>;
   warning?(): Promise<string | undefined>;
+  /** Absent if releases have no directory. */
+  readonly files?: ReleaseFiles;
 
   /** Runs first whenever a release is prepared, even if it is already installed. */
   setUp?(release: Release, step: InstallStep, isKnown: boolean): Promise<void>;
@@ -104,12 +107,27 @@ export interface Runtime {
   usage?(settings: Settings, signal: AbortSignal): Promise<ProcessUsage[]>;
   logs(options: LogOptions, running: RunningSettings): AsyncIterable<LogLine>;
 
-  /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */
+  /**
+   * Deletes a release that is not in use, except for what it shares with those that are `kept`. Like
+   * every function that replaces a release, it sets aside what the app has written there.
+   */
   delete(release: Release, kept: readonly Release[]): Promise<void>;
   /** Deletes what releases have shared, once none of them is left. */
   prune?(): Promise<void>;
   /** Stops the app permanently, and deletes these releases. */
   remove(releases: readonly Release[], options: RemoveOptions): Promise<Removal>;
+}
+
+/** The directories of a runtime's releases. */
+export interface ReleaseFiles {
+  /** @param readers A value of `readable_by`. */
+  setReaders(release: Release, readers: string, signal: AbortSignal): Promise<void>;
+  /** Finds what the app has written into a release since the switch. */
+  written(release: Release, discard: string[], signal: AbortSignal): Promise<WrittenFiles>;
+  /** The directory that has those files while the release exists. */
+  writtenDirOf(release: Release): string;
+  /** Lists the directories to which such files have been moved. */
+  setAside(): Promise<LeftFiles[]>;
 }
 
 export interface JobRun {
@@ -133,7 +151,7 @@ export interface RuntimeContext {
   readonly masking: Masking;
   /** The options for the active release. */
   readonly options: RuntimeOptions;
-  optionsOf(release: Release): RuntimeOptions;
+  optionsOf(release: Release): RuntimeOptions & Pick<AppOptions, 'writable'>;
   /** The port that the app was last started with. */
   readonly activePort: number | undefined;
   /** The settings of the spare instance, if there is one. */

@@ -10,6 +10,7 @@ import { type Definition, resolveOptions } from './definition.js';
 import { Masking } from './masking.js';
 import type { AppOptions, Layer } from './options.js';
 import { onPort } from './ports.js';
+import { inheritedPrivacy, nextPrivacy, type Privacy, privacySchema } from './readers.js';
 import {
   type Current,
   isSameRelease,
@@ -30,6 +31,7 @@ const startOptions = [
   'docker_options',
   'shared',
   'writable',
+  'readable_by',
 ] as const;
 
 /**
@@ -57,6 +59,8 @@ const settingsSchema = releaseSchema.extend({
   docker_options: z.string().optional(),
   shared: z.array(z.string()),
   writable: z.array(z.string()),
+  readable_by: z.string().optional(),
+  privacy: privacySchema.default('undecided'),
   env: z.record(z.string(), z.string()),
   after: z.string().optional(),
   health: z.preprocess(withDurationTexts, checkSchema).optional(),
@@ -114,6 +118,8 @@ export class AppSettings {
   /** By definition, or by the entry for releases that have none. */
   readonly #resolved = new WeakMap<Definition | Layer, Record<'given' | 'swapped', AppOptions>>();
   readonly #file: StateFile<SettingsRecord>;
+  /** Applies until the app is started on this node. */
+  #inheritedPrivacy: Privacy | undefined;
 
   constructor(context: AppContext, entry: Layer, file: StateFile<SettingsRecord>) {
     this.#context = context;
@@ -191,15 +197,26 @@ export class AppSettings {
     this.#file.assertReadable();
   }
 
+  /** Call this before `desired` for a release that may be the node's first. */
+  async inheritPrivacy(): Promise<void> {
+    if (this.active === undefined)
+      this.#inheritedPrivacy ??= inheritedPrivacy(await this.#context.privacyElsewhere());
+  }
+
   /** The configured options and the current secrets. */
   async desired(release: Release): Promise<Settings> {
     const { values: secrets = {}, spec: secretsSpec } =
       (await this.#context.secrets.current()) ?? {};
     // The version of an adopted app is the name of its directory, which may be anything.
     const { version } = release;
+    const privacy = nextPrivacy(
+      this.active?.privacy ?? this.#inheritedPrivacy ?? 'public',
+      secrets,
+    );
     return this.#inPlace({
       ...unversionedSchema.parse({ ...release, ...this.optionsOf(release), secrets, secretsSpec }),
       version,
+      privacy,
     });
   }
 
@@ -338,6 +355,7 @@ export class AppSettings {
   }
 
   clear(): Promise<void> {
+    this.#inheritedPrivacy = undefined;
     return this.#file.delete();
   }
 

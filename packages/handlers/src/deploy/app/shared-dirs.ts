@@ -7,9 +7,16 @@ const copyProgram = readProgram('copy-missing.sh');
 /**
  * Returns a script that replaces paths in the current directory (a release) with links to the
  * directories of the same name in `sharedDir`.
+ *
+ * @param use Whether the app may have written to these paths. If so, a file that `sharedDir` has
+ *   with other content stays in the release, under `.tserf-replaced`.
  */
-export function linkSharedScript(sharedDir: string, paths: readonly string[]): string {
-  return withArguments(linkProgram, [copyProgram, sharedDir, ...paths]);
+export function linkSharedScript(
+  sharedDir: string,
+  paths: readonly string[],
+  use: 'used' | 'unused',
+): string {
+  return withArguments(linkProgram, [copyProgram, sharedDir, use, ...paths]);
 }
 
 /** Describes the files of a release that the output of `linkSharedScript` says were not used. */

@@ -16,10 +16,20 @@ import { hookRemedy } from '../../shared/command-remedies.js';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince, touchScript } from '../app/file-release.js';
 import { versionProblem } from '../app/names.js';
+import { readersOf } from '../app/readers.js';
 import { type Current, isSameRelease, type Release } from '../app/release.js';
-import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
+import type { ReleaseList } from '../app/release-list.js';
+import type {
+  InstallStep,
+  ReleaseFiles,
+  RunningSettings,
+  Runtime,
+  RuntimeContext,
+} from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
-import { describeKeptFiles, linkSharedScript } from '../app/shared-dirs.js';
+import { describeKeptFiles, isWithin, linkSharedScript } from '../app/shared-dirs.js';
+import { namedLimit } from '../app/written-files.js';
+import { bytesOf, OwnFiles } from './own-files.js';
 import { ReleaseDirs } from './release-dirs.js';
 import {
   acceptDifferences,
@@ -29,10 +39,16 @@ import {
   type InstalledRelease,
 } from './release-drift.js';
 import { checkLinks, checkLinksWithShared } from './release-links.js';
+import { setReaders } from './release-readers.js';
 
 interface Hook {
   readonly name: 'build' | 'migrate' | 'before' | 'after';
   readonly command: string | undefined;
+}
+
+interface Records {
+  readonly list: Pick<ReleaseList, 'good'>;
+  readonly stateFile: InstalledRelease['stateFile'];
 }
 
 /**
@@ -43,16 +59,33 @@ export class HooksRuntime implements Runtime {
   readonly #context: RuntimeContext;
   readonly #dir: string;
   readonly #stateFile: InstalledRelease['stateFile'];
+  readonly #list: Records['list'];
   readonly #dirs: ReleaseDirs;
   /** The output of `after`, which often explains why a service fails to become healthy. */
   #lastOutput = '';
 
-  constructor(context: RuntimeContext, dir: string, stateFile: InstalledRelease['stateFile']) {
+  constructor(context: RuntimeContext, dir: string, { list, stateFile }: Records) {
     this.#context = context;
     this.#dir = dir;
     this.#stateFile = stateFile;
+    this.#list = list;
     this.#dirs = new ReleaseDirs(dir);
   }
+
+  readonly files: ReleaseFiles = {
+    setReaders: async (release, readers, signal) => {
+      if ((await this.#owns(release)) && (await this.has(release)))
+        await setReaders(this.#dirs.pathOf(release.version), readers, signal);
+    },
+    written: async (release, discard) => {
+      const isOwned = await this.#owns(release);
+      const files = isOwned ? await this.#ownFiles(release.version, discard).written() : new Map();
+      const paths = [...files.keys()].sort().slice(0, namedLimit);
+      return { count: files.size, bytes: bytesOf(files), paths };
+    },
+    writtenDirOf: ({ version }) => this.#dirs.pathOf(version),
+    setAside: () => this.#dirs.setAside.list(),
+  };
 
   async current(): Promise<Current | undefined> {
     const name = await this.#dirs.target();
@@ -142,10 +175,13 @@ export class HooksRuntime implements Runtime {
     const files = await step.fetchFiles();
     enter('installing');
     const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
+    const readers = readersOf(settings);
     await dirs.add(version, files.manifest, async (draft) => {
       await files.install(draft, { previous, modifiedMs: spec.atMs, signal, onProgress });
       await checkLinksWithShared(draft, settings.shared);
+      if (readers !== undefined) await setReaders(draft, readers, signal);
     });
+    await this.#ownFiles(version).noteInstalled();
     await this.#linkShared(settings, step);
     await this.#runInRelease(
       { name: 'build', command: this.#context.options.build },
@@ -159,7 +195,7 @@ export class HooksRuntime implements Runtime {
     const files = await step.fetchFiles({ isListOnly: true });
     const release = this.#installed(settings, files);
     const damage = describeDrift(await findDrift(release, step.signal));
-    return damage && `${damage} (a repair keeps what it replaces in ${release.notesDir})`;
+    return damage && `${damage} (a repair keeps what it replaces in ${this.#dirs.setAside.dir})`;
   }
 
   async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
@@ -167,13 +203,13 @@ export class HooksRuntime implements Runtime {
     const release = this.#installed(settings, await step.fetchFiles());
     enter('repairing');
     const drift = await findDrift(release, signal);
-    const time = new Date().toISOString().replaceAll(':', '');
-    const asideDir = join(release.notesDir, `replaced-${time}`);
-    await release.files.repair(release.releaseDir, drift, {
-      asideDir,
-      modifiedMs: spec.atMs,
-      signal,
-    });
+    const asideDir = await this.#dirs.setAside.newPath(settings.version);
+    const options = { asideDir, modifiedMs: spec.atMs, signal };
+    const repaired = drift.flatMap(({ path, kind }) => (kind === 'mode' ? [] : path));
+    await this.#ownFiles(settings.version).change(
+      () => release.files.repair(release.releaseDir, drift, options),
+      (path) => isWithin(path, repaired),
+    );
     this.#context.log.warn(
       `${this.#context.name} ${spec.version}: repaired, because ${damage}; replaced files are kept in ${asideDir}`,
     );
@@ -187,18 +223,25 @@ export class HooksRuntime implements Runtime {
     const command = this.#context.options.before;
     if (command === undefined) return;
     await this.#linkShared(settings, step);
-    await this.#runInRelease({ name: 'before', command }, settings, step);
+    await this.#ownFiles(settings.version).change(
+      () => this.#runInRelease({ name: 'before', command }, settings, step),
+      (path, written) => !written.has(path),
+    );
   }
 
   async touch({ version }: Release, modifiedMs: number, signal: AbortSignal): Promise<void> {
     const dir = this.#dirs.pathOf(version);
     const timeoutMs = this.#context.options.command_timeout;
-    await runCommand(touchScript(modifiedMs), { name: 'touch', dir, signal, timeoutMs });
+    await this.#ownFiles(version).change(
+      () => runCommand(touchScript(modifiedMs), { name: 'touch', dir, signal, timeoutMs }),
+      () => false,
+    );
   }
 
   async select(settings: Settings, step: StepContext): Promise<void> {
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
     await this.#linkShared(settings, step);
+    await this.#ownFiles(settings.version).noteSwitch();
     if (Object.keys(settings.secrets).length > 0) await this.#dirs.noteSecrets(settings.version);
     await this.#dirs.link(join('releases', settings.version));
   }
@@ -249,9 +292,12 @@ export class HooksRuntime implements Runtime {
       await this.delete(release);
     }
     if (await dirs.isEmpty()) await dirs.removeReserve();
-    if (deletesData) await dirs.removeShared();
-    const keptData = (await dirs.exists(dirs.sharedDir)) ? dirs.sharedDir : undefined;
-    return { keptData, mayStillRun: true };
+    if (deletesData) await dirs.removeData();
+    const kept = [
+      ...((await dirs.exists(dirs.sharedDir)) ? [dirs.sharedDir] : []),
+      ...((await dirs.setAside.list()).length > 0 ? [dirs.setAside.dir] : []),
+    ];
+    return { keptData: kept.join(' and ') || undefined, mayStillRun: true };
   }
 
   /** After `dir` has changed, something else may have taken the place of an old release. */
@@ -282,8 +328,23 @@ export class HooksRuntime implements Runtime {
   }
 
   async #remove(version: string): Promise<void> {
-    await this.#dirs.remove(version);
+    const written = await this.#ownFiles(version).written();
+    const aside = await this.#dirs.remove(version, new Set(written.keys()));
+    const { name, log } = this.#context;
+    if (aside !== undefined) log.warn(`${name} ${version}: moved the app's files to ${aside}`);
     await forgetDifferences(this.#stateFile, this.#dirs.notesOf(version));
+  }
+
+  #ownFiles(version: string, discard = this.#context.options.discard): OwnFiles {
+    return new OwnFiles({
+      releaseDir: this.#dirs.pathOf(version),
+      notesDir: this.#dirs.notesOf(version),
+      discard,
+      isGood: this.#list.good.some(
+        ({ location, version: good }) =>
+          good === version && location.runtime === 'hooks' && location.dir === this.#dir,
+      ),
+    });
   }
 
   #installed({ version, shared }: Settings, files: Files): InstalledRelease {
@@ -319,7 +380,8 @@ export class HooksRuntime implements Runtime {
     const { signal } = step;
     const dir = this.#dirs.pathOf(version);
     const timeoutMs = this.#context.options.command_timeout;
-    const script = linkSharedScript(this.#dirs.sharedDir, shared);
+    const use = (await this.#ownFiles(version).isUnused()) ? 'unused' : 'used';
+    const script = linkSharedScript(this.#dirs.sharedDir, shared, use);
     const output = await runCommand(script, { name: "linking 'shared'", dir, signal, timeoutMs });
     const kept = describeKeptFiles(output);
     if (kept !== undefined) step.remark?.(kept);

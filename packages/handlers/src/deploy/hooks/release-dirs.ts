@@ -15,6 +15,7 @@ import {
 } from '@tserf/agent/experimental';
 import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
+import { pathsBeside, SetAside } from './set-aside.js';
 
 /** These prefixes cannot collide with a version name. */
 const draftPrefix = '.tserf-new-';
@@ -22,6 +23,9 @@ const trashPrefix = '.tserf-old-';
 
 /** An empty file, which outlasts the loss of the agent's state. */
 const secretsNote = 'had-secrets';
+
+/** Earlier versions of tserf put the files that a repair has replaced among a release's notes. */
+const replacedPrefix = 'replaced-';
 
 const chmodLimitMs = 60_000;
 
@@ -34,6 +38,7 @@ export class ReleaseDirs {
   readonly current: string;
   readonly releasesDir: string;
   readonly sharedDir: string;
+  readonly setAside: SetAside;
   readonly #dir: string;
   readonly #notesDir: string;
   /** Why directories could not be deleted, by path. */
@@ -46,6 +51,7 @@ export class ReleaseDirs {
     this.current = join(dir, 'current');
     this.releasesDir = join(dir, 'releases');
     this.sharedDir = join(dir, 'shared');
+    this.setAside = new SetAside(dir);
   }
 
   pathOf(version: string): string {
@@ -157,29 +163,40 @@ export class ReleaseDirs {
   /**
    * Deletes a release. The directory is renamed first, so that a crash never leaves a partial
    * release under the original name. Anything that cannot be deleted is recorded as a leftover.
+   *
+   * @param kept The paths to set aside instead.
+   * @returns Where they are, if there are any.
    */
-  async remove(version: string): Promise<void> {
-    if (await this.exists(this.pathOf(version))) {
+  async remove(version: string, kept: ReadonlySet<string>): Promise<string | undefined> {
+    const thinOut = async (dir: string) => {
+      for (const path of await pathsBeside(dir, kept))
+        await rm(path, { force: true }).catch(() => this.#delete(path));
+    };
+    let aside: string | undefined;
+    if (kept.size > 0) aside = await this.setAside.add(version, this.pathOf(version), thinOut);
+    else if (await this.exists(this.pathOf(version))) {
       const trash = this.#newPath(`${trashPrefix}${version}-`);
       try {
         await rename(this.pathOf(version), trash);
       } catch (error) {
         // For example, the directory is immutable or a mount point.
         this.#leftovers.set(this.pathOf(version), reasonOf(error));
-        return;
+        return undefined;
       }
       await syncDir(this.releasesDir);
       await this.#delete(trash);
     }
-    if (await this.exists(this.notesOf(version))) await this.#delete(this.notesOf(version));
+    await this.#removeNotes(version);
+    return aside;
   }
 
   removeReserve(): Promise<void> {
     return rm(join(this.#notesDir, '.reserve'), { force: true });
   }
 
-  removeShared(): Promise<void> {
-    return removeDir(this.sharedDir);
+  async removeData(): Promise<void> {
+    await removeDir(this.sharedDir);
+    await this.setAside.remove();
   }
 
   /** Retries deleting whatever a crash or an earlier attempt left behind. */
@@ -202,6 +219,15 @@ export class ReleaseDirs {
     if (first === undefined) return undefined;
     const reason = this.#leftovers.get(first);
     return `left over: ${shortList(present, 1)} (delete it as root)${reason ? `: ${reason}` : ''}`;
+  }
+
+  async #removeNotes(version: string): Promise<void> {
+    const dir = this.notesOf(version);
+    if (!(await this.exists(dir))) return;
+    for (const name of await readdir(dir))
+      if (name.startsWith(replacedPrefix))
+        await this.setAside.add(`${version}-${name}`, join(dir, name));
+    await this.#delete(dir);
   }
 
   async #noteManifest(version: string, manifest: string): Promise<void> {

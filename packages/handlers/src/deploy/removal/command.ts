@@ -40,13 +40,13 @@ const outputLimit = 16_384;
 export const removeCommand = defineAgentCommand({
   usage: 'deploy remove [options] app',
   description: [
-    "After a confirmation, drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints their location. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    "After a confirmation, drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets, its data in 'shared' and the files that it has written into its releases are kept, and the command prints their location. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
     'Your SSH key needs the role deploy.APP@tserf. With -delete-data, it also needs delete-data.APP@tserf, plus secret.APP/*@tserf if the app has secrets.',
     'Exits with 1 if the app may still be installed on any node, such as one that is down. The command is safe to rerun.',
   ],
   flags: {
     'delete-data': bool(
-      "Also delete its secrets, and the data in 'shared' or the container's volumes.",
+      "Also delete its secrets, the files that it has written, and the data in 'shared' or the container's volumes.",
       false,
     ),
     ...yesFlag,

@@ -1,6 +1,6 @@
 // A command asks the app's nodes whether the spec that it builds on is the newest, because the agent
 // that proposed the spec could have picked an old one. That agent also relays the answers, but it
-// cannot read the tokens. See docs/guides/secrets.md, "How it works".
+// cannot read the tokens. See docs/reference/secret-rules.md, "How it works".
 //
 //   command                                                 node
 //     | -- the spec, and two tokens encrypted for the node --> |

@@ -1,4 +1,4 @@
-// A grant lets new nodes read existing secrets. See docs/guides/secrets.md, "How it works".
+// A grant lets new nodes read existing secrets. See docs/reference/secret-rules.md, "How it works".
 //
 //   new node                                   a node that has the secret
 //     | -- fileKey(app, digest, key) --------->  | checks that a grant covers the key

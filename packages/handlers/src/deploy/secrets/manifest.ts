@@ -1,4 +1,4 @@
-// The files of an app's secrets. See docs/guides/secrets.md, "How it works".
+// The files of an app's secrets. See docs/reference/secret-rules.md, "How it works".
 //
 //   NAME.age      the encrypted value
 //   NAME.origin   the signed spec that set it, unless that is the manifest's own spec

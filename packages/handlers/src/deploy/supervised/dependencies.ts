@@ -81,6 +81,12 @@ export class Dependencies {
     return name;
   }
 
+  /** `install` gets the secrets too, so a release's results have its readers. */
+  async setReaders(version: string, readers: string, signal: AbortSignal): Promise<void> {
+    for (const name of await this.usedBy(version))
+      await this.#jobs(name).setReaders(readers, signal);
+  }
+
   /** Describes a result that a release has lost. Unlike `verify`, this is cheap. */
   async loss(version: string): Promise<string | undefined> {
     const losses = await Promise.all(
@@ -171,7 +177,7 @@ export class Dependencies {
     // If someone has deleted a directory of this name, it may still be on record.
     await this.#invalidate(name);
     try {
-      await jobs.unpack([], step, inputs);
+      await jobs.unpack(settings, step, inputs);
       this.#report(`ran 'install', because ${reason}`, step);
       await this.#run(fingerprint.run, name, settings, step);
       step.enter('syncing');
@@ -249,7 +255,7 @@ export class Dependencies {
   }
 
   #jobs(name: string, options = this.#context.options): ReleaseJobs {
-    return new ReleaseJobs(this.#units, name, options.command_timeout);
+    return new ReleaseJobs(this.#units, name, options);
   }
 }
 

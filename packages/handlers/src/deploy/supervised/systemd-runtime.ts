@@ -20,6 +20,7 @@ import { buildRemedy, linkedBuildRemedy } from '../app/remedies.js';
 import type {
   InstallStep,
   JobRun,
+  ReleaseFiles,
   RunningSettings,
   Runtime,
   RuntimeContext,
@@ -32,6 +33,7 @@ import { readJournal } from './journal.js';
 import { ProcessHealth, withListener } from './process-health.js';
 import { AppProcesses, instanceOf } from './processes.js';
 import { ReleaseJobs } from './release-jobs.js';
+import { listSetAside, pruneSetAside } from './set-aside.js';
 import { usageIn } from './unit-usage.js';
 import { AppUnits, buildSlot, commandScript, type ScriptOptions, type Slot } from './units.js';
 
@@ -48,9 +50,11 @@ export class SystemdRuntime implements Runtime {
   readonly #processes: AppProcesses;
   readonly #health: ProcessHealth;
   readonly #dependencies: Dependencies;
+  readonly #list: Pick<ReleaseList, 'good'>;
 
   constructor(context: RuntimeContext, list: Pick<ReleaseList, 'good'>) {
     this.#context = context;
+    this.#list = list;
     this.#units = new AppUnits(context.name);
     this.#processes = new AppProcesses(this.#units);
     this.#health = new ProcessHealth(context, this.#processes);
@@ -61,6 +65,22 @@ export class SystemdRuntime implements Runtime {
       )?.version;
     });
   }
+
+  readonly files: ReleaseFiles = {
+    setReaders: async (release, readers, signal) => {
+      await this.#jobs(release).setReaders(readers, signal);
+      await this.#dependencies.setReaders(release.version, readers, signal);
+    },
+    written: async (release, discard, signal) => {
+      const mayHaveFiles =
+        (await this.has(release)) && (await this.#units.hasWritable(release.version));
+      if (!mayHaveFiles || this.#context.optionsOf(release).writable.length === 0)
+        return { count: 0, bytes: 0, paths: [] };
+      return this.#jobs(release, discard).written(signal);
+    },
+    writtenDirOf: ({ version }) => join(this.#units.writableDir, version),
+    setAside: () => listSetAside(this.#units),
+  };
 
   async current(): Promise<Current | undefined> {
     const version = await this.#processes.current();
@@ -136,7 +156,8 @@ export class SystemdRuntime implements Runtime {
       await step.fetchFiles();
       await this.#processes.deselect();
     }
-    if (await this.has(settings)) await this.delete(settings);
+    if ((await this.has(settings)) || (await this.#units.hasWritable(settings.version)))
+      await this.delete(settings);
     try {
       await this.#build(settings, step, 'install');
     } catch (error) {
@@ -173,6 +194,8 @@ export class SystemdRuntime implements Runtime {
   }
 
   async migrate(command: string, settings: Settings, { signal }: StepContext): Promise<void> {
+    if (this.#list.good.some(({ version }) => version === settings.version))
+      await this.#jobs(settings).noteSwitch();
     await this.#run(command, settings, {
       name: "'migrate'",
       label: 'migrate',
@@ -308,8 +331,9 @@ export class SystemdRuntime implements Runtime {
     await this.#dependencies.detach(release.version);
   }
 
-  prune(): Promise<void> {
-    return this.#dependencies.prune();
+  async prune(): Promise<void> {
+    await this.#dependencies.prune();
+    await pruneSetAside(this.#units);
   }
 
   async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
@@ -325,7 +349,9 @@ export class SystemdRuntime implements Runtime {
       await this.#units.cancel(slot);
     for (const release of releases) await this.delete(release);
     await this.prune();
-    return { keptData: this.#units.sharedDir };
+    const { sharedDir, writableDir } = this.#units;
+    const hasMore = (await listSetAside(this.#units)).length > 0;
+    return { keptData: hasMore ? `${sharedDir} and ${writableDir}` : sharedDir };
   }
 
   async #select(commands: Map<string, string>, settings: Settings): Promise<void> {
@@ -349,7 +375,7 @@ export class SystemdRuntime implements Runtime {
     const current = await this.#processes.current();
     // This comes first, so that `install` finds none of the release's other files.
     const result = install && (await this.#dependencies.provide(install, settings, step, purpose));
-    await jobs.unpack(settings.shared, step);
+    await jobs.unpack(settings, step);
     const ownDirs = [...settings.shared, ...settings.writable, ...assets];
     if (install && result) await jobs.addDependencies(result, install.inputs, ownDirs, signal);
     if (build !== undefined) {
@@ -374,6 +400,7 @@ export class SystemdRuntime implements Runtime {
   async #link(settings: Settings, signal: AbortSignal): Promise<void> {
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
     const jobs = this.#jobs(settings);
+    await jobs.noteSwitch();
     if (await jobs.link(settings, signal)) await jobs.seal(signal);
   }
 
@@ -418,12 +445,10 @@ export class SystemdRuntime implements Runtime {
     );
   }
 
-  #jobs(release: Release): ReleaseJobs {
-    return new ReleaseJobs(
-      this.#units,
-      release.version,
-      this.#context.optionsOf(release).command_timeout,
-    );
+  /** The running release has the latest word on what may be discarded. */
+  #jobs(release: Release, discard = this.#context.options.discard): ReleaseJobs {
+    const options = { ...this.#context.optionsOf(release), discard };
+    return new ReleaseJobs(this.#units, release.version, options);
   }
 
   #script(command: string, settings: Settings): string {

@@ -165,14 +165,14 @@ export class AppUnits {
 
   /** Without the user, nothing of the app can run, and the root script only accepts `add`. */
   async hasUser(): Promise<boolean> {
-    return [...(await this.#system.userNames()).values()].includes(appUserPrefix + this.#app);
+    return [...(await this.#system.userNames()).values()].includes(this.user);
   }
 
   /** Whether the app's user exists and owns its directories, unlike after a restore. */
   async isOwnedByUser(): Promise<boolean> {
     const cache = await unlessMissing(lstat(this.cacheDir));
     const owner = cache && (await this.#system.userNames()).get(String(cache.uid));
-    return owner === appUserPrefix + this.#app;
+    return owner === this.user;
   }
 
   /** Whether any of the app's processes has a unit. */
@@ -193,6 +193,16 @@ export class AppUnits {
 
   async hasRelease(version: string): Promise<boolean> {
     return (await unlessMissing(lstat(join(this.releasesDir, version)))) !== undefined;
+  }
+
+  /** Whether a release has a directory in `writableDir`, which may outlast the release's own. */
+  async hasWritable(version: string): Promise<boolean> {
+    return (await unlessMissing(lstat(join(this.writableDir, version)))) !== undefined;
+  }
+
+  /** The app's user, who has a group of the same name. */
+  get user(): string {
+    return appUserPrefix + this.#app;
   }
 
   async releaseNames(): Promise<string[]> {

@@ -139,6 +139,7 @@ function appLoader(service: Service, agent: Agent, files: StateFiles) {
     name,
     appsOnPort: () => [],
     sites: async () => [],
+    privacyElsewhere: async () => [],
     secrets: service.secrets.forApp(),
     preparations: new Map(),
     log: { debug: tell, info: tell, warn: tell, error: tell },
