@@ -197,8 +197,10 @@ test('dashboard forwards the page until it is interrupted', async () => {
   const changes = await fetch(`${origin}/api/changes`, { headers });
   const first = await changes.body?.getReader().read();
   const [html, ...states] = await Promise.all(['/', ...Array(8).fill('/api/state')].map(get));
+  const stranger = await fetch(`${origin}/api/state`);
   process.kill(-dashboard.pid, 'SIGINT');
 
+  expect(stranger.status).toBe(401);
   expect(Buffer.from(first?.value ?? []).toString()).toContain('event: state');
   expect(html).toContain('<html');
   for (const state of states) expect(state).toContain('"web"');

@@ -34,7 +34,10 @@ const linkOf = async ({ rpc }: Agent) =>
 test('a node with a hostile name joins, acks, responds, shows its log and leaves', async () => {
   const hostile = '<img/src=x>?#%';
   const { agent, url } = await startAgent('one');
-  const other = await startAgent(hostile, { event_handlers: ['query:echo=cat'] });
+  const other = await startAgent(hostile, {
+    event_handlers: ['query:echo=cat'],
+    disable_log_sharing: false,
+  });
   const page = await newTab();
   await page.goto(url);
   await expectText(page.locator('h1')).toBe('This agent has no peers yet.');

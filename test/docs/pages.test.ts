@@ -197,6 +197,7 @@ const testedElsewhere = {
   'docs/reference/app-definition.md': 'has no commands in blocks',
   'docs/reference/app-runtime.md': 'has no blocks',
   'docs/reference/deploy-rules.md': 'has no blocks',
+  'docs/reference/signed-commands.md': 'has no blocks',
   'docs/guides/deploying.md': 'has a diagram only',
   'docs/guides/operating-apps.md': 'has no commands in blocks',
   'docs/guides/containers-and-services.md': 'test/apps/containers/deploy.test.ts',

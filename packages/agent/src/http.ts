@@ -19,6 +19,7 @@
  */
 
 export type { Action as Permission } from './auth/permissions.js';
+export { detailsPermission, redactHandler, redactOutput } from './auth/redaction.js';
 export type { HttpApp, HttpClient, HttpExchange, HttpHost, StartHttpApp } from './http/app.js';
 export { closed, HttpStatusError, sendJson } from './http/exchange.js';
 export { downServices, downTag, mayBeDown } from './node/tags/down-tag.js';

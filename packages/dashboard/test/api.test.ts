@@ -173,8 +173,8 @@ test('an open query does not hide other messages with the same name from the tim
   }, patient);
 });
 
-test("with 'disable_log_sharing', only the node itself shows its log", async () => {
-  const [web, db] = await Promise.all([serve(), serve({ node: 'db', disableLogSharing: true })]);
+test('by default, only the node itself shows its log', async () => {
+  const [web, db] = await Promise.all([serve(), serve({ node: 'db' })]);
   await web.agent.join([`127.0.0.1:${db.agent.bindAddress.port}`]);
   db.agent.log('ERR', 'agent: a secret');
 
@@ -183,7 +183,10 @@ test("with 'disable_log_sharing', only the node itself shows its log", async () 
 });
 
 test("shows another node's details and ignores malformed data", async () => {
-  const { json, db } = await pair(withPlugin('flags', { view: { kind, resources: 7 } }));
+  const { json, db } = await pair({
+    ...withPlugin('flags', { view: { kind, resources: 7 } }),
+    disableLogSharing: false,
+  });
   db.log('WARN', 'agent: disk is slow');
   db.log('DEBUG', 'agent: a secret');
 

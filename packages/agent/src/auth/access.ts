@@ -1,7 +1,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { after } from '@tserf/core/internal';
+import { hasClosedDefaults } from './closed-defaults.js';
 import { type Action, isPermission, Permissions, unknownPermission } from './permissions.js';
 import type { AccessConfig } from './settings.js';
+
+type Config = AccessConfig & Parameters<typeof hasClosedDefaults>[0];
 
 /** A token that exists only in the running agent's memory. */
 export interface TemporaryToken {
@@ -29,14 +32,21 @@ const digestOf = (token: string) => createHash('sha256').update(token).digest('h
 export class Access {
   /** Permissions of a TCP client that presents no token. */
   readonly anonymous = new Permissions('a client without a token', () =>
-    this.#anonymousPermissions(),
+    this.#defaultPermissions(hasClosedDefaults(this.#config)),
+  );
+  /**
+   * Allows everything while the agent is unrestricted. That it has handlers closes it to other
+   * users, but not to the scripts of those handlers.
+   */
+  readonly unrestricted = new Permissions('a handler script', () =>
+    this.#defaultPermissions(false),
   );
   /**
    * Permissions of a client that can open the Unix socket, or that presents `rpc_auth` or the token
    * from `newOwnerToken`.
    */
   readonly owner = new Permissions('the owner', () => ['all']);
-  #config: AccessConfig;
+  #config: Config;
   #hasPrivilegedPlugin = false;
   #ownerDigest: string | undefined;
   /** Keyed by digest. */
@@ -45,11 +55,11 @@ export class Access {
   readonly #issued = new Map<string, Set<() => void>>();
   readonly #listeners = new Set<() => void>();
 
-  constructor(config: AccessConfig) {
+  constructor(config: Config) {
     this.#config = config;
   }
 
-  configure(config: AccessConfig): void {
+  configure(config: Config): void {
     this.#config = config;
     this.#changed();
   }
@@ -148,11 +158,11 @@ export class Access {
     for (const issued of this.#issued.values()) for (const revoke of issued) revoke();
   }
 
-  #anonymousPermissions(): readonly Action[] {
+  #defaultPermissions(isClosed: boolean): readonly Action[] {
     const { rpcAuth, rpcAnonymous, tokens } = this.#config;
     if (rpcAuth !== '' || rpcAnonymous === 'none') return [];
     if (rpcAnonymous !== 'auto') return [rpcAnonymous];
-    return this.#hasPrivilegedPlugin || tokens.length > 0 ? ['read'] : ['all'];
+    return isClosed || this.#hasPrivilegedPlugin || tokens.length > 0 ? ['read'] : ['all'];
   }
 
   #changed(): void {

@@ -21,7 +21,7 @@ export const accessSettings = {
     isReloadable: true,
     isOwn: true,
     about: 'Permissions of TCP clients that present no token: all, read, none or auto.',
-    more: '`auto` means `read` if `tokens` or a plugin such as `deploy` is configured, and `all` otherwise. If `rpc_auth` is set, the value is always `none`.',
+    more: '`auto` means `read` if the agent has `handlers`, `operators` or `tokens`, and `all` otherwise. If `rpc_auth` is set, the value is always `none`.',
   },
   tokens: {
     field: 'tokens',

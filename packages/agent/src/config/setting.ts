@@ -31,7 +31,8 @@ export interface Setting {
   /**
    * The default, written as it would be in a file. In a file, `false`, 0 and an empty string mean
    * "not set", as in Serf (protocol/agent §4). Booleans must therefore default to false, so a
-   * setting that turns a feature off is named `disable_…`.
+   * setting that turns a feature off is named `disable_…`. For an exception, `configOf` must read
+   * the `false` itself.
    */
   readonly default?: string | number | boolean;
   /** Describes a default that is not a fixed value. */

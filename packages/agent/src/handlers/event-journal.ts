@@ -1,5 +1,5 @@
 import { appendFileSync, existsSync, readFileSync, renameSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
 import { createDir } from '../system/create-dir.js';
 import type { Log } from '../system/log/log-record.js';
@@ -99,9 +99,13 @@ export class EventJournal {
       return new Set(lines.filter((line) => line.length === keyLength).slice(-this.#fileLimit));
     } catch (error) {
       this.#unreadable.add(file);
+      // All clients see the warning, and an escaped name may be a script's command line.
+      const isPrivate = basename(dirname(file)).includes('%');
+      if (isPrivate) this.#host.log('ERR', `agent: Cannot read ${file}`);
+      const shown = isPrivate ? "a handler's journal, which the log names" : file;
       this.#host.warnUnreadable(
         file,
-        `cannot read ${file}: ${systemErrorText(error)} (the file is kept, but events may be handled again; restart the agent to clear this warning)`,
+        `cannot read ${shown}: ${systemErrorText(error)} (the file is kept, but events may be handled again; restart the agent to clear this warning)`,
       );
       return new Set();
     }

@@ -45,7 +45,9 @@ const entry = z.strictObject({
   name: z
     .string()
     .optional()
-    .describe('Name of the handler in logs and counters. Default: the script or the plugin name.'),
+    .describe(
+      'Name of the handler in logs and counters. Default: the script or the plugin name. Clients without the permission monitor see the name of a script only if it consists of letters, digits, dots, dashes and underscores.',
+    ),
   script: z
     .union([script, z.array(z.string()).min(1, 'must name an executable')])
     .optional()
@@ -116,7 +118,7 @@ const entry = z.strictObject({
   permissions: permissionsSchema
     .optional()
     .describe(
-      "Permissions of the script's token, such as event:NAME or tags. Default: read, or all if anonymous clients have full access.",
+      "Permissions of the script's token, such as event:NAME or tags. Default: all, or read if the agent has tokens, rpc_auth, a plugin such as deploy, or rpc_anonymous set to read or none.",
     ),
   timeout: delay
     .optional()

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { nameDigest } from '../auth/redaction.js';
 import type { Warning } from '../health/protocol.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
@@ -63,5 +63,5 @@ function troubleOf({ plugin, failedRuns, isHung }: HandlerFacts): Trouble | unde
 function warningName(handler: string): string {
   const name = `handler.${handler}`;
   if (serviceNamePattern.test(name)) return name;
-  return `handler.${createHash('sha256').update(handler).digest('hex').slice(0, 6)}`;
+  return `handler.${nameDigest(handler)}`;
 }

@@ -107,7 +107,7 @@ export const nodeReportQuery = queries.report;
 export const handlerSummariesQuery = queries.handlers;
 
 /**
- * Asks agents for their most recent log lines, oldest first. With `disable_log_sharing`, the reply
- * is a single line that says so.
+ * Asks agents for their most recent log lines, oldest first. If a node doesn't share its log,
+ * the reply is a single line that says so.
  */
 export const logQuery = queries.log;

@@ -1,5 +1,6 @@
 import type { Metric } from '@tserf/core/internal';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { redactScriptName } from '../auth/redaction.js';
 import { healthGauges } from '../health/gauges.js';
 import { serviceStates } from '../health/vocabulary.js';
 import type { Agent } from '../node/agent.js';
@@ -67,7 +68,10 @@ const gaugeHelp = new Map(Object.entries(healthGauges).map(([name, { help }]) =>
 let runtime: Registry | undefined;
 
 /** Renders all of an agent's metrics in the Prometheus text format. */
-export async function metricsText(agent: Agent): Promise<string> {
+export async function metricsText(
+  agent: Agent,
+  { isRedacted }: { readonly isRedacted: boolean },
+): Promise<string> {
   if (runtime === undefined) {
     runtime = new Registry();
     collectDefaultMetrics({ register: runtime, eventLoopMonitoringPrecision: 100 });
@@ -82,9 +86,18 @@ export async function metricsText(agent: Agent): Promise<string> {
     page.add('members', length, { state });
   }
   addStatus(page, await agent.call(statusProtocol.requests.status, {}));
-  for (const metric of await agent.telemetry.read()) addMetric(page, metric);
-  for (const handler of agent.handlers()) {
-    const labels = { handler: handler.name };
+  const handlers = agent.handlers();
+  // The metrics of a script outlast its entry, so every name but a plugin's may be a command line.
+  const plugins = new Set(handlers.flatMap(({ kind, name }) => (kind === 'plugin' ? name : [])));
+  const labelOf = (name: string) =>
+    isRedacted && !plugins.has(name) ? redactScriptName(name) : name;
+  for (const metric of await agent.telemetry.read()) {
+    const { name, label } = metric;
+    const isOfHandler = rows[name]?.label === 'handler' && label !== undefined;
+    addMetric(page, isOfHandler ? { ...metric, label: labelOf(label) } : metric);
+  }
+  for (const handler of handlers) {
+    const labels = { handler: labelOf(handler.name) };
     const { succeeded, failed, timedOut, retried, dropped } = handler;
     for (const [result, count] of Object.entries({ succeeded, failed, timed_out: timedOut }))
       page.add('handler_results_total', count, { ...labels, result });

@@ -3,6 +3,7 @@ import { errorText } from '@tserf/core/internal';
 import { queryAction } from '../auth/actions.js';
 import { TokenBudget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
+import { detailsPermission } from '../auth/redaction.js';
 import type { Agent } from '../node/agent.js';
 import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
@@ -73,7 +74,7 @@ export class Site {
     demand(permissions, 'read');
     if (!isMetrics)
       throw new HttpStatusError(404, 'no such page: try /metrics, /healthz or /readyz');
-    await sendMetrics(agent, response);
+    await sendMetrics(agent, permissions, response);
   }
 
   #clientOf(permissions: Permissions, response: ServerResponse): HttpClient {
@@ -90,8 +91,13 @@ export class Site {
   }
 }
 
-async function sendMetrics(agent: Agent, response: ServerResponse): Promise<void> {
-  const text = await (await import('./prometheus.js')).metricsText(agent);
+async function sendMetrics(
+  agent: Agent,
+  permissions: Permissions,
+  response: ServerResponse,
+): Promise<void> {
+  const { metricsText } = await import('./prometheus.js');
+  const text = await metricsText(agent, { isRedacted: !permissions.allows(detailsPermission) });
   response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' });
   response.end(text);
 }

@@ -48,7 +48,7 @@ export const agentProtocol = defineProtocol({
 });
 
 const logNotShared =
-  '[WARN] This node does not share its log (disable_log_sharing). To read the log, open the dashboard of that node or run "tserf monitor" there.';
+  '[WARN] This node does not share its log. Open the dashboard of that node, run "tserf monitor" there, or let all members read it with "disable_log_sharing: false".';
 
 /** Serves the declared requests and queries that are addressed to the agent itself. */
 export function agentTarget(

@@ -9,6 +9,7 @@ import { openRecords } from '../maintenance/own-record.js';
 import { addressWarning } from '../node/address-warning.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
+import type { Service } from '../node/service.js';
 import { LocalTags } from '../node/tags/local-tags.js';
 import { TagsFileError } from '../node/tags/tags-file.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
@@ -133,11 +134,18 @@ export async function startAgent(
       cluster,
       rpcListener,
     });
-    for (const start of starts) agent.addService(await start(agent));
+    const starting = startServices(agent, starts);
+    if (startOffline)
+      agent.goOnlineAfterSetup(
+        starting.then(
+          () => true,
+          () => false,
+        ),
+      );
+    await starting;
     if (isOpenToNetwork(config) && !config.isNetworkTrusted) log('WARN', openNetworkWarning);
     // The address may have disappeared while the services were starting.
     agent.warn?.('address', addressProblem);
-    if (startOffline) agent.goOnlineAfterSetup();
     return agent;
   } catch (error) {
     // Suppress the shutdown log lines, which would bury the cause.
@@ -145,6 +153,13 @@ export async function startAgent(
     await (agent?.shutdown() ?? rpcListener.close());
     throw error;
   }
+}
+
+async function startServices(
+  agent: Agent,
+  starts: readonly ((agent: Agent) => Service | Promise<Service>)[],
+): Promise<void> {
+  for (const start of starts) agent.addService(await start(agent));
 }
 
 async function handlersOf({ handlers = [], operators }: AgentOptions) {

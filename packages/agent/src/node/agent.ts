@@ -145,9 +145,15 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return this.#online;
   }
 
-  /** Brings the node online once the plugins' `setup` has finished, if it was started offline. */
-  goOnlineAfterSetup(): void {
+  /**
+   * Brings the node online once the plugins' `setup` has finished, if it was started offline. Call
+   * it before the plugins start, because events that they send wait for `online`.
+   *
+   * @param haveStarted Resolves to whether all services have been added.
+   */
+  goOnlineAfterSetup(haveStarted: Promise<boolean>): void {
     this.#online = (async () => {
+      if (!(await haveStarted)) return;
       await Promise.all(this.#services.map((service) => service.prepared?.(setupLimitMs)));
       await this.flushTags();
       // This fails only if the node has stopped, which `closed` reports.

@@ -29,11 +29,13 @@ import {
 import { maySee } from '../auth/actions.js';
 import type { TokenBudget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
+import { detailsPermission, redactHandler } from '../auth/redaction.js';
 import type { Agent } from '../node/agent.js';
 import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
 import type { PluginRequest } from '../node/service.js';
 import { isLogLevel, type Log } from '../system/log/log-record.js';
 import { filterMembers } from './member-filter.js';
+import { redactReply, redactStats, responseFilter } from './redacted-replies.js';
 import type { Subscriptions } from './subscriptions.js';
 
 /**
@@ -219,7 +221,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         return { error: `More than ${heldLimit} concurrent queries` };
       try {
         const query = await subscriptions.startQuery(name, payload, options);
-        return { whenQueued: () => subscriptions.openQuery(seq, query) };
+        const filter = responseFilter(name, permissions);
+        return { whenQueued: () => subscriptions.openQuery(seq, query, filter) };
       } catch (error) {
         return { error: errorText(error) };
       }
@@ -247,18 +250,23 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         },
       ),
 
-    stats: (_request, { host }) =>
+    stats: (_request, { host, permissions }) =>
       attempt(
         () => host.stats(),
-        (sections = {}) => sections,
+        (sections = {}) =>
+          permissions.allows(detailsPermission) ? sections : redactStats(sections),
       ),
 
     'handler-request': (message, { host, budget, permissions, disconnected }) =>
       attempt(
-        () => {
+        async () => {
           const request = { ...readPluginRequest(message), disconnected };
           const answer = () => host.answerRequest(request);
-          return permissions.allows('all') ? answer() : budget.ofPlugin(permissions.holder, answer);
+          if (permissions.allows('all')) return answer();
+          const isRedacted =
+            !permissions.allows(detailsPermission) && host.actionFor(request) === 'read';
+          const reply = await budget.ofPlugin(permissions.holder, answer);
+          return isRedacted ? redactReply(reply) : reply;
         },
         (reply) => ({ Payload: reply }),
       ),
@@ -269,7 +277,11 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (issued) => ({ Permissions: issued?.permissions.list, Token: issued?.token }),
       ),
 
-    handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
+    handlers(_request, { host, permissions }) {
+      const records = host.handlers();
+      const isRedacted = !permissions.allows(detailsPermission);
+      return { reply: { Handlers: isRedacted ? records.map(redactHandler) : records } };
+    },
 
     reload: (_request, { reload = refuseReload }) =>
       attempt(reload, (report) => ({

@@ -107,6 +107,11 @@ export class RpcServer {
     timeout.cancel();
   }
 
+  /** A reload that restricts TCP is complete only once the owner has a socket. */
+  async reload(): Promise<void> {
+    await this.#socket;
+  }
+
   async #start(): Promise<void> {
     const { access } = this.#host;
     await this.#listener.ready;

@@ -6,6 +6,7 @@ import type { EventFilter } from '../node/events/event-pattern.js';
 import type { LogRecord } from '../system/log/log-record.js';
 import { Feed } from './feed.js';
 import type { Outbox } from './outbox.js';
+import type { ReplyFilter } from './redacted-replies.js';
 
 /**
  * Maximum number of events queued per client. Serf queues 512, but here events arrive in batches,
@@ -106,11 +107,12 @@ export class Subscriptions {
   }
 
   /** Sends a query's acks and responses, followed by a `done` record. */
-  openQuery(seq: Unsigned64, query: Query): void {
+  openQuery(seq: Unsigned64, query: Query, filter: ReplyFilter): void {
     // As in Serf, allow one ack and one response per member, plus some slack for members that join
     // in the meantime.
     const limit = 2 * this.#host.members().length + 64;
-    const feed = this.#feed(seq, 'query records', wireUpdate, limit);
+    const encode = (update: QueryUpdate | undefined) => wireUpdate(update, filter);
+    const feed = this.#feed(seq, 'query records', encode, limit);
     const subscription = { end: () => [query.close(), feed.stop()] };
     this.#queries.add(subscription);
     void this.#sendAnswers(query, feed).then(() => this.#queries.delete(subscription));
@@ -176,7 +178,7 @@ export class Subscriptions {
 }
 
 /** `undefined` marks the end of the query (protocol/rpc §9.2). */
-function wireUpdate(update: QueryUpdate | undefined) {
-  const payload = update?.type === 'response' ? update.payload : undefined;
+function wireUpdate(update: QueryUpdate | undefined, filter: ReplyFilter) {
+  const payload = update?.type === 'response' ? filter(update.payload) : undefined;
   return { From: update?.from ?? '', Payload: payload, Type: update?.type ?? 'done' };
 }

@@ -40,10 +40,11 @@ export const logSettings = {
   disable_log_sharing: {
     field: 'disableLogSharing',
     type: 'boolean',
+    default: true,
     isOwn: true,
     isReloadable: true,
     about: 'Do not share recent log lines with the dashboards of other members.',
-    more: 'Otherwise, any member can request these lines, which include the output of failed scripts.',
+    more: 'With `false`, any member can request these lines, which include command lines and the output of failed scripts. If several files have this setting, `true` wins.',
   },
 } as const satisfies SettingTable;
 

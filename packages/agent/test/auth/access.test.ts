@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import { Access } from '../../src/auth/access.js';
 import { TokenBudget } from '../../src/auth/budget.js';
 import type { Action } from '../../src/auth/permissions.js';
+import { scriptTokens } from '../../src/auth/script-tokens.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
 import { statusProtocol } from '../../src/status/protocol.js';
@@ -287,6 +288,33 @@ describe('a token', () => {
 
     expect([access.permissionsOf(token), permissions.list]).toEqual([undefined, []]);
   });
+});
+
+test.each([{ handlers: [handlerConfig({ script: 'true', on: '*' })] }, { operators: 'operators' }])(
+  'with %o, clients without a token can only read, also across reloads',
+  (settings) => {
+    const access = new Access({ ...defaultConfig, ...settings });
+    expect(access.anonymous.list).toEqual(['read']);
+
+    access.configure(defaultConfig);
+    expect(access.anonymous.list).toEqual(['all']);
+    access.configure({ ...defaultConfig, ...settings });
+    expect(access.anonymous.list).toEqual(['read']);
+    access.configure({ ...defaultConfig, ...settings, rpcAnonymous: 'all' });
+    expect(access.anonymous.list).toEqual(['all']);
+  },
+);
+
+test('a script without permissions, and what it leaves running, has all until the agent is restricted', () => {
+  const access = new Access({ ...defaultConfig, handlers: [handlerConfig({ script: 'true' })] });
+  const script = { name: 'plain', permissions: undefined, isSerfForm: false };
+
+  const { token, revoke } = scriptTokens(access)(script);
+  revoke();
+
+  expect(access.permissionsOf(token)?.allows('all')).toBe(true);
+  access.setPrivileged(true);
+  expect(access.permissionsOf(token)?.list).toEqual(['read']);
 });
 
 test("scripts get their entry's permissions while they run, and Serf-style scripts get all", async () => {

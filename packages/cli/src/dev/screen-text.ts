@@ -43,6 +43,7 @@ const SUGGESTIONS: DevScenario['suggestions'] = [
   ['members -tag role=web', 'list the web servers'],
   ['event hello world', 'broadcast an event'],
   ['monitor', "watch an agent's log"],
+  ['dashboard', 'sign in, to send from the dashboard'],
 ];
 
 /** Renders the whole screen, truncated to the terminal size. */

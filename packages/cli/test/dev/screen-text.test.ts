@@ -34,7 +34,7 @@ const state: DevState = {
 };
 
 test('the screen shows members, stopped agents, the newest events, commands to try, and the keys', () => {
-  expect(renderScreen(state, { columns: 100, rows: 18 }, noColors)).toEqual([
+  expect(renderScreen(state, { columns: 100, rows: 19 }, noColors)).toEqual([
     ' Dashboard: http://127.0.0.1:7380 · 1 of 3 agents running · up 1:23',
     ' Configuration: agent.yaml (the agents restart when you edit it)',
     '',
@@ -51,6 +51,7 @@ test('the screen shows members, stopped agents, the newest events, commands to t
     ' tserf members -tag role=web  list the web servers',
     ' tserf event hello world      broadcast an event',
     " tserf monitor                watch an agent's log",
+    ' tserf dashboard              sign in, to send from the dashboard',
     '',
     ' 1-3 crash/start · r restart · q quit',
   ]);

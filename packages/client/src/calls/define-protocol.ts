@@ -33,7 +33,8 @@ type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonl
  * send any query; only `signed` restricts them.
  *
  * - `read`: requires `read`. The call must have no side effects and return no secrets. Its input is
- *   limited to 4 KiB.
+ *   limited to 4 KiB. Where its reply quotes a failure of `runCommand`, only clients with `monitor`
+ *   get the command's output.
  * - `plugin`: requires `plugin:NAME`.
  * - `member`: intended for other agents. A client needs the `all` permission.
  */

@@ -11,6 +11,7 @@ import { defaultAddress, serviceSocketDir } from '../wire/sockets.js';
 import { checkRequest } from './check-request.js';
 import { dial, dialLocal } from './dial.js';
 import { checkPortOwner } from './port-owner.js';
+import { dialAsRoot } from './root-socket.js';
 
 /**
  * A member list arrives as a single object, which is 7 MB for 10,000 members with maximum-size
@@ -177,9 +178,13 @@ export class Connection implements Link {
         connection = await greet(socket);
         // Look for the Unix socket again, in case the agent was still starting up. An agent opens
         // its TCP port first, but doesn't respond on it until the Unix socket exists.
-        const opened = local ? undefined : await dialLocal(address, attempt.signal);
+        let opened = local ? undefined : await dialLocal(address, attempt.signal);
+        if (!local && !opened) {
+          if (address === undefined) await checkPortOwner(socket, serviceSocketDir);
+          // A token has the same permissions on any connection.
+          if (authKey === '') opened = await dialAsRoot(socket, attempt.signal);
+        }
         if (opened !== undefined) connection = await greet(opened);
-        else if (!local && address === undefined) await checkPortOwner(socket, serviceSocketDir);
         ownerToken = readOwnerToken(socket.remoteAddress ?? '', socket.remotePort ?? 0);
       }
       if (authKey !== '')

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import type { Socket } from 'node:net';
+import { isIPv4, type Socket } from 'node:net';
 import { RpcError } from '../wire/rpc-error.js';
 
 /**
@@ -12,29 +12,47 @@ import { RpcError } from '../wire/rpc-error.js';
  * @throws {RpcError} If the peer belongs to another user.
  */
 export async function checkPortOwner(socket: Socket, serviceSocketDir: string): Promise<void> {
-  const { remotePort = 0, localPort = 0 } = socket;
+  const address = `127.0.0.1:${socket.remotePort ?? 0}`;
   if (!existsSync(serviceSocketDir)) return;
   // Loaded lazily because most commands do not need it.
-  const { readFile, stat } = await import('node:fs/promises');
-  const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
+  const { stat } = await import('node:fs/promises');
   const service = await stat(serviceSocketDir).catch(() => undefined);
   if (service === undefined) return;
-  // Check the owner of the established connection rather than of the listening socket, because the
-  // real agent may have taken the port back by now.
-  const row = new RegExp(
-    `${endpoint(remotePort)} ${endpoint(localPort)} 01 \\S+ \\S+ \\S+ +(\\d+)`,
-  );
-  const table = await tableOf('tcp');
-  if (table === undefined) return;
-  const [, owner] = row.exec(table) ?? row.exec((await tableOf('tcp6')) ?? '') ?? [];
-  if ([0, service.uid, process.geteuid?.()].includes(Number(owner))) return;
-  const address = `127.0.0.1:${remotePort}`;
+  const owner = await peerOwner(socket);
+  if (owner === 'unsupported') return;
+  if (owner !== 'unknown' && [0, service.uid, process.geteuid?.()].includes(owner)) return;
   throw new RpcError(
     'CONNECT_FAILED',
-    `${address} belongs to ${owner ? `user ${owner}` : 'an unknown user'}, not to the tserf service (if you trust that user, specify this address explicitly)`,
+    `${address} belongs to ${owner === 'unknown' ? 'an unknown user' : `user ${owner}`}, not to the tserf service (if you trust that user, specify this address explicitly)`,
   );
 }
 
-/** Matches 127.0.0.1 in either byte order, including at the end of an IPv6 address. */
-const endpoint = (port: number) =>
-  `\\w*(?:0100007F|7F000001):${port.toString(16).toUpperCase().padStart(4, '0')}`;
+/**
+ * Returns the user who owns the other end of a connection within this machine. It asks about the
+ * established connection rather than the listening socket, because the port may have changed hands.
+ */
+export async function peerOwner(socket: Socket): Promise<number | 'unknown' | 'unsupported'> {
+  const peer = endpoint(socket.remoteAddress, socket.remotePort);
+  const own = endpoint(socket.localAddress, socket.localPort);
+  const row = new RegExp(`${peer} ${own} 01 \\S+ \\S+ \\S+ +(\\d+)`);
+  const { readFile } = await import('node:fs/promises');
+  const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
+  const table = await tableOf('tcp');
+  if (table === undefined) return 'unsupported';
+  const [, owner] = row.exec(table) ?? row.exec((await tableOf('tcp6')) ?? '') ?? [];
+  return owner === undefined ? 'unknown' : Number(owner);
+}
+
+/**
+ * Matches an IPv4 address in either byte order, including at the end of an IPv6 address. Any other
+ * address is taken for `::1`.
+ */
+function endpoint(address = '', port = 0): string {
+  const isV4 = isIPv4(address);
+  const bytes = (isV4 ? address : '0.0.0.1').split('.').map((byte) => hex(Number(byte), 2));
+  const word = `(?:${bytes.join('')}|${bytes.reverse().join('')})`;
+  return `${isV4 ? '\\w*' : '0{24}'}${word}:${hex(port, 4)}`;
+}
+
+const hex = (value: number, digits: number) =>
+  value.toString(16).toUpperCase().padStart(digits, '0');

@@ -22,8 +22,11 @@ export function privateDirs(): string[] {
   const user = process.geteuid?.();
   if (user === undefined) return [];
   const home = process.env['HOME'];
-  return [`/tmp/tserf-${user}`, ...(home ? [`${home}/.tserf-sockets`] : [])];
+  return [privateDirOf(user), ...(home ? [`${home}/.tserf-sockets`] : [])];
 }
+
+/** The first of the `privateDirs` of the user with this ID. */
+export const privateDirOf = (user: number | string): string => `/tmp/tserf-${user}`;
 
 /** Whether only the current user can access this directory. Symbolic links are rejected. */
 export function isPrivateDir(dir: string): boolean {
@@ -38,6 +41,12 @@ export function isPrivateDir(dir: string): boolean {
 /** The name of the private socket of the agent that listens at this IP address and port. */
 export function privateSocketName(host: string, port: number): string {
   return `${networkNamespace()}-${host}-${port}.sock`;
+}
+
+/** The names that the private socket can have if a client reaches the agent at this address. */
+export function privateSocketNames(host: string, port: number): string[] {
+  const wildcards = host.startsWith('127.') ? ['0.0.0.0', '::'] : host === '::1' ? ['::'] : [];
+  return [host, ...wildcards].map((each) => privateSocketName(each, port));
 }
 
 /**
@@ -61,11 +70,8 @@ export function socketsFor(address: string | undefined): string[] {
     /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(address ?? defaultAddress) ?? [];
   const host = given === 'localhost' ? '127.0.0.1' : given.replace(/^\[|\]$/g, '');
   if (!isIP(host) || process.platform === 'win32') return [];
-  const wildcards = host.startsWith('127.') ? ['0.0.0.0', '::'] : host === '::1' ? ['::'] : [];
   const own = privateDirs()
     .filter(isPrivateDir)
-    .flatMap((dir) =>
-      [host, ...wildcards].map((each) => `${dir}/${privateSocketName(each, Number(port))}`),
-    );
+    .flatMap((dir) => privateSocketNames(host, Number(port)).map((name) => `${dir}/${name}`));
   return [...own, ...(address === undefined ? [serviceSocket] : [])].filter(existsSync);
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ServerHttp2Stream } from 'node:http2';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { type Duplex, pipeline } from 'node:stream';
 import type { SshAddress } from './address.js';
 import { openRelay, type RelayOptions } from './open-relay.js';
@@ -24,8 +25,9 @@ interface HttpForwarding {
 const connectionLimit = 100;
 
 /**
- * Listens on a free local port, and forwards connections through SSH to the HTTP listener of the
- * agent at `address`.
+ * Listens on a free local port, and forwards requests through SSH to the HTTP listener of the agent
+ * at `address`. Every user of this machine can connect to the port, so the requests are marked as
+ * forwarded, and the agent demands a token for them.
  *
  * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no
  *   running agent.
@@ -34,15 +36,28 @@ export async function forwardHttp(
   address: SshAddress,
   options: RelayOptions,
 ): Promise<HttpForwarding> {
-  const http2 = await import('node:http2');
+  const [http, http2] = await Promise.all([import('node:http'), import('node:http2')]);
   const relay = await openRelay(address, 'http', options);
   const relayClosed = new Promise((resolve) => relay.once('close', resolve));
   const lost = new AbortController();
   const session = http2.connect('http://agent', { createConnection: () => relay });
   session.on('error', () => lost.abort()).on('close', () => lost.abort());
-  const server = createServer((socket) => {
-    if (session.closed || session.destroyed) socket.destroy();
-    else join(socket, session.request({ ':method': 'CONNECT', ':authority': 'agent' }));
+  const server = http.createServer((request, response) => {
+    if (session.closed || session.destroyed) return void response.destroy();
+    const stream = session.request({ ':method': 'CONNECT', ':authority': 'agent' });
+    const forwarded = http.request({
+      createConnection: () => stream,
+      method: request.method,
+      path: request.url,
+      headers: { ...request.headers, forwarded: 'for=unknown', connection: 'close' },
+    });
+    forwarded.on('response', (reply) => passOn(reply, response));
+    forwarded.on('error', () => {
+      // The relay of tserf 0.1.0 resets the stream after the reply, which is still being passed on.
+      if (!response.headersSent) response.destroy();
+    });
+    response.on('close', () => forwarded.destroy());
+    request.pipe(forwarded);
   });
   server.maxConnections = connectionLimit;
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -51,6 +66,7 @@ export async function forwardHttp(
     lost: lost.signal,
     async close() {
       server.close();
+      server.closeAllConnections();
       session.destroy();
       relay.destroy();
       await relayClosed;
@@ -78,8 +94,16 @@ export async function serveHttpRelay(
   });
 }
 
+function passOn(reply: IncomingMessage, response: ServerResponse): void {
+  response.writeHead(reply.statusCode ?? 502, reply.headers);
+  // An error destroys both streams, which is how the browser finds out.
+  pipeline(reply, response, () => {});
+}
+
 function join(socket: Duplex, stream: Duplex): void {
-  // An error destroys both streams, which is how the browser and the agent find out.
-  pipeline(socket, stream, () => {});
-  pipeline(stream, socket, () => {});
+  // `pipeline` would reset the stream as soon as the agent closes the connection, and so cut off a
+  // response that is waiting for flow control.
+  socket.pipe(stream).pipe(socket);
+  socket.on('error', (error) => stream.destroy(error)).on('close', () => stream.resume());
+  stream.on('error', () => socket.destroy()).on('close', () => socket.destroy());
 }

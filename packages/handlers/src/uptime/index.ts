@@ -33,6 +33,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
 
     function watchServices(): void {
       const { checks } = context.options;
+      if (Object.values(checks).every(({ from }) => from === undefined)) outside.reset();
       for (const { name } of services.list())
         if (!Object.hasOwn(checks, name)) services.remove(name);
       for (const [name, check] of Object.entries(checks)) {
@@ -71,7 +72,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         check(request, { signal }) {
           const { remote_checks: remoteChecks } = context.options;
           if (!remoteChecks)
-            throw new CallError('REFUSED', "this node is configured with 'remote_checks: false'");
+            throw new CallError('REFUSED', "this node does not have 'remote_checks'");
           return outside.answer(request, remoteChecks === true ? [] : remoteChecks, signal);
         },
       },

@@ -27,8 +27,8 @@ export const optionsSchema = z.strictObject({
     .describe('How full disks and memory may get before this node raises a warning.'),
   remote_checks: z
     .union([z.boolean(), z.array(network)])
-    .default(true)
+    .default(false)
     .describe(
-      'Whether this node runs checks on behalf of other members. `true` allows public addresses only. A list of networks, such as `[10.0.0.0/8]`, also allows addresses in those networks.',
+      'Whether this node runs checks on behalf of other members, whose checks have `from`. `true` allows public addresses only. A list of networks, such as `[10.0.0.0/8]`, also allows addresses in those networks.',
     ),
 });

@@ -1,5 +1,5 @@
 import { type Check, checkResultOf, reasonOf, runCheck } from '@tserf/agent/experimental';
-import type { CheckResult } from '@tserf/agent/plugin';
+import type { CheckResult, MemberReplies, Reply } from '@tserf/agent/plugin';
 import { askMembers, CallError, type HandlerContext, outputsOf, type z } from '@tserf/agent/plugin';
 import { refusalFor, refusalForContent } from './allowed-addresses.js';
 import { maxCheckMs, protocol } from './protocol.js';
@@ -18,13 +18,15 @@ const limits = { running: 20, perSecond: 20 };
  */
 const searchMs = 60_000;
 
+const warningName = 'remote-checks';
+
 /** Allowance for a response's network delay. */
 const travelMs = 2_000;
 
 /** Delegates checks to other members, and runs checks on their behalf. */
 export class OutsideChecks {
   readonly #context: HandlerContext;
-  /** Members that have the plugin, in random order. Checks go to the first few. */
+  /** Members that run checks for others, in random order. Checks go to the first few. */
   #helpers: string[] = [];
   /** The time of the last search, and the number of live members at that time. */
   #searched = { atMs: Number.NEGATIVE_INFINITY, members: 0 };
@@ -46,7 +48,7 @@ export class OutsideChecks {
     const request = requestFor(check);
     if (this.#helpers.length < from) await this.#search(signal);
     const asked = this.#helpers.slice(0, from);
-    const results = await this.#ask(request, asked, { signal });
+    const { outputs: results } = outputsOf(await this.#ask(request, asked, { signal }));
     this.#helpers = this.#helpers.filter((name) => !asked.includes(name) || results.has(name));
     const all = [...results.values()];
     const passed = all.filter(({ problem }) => problem === undefined);
@@ -57,6 +59,12 @@ export class OutsideChecks {
     }
     if (asked.length === 0 || results.size < asked.length) return 'unknown';
     return { problem: `${all[0]?.problem} (seen from ${asked.join(', ')})` };
+  }
+
+  /** Call this when no check has `from`. */
+  reset(): void {
+    this.#context.services.warn(warningName);
+    this.#searched.atMs = Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -98,11 +106,22 @@ export class OutsideChecks {
     this.#searched = { atMs, members };
     const others = live.map(({ name }) => name).filter((name) => name !== this.#context.self.name);
     const found = await this.#ask({ timeout: travelMs }, others, { signal, isBroadcast: true });
-    const ranked = [...found.keys()].map((name) => ({ name, rank: Math.random() }));
+    const ranked = [...outputsOf(found).outputs.keys()].map((name) => ({
+      name,
+      rank: Math.random(),
+    }));
     this.#helpers = ranked.sort((one, other) => one.rank - other.rank).map(({ name }) => name);
+    const isRefused =
+      this.#helpers.length === 0 &&
+      [...found.replies.values()].some((reply) => 'code' in reply && reply.code === 'REFUSED');
+    this.#context.services.warn(
+      warningName,
+      isRefused
+        ? "no member runs this node's checks that have 'from' (set 'remote_checks: true' for the uptime plugin of other members)"
+        : undefined,
+    );
   }
 
-  /** Resolves to the results of the members that ran the check. */
   async #ask(
     request: z.input<typeof checkQuery.input>,
     names: readonly string[],
@@ -110,17 +129,17 @@ export class OutsideChecks {
       signal,
       isBroadcast = false,
     }: { readonly signal: AbortSignal; readonly isBroadcast?: boolean },
-  ): Promise<ReadonlyMap<string, CheckResult>> {
+  ): Promise<MemberReplies<Reply<CheckResult>>> {
     const options = { timeoutMs: request.timeout + travelMs, signal };
     const ask = (nodes: readonly string[]) =>
       this.#context.ask(checkQuery, request, isBroadcast ? options : { ...options, nodes });
     try {
-      return outputsOf(await askMembers(names, ask, { tries: 1, isBroadcast })).outputs;
+      return await askMembers(names, ask, { tries: 1, isBroadcast });
     } catch (error) {
       // Only log the error, because failing to send the query doesn't mean that the service is
       // down.
       this.#context.log.debug(`cannot ask other members for a check: ${reasonOf(error)}`);
-      return new Map();
+      return { replies: new Map(), silent: names };
     }
   }
 }

@@ -75,7 +75,7 @@ test('reports a failed validation as one problem until it succeeds', async () =>
 
   await handler.join(web(2));
   const problem =
-    /^nginx: '.*' failed \(exit status 1\): \[emerg\] unknown directive in web.conf:3$/;
+    /^nginx: the validation command failed \(exit status 1\): \[emerg\] unknown directive in web.conf:3$/;
   await eventually(() => expect(handler.problem).toMatch(problem));
   for (const number of [3, 4]) {
     await handler.join(web(number));

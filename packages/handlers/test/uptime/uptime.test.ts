@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { CallError } from '@tserf/agent/plugin';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import uptime from '../../src/uptime/index.js';
@@ -215,6 +216,26 @@ test("a check's warning survives a restart, until the first check", async () => 
   expect(second.warnings).toMatchObject([{ name: 'site', message: 'expires' }]);
 });
 
+test('by default, runs no checks for other members', async () => {
+  await using handler = await TestHandler.start(uptime);
+
+  const reply = await handler.ask(protocol.queries.check, { timeout: 1_000, http: address });
+
+  expect(reply).toMatchObject({ code: 'REFUSED' });
+});
+
+test('warns while the other members refuse to run its checks', async () => {
+  await using handler = await TestHandler.start(uptime, {
+    options: { checks: { site: { http: address, from: 1, ...quick } } },
+    members: [testMember({ name: 'a' })],
+    reply: () => ({ a: new CallError('REFUSED', 'no') }),
+  });
+
+  await expect.poll(() => handler.warnings).toMatchObject([{ name: 'remote-checks' }]);
+  await handler.reconfigure({});
+  expect(handler.warnings).toEqual([]);
+});
+
 test('does not search private pages for other members, even in an allowed network', async () => {
   await using handler = await TestHandler.start(uptime, {
     options: { remote_checks: ['0.0.0.0/8'] },
@@ -227,7 +248,7 @@ test('does not search private pages for other members, even in an allowed networ
 });
 
 test('runs checks for other members, but no commands, and within rate limits', async () => {
-  await using handler = await TestHandler.start(uptime);
+  await using handler = await TestHandler.start(uptime, { options: { remote_checks: true } });
   const ask = (request: object) =>
     handler.ask(protocol.queries.check, { timeout: 30_000, ...request });
 
@@ -244,7 +265,7 @@ test('runs checks for other members, but no commands, and within rate limits', a
 });
 
 test('refuses to check an address that is not public', async () => {
-  await using handler = await TestHandler.start(uptime);
+  await using handler = await TestHandler.start(uptime, { options: { remote_checks: true } });
   const request = { timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0') };
 
   expect(await handler.ask(protocol.queries.check, request)).toMatchObject({

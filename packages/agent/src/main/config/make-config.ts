@@ -41,6 +41,7 @@ export function configOf(
     node: settings.node_name || hostname(),
     tags: configuredTags(settings),
     handlers: handlersOf(layers),
+    disableLogSharing: settings.disable_log_sharing ?? config.disableLogSharing,
     mdnsInterface: settings['mdns.interface'] || settings.interface || undefined,
     retryIntervalMs: Math.max(1_000, config.retryIntervalMs),
     broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),

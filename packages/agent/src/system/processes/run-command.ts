@@ -5,6 +5,7 @@ import {
   shellWord,
   withSignal,
 } from '@tserf/core/internal';
+import { failureWithOutput, quotedOutput } from './quoted-output.js';
 import { failureText, type ProcessOptions, runProcess, shellProgram } from './run-process.js';
 import { windowsProgram } from './windows.js';
 
@@ -14,8 +15,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
   /** Time in milliseconds after which the command's process group is killed. */
   readonly timeoutMs: number;
   /**
-   * The command's name in error messages, such as `the hook 'after'`. Default: its first line, in
-   * quotes.
+   * The command's name in error messages, such as `the hook 'after'`. Default: its program, in
+   * quotes. Leave out the arguments, because clients with the permission `read` may see it.
    */
   readonly name?: string | undefined;
   /** A file path to substitute for each `{}` in the command. It is quoted if necessary. */
@@ -39,7 +40,8 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
 
 /**
  * A command failed, could not be started, or timed out. The message includes the tail of its
- * output.
+ * output, which the agent hides from clients without the permission `monitor`, even if the message
+ * or `reason` has become part of another text.
  */
 export class ShellCommandError extends Error {
   override readonly name = 'ShellCommandError';
@@ -57,9 +59,9 @@ export class ShellCommandError extends Error {
   /** @param name The command's name in the message. */
   constructor(name: string, failure: string, output: string, { wasKilled = false } = {}) {
     const summary = `${name} failed (${failure})`;
-    super(`${summary}${quotation(output)}`);
+    super(`${summary}${quotedOutput(output)}`);
     this.summary = summary;
-    this.reason = `${failure}${quotation(output)}`;
+    this.reason = failureWithOutput(failure, output);
     this.failure = failure;
     this.output = output;
     this.wasKilled = wasKilled;
@@ -68,9 +70,6 @@ export class ShellCommandError extends Error {
 
 /** Number of trailing output bytes to keep. */
 const outputLimitBytes = 64 * 1024;
-
-/** Limits the output quoted in an error message, which is logged as a single line. */
-const quotedCharacters = 1_000;
 
 /**
  * Runs a command from a plugin's options, such as `nginx -t`, in the system shell. If it exits with
@@ -82,7 +81,7 @@ const quotedCharacters = 1_000;
  * @throws {Error} On Windows, if cmd.exe would alter the command, for example because it has
  *   several lines.
  * @throws {ShellCommandError} With a message such as
- *   `'nginx -t' failed (exit status 1): unknown directive "sever"`.
+ *   `'nginx' failed (exit status 1): unknown directive "sever"`.
  */
 export async function runCommand(
   command: string | readonly string[],
@@ -141,12 +140,8 @@ function prepare(command: string | readonly string[], file?: string, dir?: strin
   return { script, program: isWindows ? windowsProgram(words, dir) : shellProgram(script, dir) };
 }
 
+/** Arguments and variable assignments may contain passwords. */
 function quotedName(script: string): string {
-  const [first, ...rest] = script.trim().split(/\r?\n/);
-  return `'${first}${rest.length > 0 ? ' …' : ''}'`;
-}
-
-function quotation(output: string): string {
-  const lines = output.split(/\r?\n/).filter((line) => line.trim() !== '');
-  return lines.length === 0 ? '' : `: ${lines.join('; ').slice(-quotedCharacters)}`;
+  const [, program] = /^\s*([\w./\\:-]+)(?:\s|$)/.exec(script) ?? [];
+  return program === undefined ? 'the command' : `'${program}'`;
 }

@@ -191,6 +191,7 @@ const samples: Readonly<Record<string, unknown>> = {
   tags: { a: 'b' },
   handlers: [{ script: 'x', on: 'user' }],
   tokens: [{ name: 'ci', sha256: 'a'.repeat(64), permissions: ['read'] }],
+  disable_log_sharing: false,
   // These accept only certain strings.
   encrypt_key: 'YWJj',
   interface: loopback,

@@ -25,8 +25,8 @@ test('a command gets its directory and additional variables', async () => {
   expect(await runCommand('pwd; echo "$VERSION"', given)).toBe('/usr\n1.2.3\n');
 });
 
-test('an error quotes only the first line of a command', async () => {
-  await expect(runCommand('true\nexit 2\n', options)).rejects.toThrow(/^'true …' failed/);
+test('an error names only the program of a command', async () => {
+  await expect(runCommand('true\nexit 2\n', options)).rejects.toThrow(/^'true' failed/);
 });
 
 test('the error of a failed command contains its status and what it printed', async () => {
@@ -66,6 +66,6 @@ test('aborting the signal kills the command', async () => {
   const stopped = AbortSignal.abort();
 
   await expect(runCommand('sleep 600', { ...options, signal: stopped })).rejects.toThrow(
-    'sleep 600',
+    "'sleep' failed (aborted)",
   );
 });

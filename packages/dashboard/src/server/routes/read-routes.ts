@@ -1,5 +1,11 @@
 import type { HttpClient } from '@tserf/agent/http';
-import { closed, HttpStatusError } from '@tserf/agent/http';
+import {
+  closed,
+  detailsPermission,
+  HttpStatusError,
+  redactHandler,
+  redactOutput,
+} from '@tserf/agent/http';
 import { readJson } from '@tserf/core/internal';
 import {
   changeSchema,
@@ -30,7 +36,7 @@ export const readRoutes = {
       'The headline and the state of each service and node, as in `tserf status`. It sends no queries, so it is cheap to poll.',
     permissions: '`read`',
     output: statusSchema,
-    run: ({ host }) => host.status(),
+    run: async ({ host, client }) => redacted(await host.status(), client),
   }),
 
   state: defineRoute({
@@ -62,7 +68,7 @@ export const readRoutes = {
         if (!client.hasPermission('read')) return void response.destroy();
         const entries = change.entries && visible(change.entries, client);
         const resources = change.resources?.map((resource) => visibleResource(resource, client));
-        sendEvent(response, 'change', { ...change, entries, resources });
+        sendEvent(response, 'change', { ...redacted(change, client), entries, resources });
       });
       sendEvent(response, 'state', stateFor(call, view));
       await closed(response);
@@ -100,10 +106,10 @@ export const readRoutes = {
     permissions: '`read`',
     input: nodeSchema.pick({ name: true }),
     output: serviceDetailSchema,
-    async run({ viewers }, { name }) {
+    async run({ viewers, client }, { name }) {
       const detail = (await viewers.completeView()).serviceDetail(name);
       if (detail === undefined) throw new HttpStatusError(404, `there is no service "${name}"`);
-      return detail;
+      return redacted(detail, client);
     },
   }),
 
@@ -111,13 +117,15 @@ export const readRoutes = {
     method: 'GET',
     path: '/api/nodes/{name}',
     summary: "A node's health checks, its handlers with their counters and gauges, and its log.",
-    permissions: '`read`; `monitor` to see the log',
+    permissions: '`read`; `monitor` to see the log, command lines and output',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
     async run({ host, client }, { name }) {
       const member = host.members().find((each) => each.name === name);
       if (member === undefined) throw new HttpStatusError(404, `there is no node "${name}"`);
-      return nodeDetail(host, member, client.hasPermission('monitor'));
+      if (client.hasPermission(detailsPermission)) return nodeDetail(host, member, true);
+      const detail = await nodeDetail(host, member, false);
+      return { ...redactOutput(detail), handlers: detail.handlers.map(redactHandler) };
     },
   }),
 };
@@ -125,10 +133,14 @@ export const readRoutes = {
 function stateFor({ viewers, client }: Call, view: ClusterView): State {
   const state = viewers.state(view);
   return {
-    ...state,
+    ...redacted(state, client),
     resources: state.resources.map((resource) => visibleResource(resource, client)),
     refusals: refusalsOf(client),
   };
+}
+
+function redacted<Value>(value: Value, client: HttpClient): Value {
+  return client.hasPermission(detailsPermission) ? value : redactOutput(value);
 }
 
 /**
@@ -142,16 +154,16 @@ function visibleResource(resource: Resource, client: HttpClient): Resource {
   const hidden = `The output is hidden: ${client.name} lacks the permission 'monitor'.`;
   const hide = <Node extends { output?: string | undefined }>(node: Node) =>
     node.output ? { ...node, output: hidden } : node;
-  return {
+  return redactOutput({
     ...resource,
     nodes: nodes.map(hide),
     rollout: rollout && { ...rollout, nodes: rollout.nodes.map(hide) },
-  };
+  });
 }
 
 /** Hides payloads from unprivileged clients, because they may contain secrets. */
 function visible(entries: Entry[], client: HttpClient): Entry[] {
   return client.hasPermission('monitor')
     ? entries
-    : entries.map(({ output: _, ...entry }) => entry);
+    : entries.map(({ output: _, ...entry }) => redactOutput(entry));
 }

@@ -7,6 +7,8 @@ const requiredPermissions = {
   log: 'monitor',
 } as const;
 
+const remedy = 'run "tserf dashboard" for a link with your own permissions';
+
 /**
  * Returns the actions that would be denied, with the reasons. This is advisory: each action is
  * checked again when it is requested.
@@ -15,5 +17,7 @@ export function refusalsOf(client: HttpClient): State['refusals'] {
   const refused = Object.entries(requiredPermissions).filter(
     ([, action]) => !client.hasPermissionForAnyName(action),
   );
-  return Object.fromEntries(refused.map(([what, action]) => [what, client.denial(action)]));
+  return Object.fromEntries(
+    refused.map(([what, action]) => [what, `${client.denial(action)} (${remedy})`]),
+  );
 }

@@ -27,6 +27,7 @@ export class Docker {
   run(words: readonly string[], signal: AbortSignal, options: Partial<CommandOptions> = {}) {
     const { timeoutMs } = this;
     return runCommand(['docker', ...words], {
+      name: `'docker ${words[0]}'`,
       signal,
       timeoutMs,
       remedy: dockerRemedy,

@@ -73,13 +73,14 @@ export async function writeChecked(
   const limits = { file, signal, timeoutMs: commandLimitMs };
   const reloaded = await expectReload?.();
   try {
-    await (typeof validate === 'string' ? runCommand(validate, limits) : validate?.());
+    if (typeof validate !== 'string') await validate?.();
+    else await runCommand(validate, { ...limits, name: 'the validation command' });
   } catch (error) {
     await replace(file, previous ?? current);
     await rm(backup);
     throw error;
   }
-  if (reload !== undefined) await runCommand(reload, limits);
+  if (reload !== undefined) await runCommand(reload, { ...limits, name: 'the reload command' });
   await reloaded?.(signal);
   await withDiskTimeout(file, () => rm(backup));
   return true;
