@@ -50,7 +50,7 @@ const bundledEngine: Plugin = {
  */
 const cacheKeys: Plugin = {
   name: 'cache-keys',
-  configureVitest({ experimental_defineCacheKeyGenerator: defineKey }) {
+  configureVitest({ defineCacheKeyGenerator: defineKey }) {
     const manifests = readdirSync(join(root, 'packages'))
       .map((name) => join(root, 'packages', name, 'package.json'))
       .filter(existsSync)

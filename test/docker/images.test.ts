@@ -54,7 +54,7 @@ test("tserf's own image includes plugins", async () => {
     'node_modules/images-plugin/package.json':
       '{"name":"images-plugin","version":"1.0.0","type":"module","exports":"./index.js"}',
     'node_modules/images-plugin/index.js': "export default { name: 'greeter', onUser() {} };\n",
-    'agent.yaml': 'handlers: [{ use: images-plugin }]\n',
+    'agent.yaml': 'bind: 127.0.0.1\nhandlers: [{ use: images-plugin }]\n',
   });
   const name = `${prefix}/tserf`;
 

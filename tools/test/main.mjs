@@ -64,7 +64,12 @@ async function runTests() {
     });
   }
   await Promise.all(
-    lanes.map((lane) => runVitest(runnable.filter((file) => lane.includes(projectOf(file))))),
+    lanes.map((lane) =>
+      runVitest(
+        lane[0],
+        runnable.filter((file) => lane.includes(projectOf(file))),
+      ),
+    ),
   );
   if (runnable.some(({ tags }) => tags.includes('needs/debian-servers'))) removeDockerLeftovers(id);
 
@@ -74,7 +79,7 @@ async function runTests() {
   process.exitCode = total.failures.length > 0 ? 1 : 0;
 }
 
-async function runVitest(list) {
+async function runVitest(laneName, list) {
   if (list.length === 0) return;
   const projects = [...new Set(list.map(projectOf))];
   const subject = `${countOf(list)} (${projects.join(', ')})`;
@@ -88,6 +93,8 @@ async function runVitest(list) {
     [
       'run',
       `--reporter=${join(root, 'tools/test/reporter.mjs')}`,
+      // After an installation, each process clears its cache, which the other must not be reading.
+      `--fsModuleCachePath=${join(root, 'node_modules/.cache/vitest', laneName)}`,
       ...projects.map((name) => `--project=${name}`),
       ...(namePattern === undefined ? [] : [`--testNamePattern=${namePattern}`]),
       ...list.map(({ path }) => path),

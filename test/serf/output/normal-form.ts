@@ -34,7 +34,9 @@ export function normalForm({ code, stdout, stderr }: Finished, form: Form): Fini
  * the help.
  */
 function withoutVariableText(output: string): string {
+  // Whether JSON escapes the replacement character depends on the Go that has built Serf.
   return output
+    .replaceAll('\\ufffd', '\ufffd')
     .replace(/(^|\n)(==> )?Usage: (serf|tserf)[\s\S]*$/, '$1$2(help)\n')
     .replace(/^Unknown command .*\n$/, '(help)\n')
     .replace(/^\S+(?=\nAgent Protocol: )/, '(version)')
