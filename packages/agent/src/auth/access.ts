@@ -1,7 +1,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { after } from '@tserf/core/internal';
 import { hasClosedDefaults } from './closed-defaults.js';
-import { type Action, isPermission, Permissions, unknownPermission } from './permissions.js';
+import {
+  type Action,
+  anonymousName,
+  isPermission,
+  Permissions,
+  unknownPermission,
+} from './permissions.js';
 import type { AccessConfig } from './settings.js';
 
 type Config = AccessConfig & Parameters<typeof hasClosedDefaults>[0];
@@ -31,7 +37,7 @@ const digestOf = (token: string) => createHash('sha256').update(token).digest('h
 /** Decides which permissions the clients of an agent have. */
 export class Access {
   /** Permissions of a TCP client that presents no token. */
-  readonly anonymous = new Permissions('a client without a token', () =>
+  readonly anonymous = new Permissions(anonymousName, () =>
     this.#defaultPermissions(hasClosedDefaults(this.#config)),
   );
   /**

@@ -11,7 +11,7 @@ interface Gossip {
 type Node = Gossip & Parameters<typeof hasClosedDefaults>[0] & { isNetworkTrusted: boolean };
 
 const keyRemedy =
-  'give all members the same encrypt_key from "tserf keygen"; or set "bind: 127.0.0.1"; or, if you trust every machine on the network or the cluster already runs without a key, set "trusted_network: true"';
+  'give all members the same keyring_file or encrypt_key, from "tserf keygen"; or set "bind: 127.0.0.1"; or, if you trust every machine on the network or the cluster already runs without a key, set "trusted_network: true"';
 
 /** For a configuration that Serf could run, which starts without a key, as it does in Serf. */
 export const openNetworkWarning = `agent: Without a gossip key, any machine that can reach this one can join (${keyRemedy})`;

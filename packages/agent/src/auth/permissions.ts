@@ -36,6 +36,8 @@ export function unknownPermission(text: string): string {
   return `unknown permission '${shown(text)}' (expected ${forms})`;
 }
 
+export const anonymousName = 'a client without a token';
+
 /**
  * A live view of one client's permissions. It reflects changes immediately when the token is
  * revoked or a reload restricts it.
@@ -76,7 +78,9 @@ export class Permissions {
 
   /** Returns the error message for a denied action. */
   refusal(action: Action): string {
-    return `${refusals.permissionDenied}: ${this.name} lacks the permission '${shown(action)}'`;
+    const remedy =
+      this.name === anonymousName ? " (use a token, or run tserf as root or the agent's user)" : '';
+    return `${refusals.permissionDenied}: ${this.name} lacks the permission '${shown(action)}'${remedy}`;
   }
 }
 

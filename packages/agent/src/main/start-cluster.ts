@@ -1,5 +1,6 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
 import { errorText, type FollowAddressOption, joinHostPort } from '@tserf/core/internal';
+import { hasClosedDefaults } from '../auth/closed-defaults.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import { portRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
@@ -57,6 +58,7 @@ export async function startCluster(
         queryResponseSizeLimit: config.queryResponseSizeLimit,
         queryResponseStreamLimit: config.queryResponseStreamLimit,
         disableNameResolution: config.disableNameResolution,
+        disableKeyWarning: !hasClosedDefaults(config),
       },
     });
   } catch (cause) {

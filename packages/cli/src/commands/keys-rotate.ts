@@ -42,7 +42,7 @@ export const command = defineAgentCommand({
     const key = randomBytes(32).toString('base64');
     const removedKeys = await rotateKey({ client, nodes, progress }, key);
     return {
-      text: 'Earlier invitations no longer work. Run "tserf init" to print an invitation with the new key.',
+      text: 'New members need the new key. If "tserf init" has set up this node, run it again for a new invitation.',
       note: `Note: every member has received the new key. If the old one has leaked, block the intruder and rotate again. See ${docsLink('guides/runbooks.md#runbooks')}`,
       json: toJson({ nodes: nodes.sort(), removedKeys, warnings: risks }),
     };

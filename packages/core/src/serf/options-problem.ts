@@ -85,6 +85,7 @@ const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'crashWa
   queryResponseStreamLimit: integerFrom(0, streamLimitBytes),
   queryTimeoutMult: numberWhere('a positive number', (value) => value > 0),
   disableNameResolution: flag,
+  disableKeyWarning: flag,
   disableBursts: flag,
 };
 

@@ -78,6 +78,8 @@ export interface SerfOptions {
   readonly queryTimeoutMult: number;
   /** If true, this node keeps its name without a vote when another node claims the same name. */
   readonly disableNameResolution: boolean;
+  /** If true, this node accepts a key that it would lose in a restart without a warning, as Serf does. */
+  readonly disableKeyWarning: boolean;
   /**
    * If true, new messages wait for the next gossip interval, as in Serf, instead of being sent
    * immediately. Other members then take this node for a Serf member, so it neither watches for
@@ -115,5 +117,6 @@ export const serfDefaults = {
   queryResponseStreamLimit: 1_048_576,
   queryTimeoutMult: 16,
   disableNameResolution: false,
+  disableKeyWarning: false,
   disableBursts: false,
 } as const satisfies Omit<SerfOptions, 'swim'>;

@@ -80,7 +80,8 @@ export function commandRefusal(content: FileContent, rule: Rule): string | undef
     const command = content[name];
     if (command === undefined || command === rule[name] || rule.allow_commands) continue;
     const remedy = `add it as '${name}' to ${rule.path} in the 'files' option, or set 'allow_commands'`;
-    return `this node does not accept the command '${command}' (${remedy})`;
+    // Everyone can read the reason, and a command line may have a password.
+    return `this node does not accept the command in -${name} (${remedy})`;
   }
   return undefined;
 }

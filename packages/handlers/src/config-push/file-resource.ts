@@ -325,9 +325,10 @@ export class FileResource implements Resource {
       // The pushed version already includes the manual edit.
       if (write && (await this.#files.read(path))?.content.equals(write.content)) continue;
       const name = path === this.#name ? 'the file' : path;
+      const then = spec !== undefined && isOriginal(spec.content) ? ', and then roll back' : '';
       throw new TserfError(
         'CONFLICT',
-        `${name} was changed by hand (to replace it, push with -overwrite)`,
+        `${name} was changed by hand (to replace it, push with -overwrite${then})`,
       );
     }
   }

@@ -5,7 +5,7 @@ import { fileContentSchema, requestedMode } from './file-content.js';
 import { kind, type ModesSurvey, type PushedModes, protocol } from './protocol.js';
 
 type Push = Pick<VersionSpec, 'resource' | 'to'>;
-type Source = Pick<Rollouts, 'specs' | 'files'>;
+type Source = Pick<Rollouts, 'specs' | 'files' | 'desired'>;
 
 const timeoutMs = 3_000;
 
@@ -45,13 +45,17 @@ export async function ownPushedModes(
   rollouts: Source,
   { resource, to }: Push,
 ): Promise<PushedModes> {
+  const desired = rollouts.desired(resource);
+  const forgottenAtMs = desired?.type === 'forget' ? desired.atMs : undefined;
   const committed = rollouts
     .specs()
     .filter((spec) => spec.resource === resource && spec.envelope.commit !== undefined)
+    .filter(({ atMs }) => forgottenAtMs === undefined || atMs > forgottenAtMs)
     .sort((one, other) => other.atMs - one.atMs);
   const spec =
     committed.find((each) => isDeepStrictEqual({ ...each.to }, { ...to })) ?? committed[0];
-  if (spec === undefined) return null;
+  if (spec === undefined)
+    return forgottenAtMs === undefined ? null : { atMs: forgottenAtMs, files: [] };
   const { atMs } = spec;
   const content = fileContentSchema.safeParse(spec.content).data;
   // The originals have been restored, so each file's next push is its first.

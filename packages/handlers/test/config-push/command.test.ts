@@ -97,6 +97,13 @@ describe('the mode of a new file', () => {
     ['after 644', '600', '644', { pushedModes: [pushedWith(0o644)] }, wider],
     ['after 775', '644', '755', { pushedModes: [pushedWith(0o775)] }],
     [
+      'after a push whose mode nobody knows',
+      '600',
+      '600',
+      { pushedModes: [{ last: { atMs: 1 }, hasOlderNodes: false }] },
+      limited,
+    ],
+    [
       'after a push to older nodes',
       '600',
       '644',

@@ -218,4 +218,10 @@ test('a private file stays private on every node, and the original can be restor
   const version = /(\w+) succeeded/.exec(second.stdout)?.[1] ?? '';
   expect(await run('a', 'rollback', '/etc/a', version, '-to=name=a|b')).toMatchObject({ code: 0 });
   expect(['a', 'b'].map(fileOn)).toEqual(['600 two', '600 two']);
+
+  // After `forget`, a push is the first again.
+  await pushVia('a', 'three', 0o644, '-to=name=a', '-mode=644');
+  expect(await run('a', 'forget', '/etc/a')).toMatchObject({ code: 0 });
+  expect((await pushVia('a', 'four', 0o600)).stderr).toContain('as private as the source');
+  expect(['a', 'b', 'c'].map(fileOn)).toEqual(['600 four', '600 four', '600 four']);
 }, 120_000);

@@ -250,7 +250,11 @@ test('does not accept a file that the configuration does not allow', async () =>
 });
 
 test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
-  ["does not accept the command 'reboot' (add it as 'reload' to /*.yaml", {}, { reload: 'reboot' }],
+  [
+    "does not accept the command in -reload (add it as 'reload' to /*.yaml",
+    {},
+    { reload: 'reboot' },
+  ],
   ['cannot read the spec: mode must be three octal digits', {}, { mode: '4755' }],
   ['cannot read the spec: owner must be', {}, { owner: 'root; reboot' }],
   ['cannot read the spec: Unrecognized key', {}, { more: '' }],

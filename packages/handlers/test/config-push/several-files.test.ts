@@ -134,7 +134,7 @@ test.for<[string, string, string[], object?]>([
   ['is not an absolute path', '/etc/b/../a/', ['x']],
   ['/etc/a/z is not part of', '/etc/a/{x,y}', ['x', 'z']],
   ['the spec is missing some files', '/etc/a/{x,y}', ['x']],
-  ["does not accept the command 'true'", '/etc/c/', ['free', 'other'], { reload: 'true' }],
+  ['does not accept the command in -reload', '/etc/c/', ['free', 'other'], { reload: 'true' }],
 ])('changes nothing, and says: %s (%s)', async ([message, resource, names, content]) => {
   const node = await testNode([
     { path: '/etc/a/*', service: 'a' },

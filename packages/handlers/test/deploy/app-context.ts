@@ -5,6 +5,8 @@ import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 
 interface ContextOptions extends Partial<Pick<AppContext, 'log' | 'privacyElsewhere'>> {
   readonly secrets?: Record<string, string>;
+  /** Whether the secrets have been committed, as by `secret set -no-restart`. */
+  readonly areCommitted?: boolean;
   readonly unrecorded?: Awaited<ReturnType<AppContext['secrets']['unrecorded']>>;
 }
 
@@ -23,7 +25,8 @@ export function appContext(given: ContextOptions = {}): AppContext {
       unrecorded: async () => given.unrecorded,
       recordNone: async () => {},
       current: async () => ({ spec: { id: 'uncommitted', atMs: 1 }, values: secrets }),
-      committed: async () => undefined,
+      committed: async () =>
+        given.areCommitted ? { spec: { id: 'committed', atMs: 2 }, values: secrets } : undefined,
       values: async () => secrets,
       awaitCommit: async () => {},
       areDue: async () => true,

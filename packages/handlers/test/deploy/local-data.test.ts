@@ -32,6 +32,13 @@ const refusal = (text: string) => ({
 test.for([
   ['dump.sql', 'a database dump', 'x'.repeat(100_000)],
   ['backups/2024-05-01.SQL.gz', 'a database dump'],
+  ['dump.sql.2027-01-01', 'a database dump'],
+  ['dump.sql~', 'a database dump'],
+  ['backups/db-dump.tar.gz', 'a database dump'],
+  ['backups/prod-db.bak', 'a database dump'],
+  ['host-2027.psql', 'a database dump'],
+  ['db.sqlite3.backup', 'a database'],
+  ['config/prod.secret.exs', 'a file of secrets'],
   ['test/prod.dump', 'a database dump'],
   ['migration/prod-dump.sql', 'a database dump'],
   [':odd [1].sql', 'a database dump'],
@@ -62,6 +69,8 @@ test('build output, dependencies and tracked files are sent', async () => {
     'gen/migrations/002_add_backup_codes.sql',
     'schema.sql',
     'GeoIP.db',
+    'assets.tar.gz',
+    'env/lib/python3.15/secrets.py',
   ];
   const dir = checkout(Object.fromEntries(paths.map((path) => [path, 'x'])), tracked);
   writeTree(dir, { 'not-yet-added.sql': 'x' });

@@ -42,14 +42,14 @@ beforeEach(async () => {
 });
 
 /** Opens the app as a freshly started agent would. */
-function open(options: object = {}, secrets: Record<string, string> = {}, others: Privacy[] = []) {
+function open(
+  options: object = {},
+  secrets: Record<string, string> = {},
+  given: Parameters<typeof appContext>[0] = {},
+) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
-    createApp(
-      appContext({ log, secrets, privacyElsewhere: async () => others }),
-      shop as AppOptions,
-      state,
-    ),
+    createApp(appContext({ log, secrets, ...given }), shop as AppOptions, state),
     kind,
     store,
   );
@@ -469,6 +469,21 @@ describe('who can read a release', () => {
     expect(modeOf('2')).toBe(0o700);
   });
 
+  test('the public release that an undo returns to does not get the first secret', async () => {
+    const options = { after: 'echo "token $TOKEN" > cache' };
+    const first = specFor('1');
+    await open(options).deploy(first);
+    const app = open(options, secrets, { areCommitted: true });
+    const second = specFor('2');
+    await app.prepare(second, step);
+    await app.activate(second, step);
+
+    await app.restore(first, step);
+    await app.start?.(first, step);
+
+    expect([modeOf('1'), fs.readFileSync(current('cache'), 'utf8')]).toEqual([0o755, 'token \n']);
+  });
+
   test('an app from before private releases keeps its modes, until its operator chooses', async () => {
     await open().deploy(specFor('1'));
     await forgetPrivacy();
@@ -489,7 +504,7 @@ describe('who can read a release', () => {
     [['undecided', 'undecided'], 0o755],
     [['undecided', 'private'], 0o700],
   ])('a new node follows the others, which are %j', async ([others, mode]) => {
-    await open({}, secrets, others).deploy(specFor('1'));
+    await open({}, secrets, { privacyElsewhere: async () => others }).deploy(specFor('1'));
 
     expect(modeOf('1')).toBe(mode);
   });
@@ -511,7 +526,7 @@ describe('files that the app has written into a release', () => {
     const app = open({ keep: 2, build: 'echo > built' });
     const remark = vi.fn();
     await deployAll(app, '1');
-    writeTree(current(), { ...uploads, 'uploads/cache/thumb': '' });
+    writeTree(current(), { ...uploads, 'uploads/.cache/thumb': '' });
     // A file that was moved in keeps its time.
     fs.utimesSync(current('uploads/1.jpg'), 1, 1);
 
@@ -545,6 +560,17 @@ describe('files that the app has written into a release', () => {
     expect(remark).not.toHaveBeenCalled();
     expect([releases(), setAside()]).toEqual([['4', '5'], []]);
     expect(await app.warning?.()).toBeUndefined();
+  });
+
+  test('are kept even if a visitor has named them like logs or caches', async () => {
+    const app = open({ keep: 2 });
+    await deployAll(app, '1');
+    const kept = { 'uploads/cache/a': 'a', 'uploads/log/cabin.jpg': 'b', 'uploads/ships.log': 'c' };
+    writeTree(current(), kept);
+
+    await deployAll(app, '2', '3');
+
+    expect(setAside()).toEqual([kept]);
   });
 
   test("'discard' replaces the default", async () => {

@@ -72,6 +72,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
     ['rpc_socket', rpc_socket && !isWindows, () => checkSocketDir(rpc_socket ?? '')],
     ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
     ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
+    ['data_dir', settings.data_dir, () => checkNewDir(settings.data_dir ?? '')],
     ...settingRows
       .filter(([key, { type }]) => type === 'file' && !checkedElsewhere.includes(key))
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
@@ -130,6 +131,12 @@ async function checkDir(path: string): Promise<void> {
   });
 }
 
+/** Checks a directory that the agent creates, along with its parents. */
+function checkNewDir(path: string): Promise<void> {
+  const parent = dirname(path);
+  return existsSync(parent) || parent === path ? checkDir(path) : checkNewDir(parent);
+}
+
 /** Checks the directory of the RPC socket. It may be missing, because the agent creates it. */
 async function checkSocketDir(path: string): Promise<void> {
   if (!existsSync(dirname(path))) return checkDir(dirname(path));
@@ -155,4 +162,4 @@ async function problemsOf(path: SettingPath, check: () => unknown): Promise<Conf
 }
 
 /** The paths that have their own checks, or that the agent only has to read. */
-const checkedElsewhere = ['keyring_file', 'rpc_socket', 'operators', 'revoked_keys'];
+const checkedElsewhere = ['data_dir', 'keyring_file', 'rpc_socket', 'operators', 'revoked_keys'];

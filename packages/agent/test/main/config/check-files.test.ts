@@ -23,6 +23,12 @@ async function write(name: string, text: string): Promise<string> {
   return join(dir, name);
 }
 
+test('a data_dir may lack its parents, which the agent creates', async () => {
+  const file = await write('a.yaml', `data_dir: ${join(dir, 'trial/data')}`);
+
+  expect(await checkConfigFiles([file])).toMatchObject([{ problems: [] }]);
+});
+
 test('every file gets a report, even after an invalid one', async () => {
   const good = await write('good.yaml', 'tags: { version: 1.10 }');
   const bad = await write('bad.yaml', 'bind: 1\nprofil: lan');

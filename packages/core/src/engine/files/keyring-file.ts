@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { errorCode, systemErrorText } from '../../common/error-text.js';
 import { withRemedy } from '../../common/remedy.js';
 import { decodeKeyText, KeyTextError } from '../../wire/key-text.js';
@@ -39,7 +39,7 @@ const format = 'a JSON list of base64 keys, primary key first; generate a key wi
 
 /** A new key would cut a member off from its cluster, so this doesn't suggest one. */
 function missingRemedy(path: string): string {
-  return `if this node has run before, its state is gone: restore ${dirname(path)} from a backup, or rejoin with the command that "tserf init" prints on another member. Otherwise, create the file with a JSON list of the cluster's base64 keys, primary key first`;
+  return `if this node has run before, its state is gone: restore ${dirname(resolve(path))} from a backup, or rejoin with the command that "tserf init" prints on another member. Otherwise, create the file with a JSON list of the cluster's base64 keys, primary key first`;
 }
 
 async function readText(path: string): Promise<string> {

@@ -77,7 +77,7 @@ export class ReceivedKeyQueries {
   /** Returns `undefined` if the response is deferred until the new keys are written. */
   #change(operation: KeyChange, query: ReceivedQuery): KeyResponse | undefined {
     const { keyring, persistsKeys } = this.#parts;
-    const { emit } = this.#context;
+    const { emit, options } = this.#context;
     const key = requestedKey(query.payload);
     if (key === undefined) return responseOf(false);
     if (!keyring.enabled) {
@@ -91,7 +91,10 @@ export class ReceivedKeyQueries {
     emit({ type: 'keyringChanged', keys: keyring.keys, change });
     if (!persistsKeys) {
       const isLostOnRestart = operation === 'use' && encodeKeyText(key) !== this.#configuredKey;
-      return responseOf(true, isLostOnRestart ? unsavedKeyMessage : '');
+      return responseOf(
+        true,
+        isLostOnRestart && !options.disableKeyWarning ? unsavedKeyMessage : '',
+      );
     }
     if (this.#unwritten.size >= unwrittenLimit) return responseOf(true);
     this.#unwritten.set(change, query);

@@ -4,26 +4,25 @@ import type { RpcClient } from '@tserf/command';
 import type { VersionSpec } from '@tserf/rollout';
 import { askNodeStatuses, manifestMode } from '@tserf/rollout/commands';
 import { parseDestination } from '../destination.js';
-import { type NewMode, newMode } from '../modes.js';
-import { kind, type ModesSurvey, type PushedModes, protocol } from '../protocol.js';
+import { newMode } from '../modes.js';
+import { kind, type ModesSurvey, protocol } from '../protocol.js';
 import type { LocalFile } from './read-files.js';
 
 type Push = Pick<VersionSpec, 'resource' | 'to'>;
 
 /** Chooses the modes for a push that sets none, by path, with notes for the operator. */
 export async function chooseModes(client: RpcClient, push: Push, files: readonly LocalFile[]) {
-  const { last, hasOlderNodes } = await askSurvey(client, push);
+  const survey = await askSurvey(client, push);
+  const { hasOlderNodes } = survey;
   const { dir } = parseDestination(push.resource);
   const chosen = files.map(({ path, sourceMode }) => ({
     path,
-    ...newMode(sourceMode, earlierMode(last, posix.relative(dir, path))),
+    ...newMode(sourceMode, earlierMode(survey, posix.relative(dir, path))),
   }));
-  const listed = (notice: NewMode['notice']) =>
-    chosen
-      .filter((each) => each.notice === notice)
-      .map(({ path, mode }) => `${path} (${mode.toString(8)})`);
-  const limited = listed('like-source');
-  const wider = listed('wider-than-source');
+  const limited = chosen
+    .filter(({ notice }) => notice === 'like-source')
+    .map(({ path, mode }) => `${path} (${mode.toString(8)})`);
+  const wider = chosen.flatMap(({ path, notice }) => (notice === 'wider-than-source' ? path : []));
   const notes = [
     limited.length > 0 &&
       `Note: as private as the source: ${shortList(limited, 5)}. If a service of another user must read it, pass -mode or -owner.`,
@@ -31,7 +30,7 @@ export async function chooseModes(client: RpcClient, push: Push, files: readonly
       hasOlderNodes &&
       'Warning: on nodes with an older tserf, a file that already exists keeps its mode. To change it there too, pass -mode.',
     wider.length > 0 &&
-      `Note: more readable than the source, because an earlier push has set the mode: ${shortList(wider, 5)}. To change that, pass -mode.`,
+      `Note: more readable than the source, because only the first push of a path limits its mode: ${shortList(wider, 5)}. To change that, pass -mode.`,
   ].filter((note) => note !== false);
   return { modes: new Map(chosen.map(({ path, mode }) => [path, mode])), notes };
 }
@@ -49,9 +48,13 @@ async function askSurvey(client: RpcClient, push: Push): Promise<ModesSurvey> {
 }
 
 /** The agent is not trusted, so it can choose no mode that a manifest doesn't allow. */
-function earlierMode(last: PushedModes, name: string): number | 'unknown' | undefined {
+function earlierMode(
+  { last, hasOlderNodes }: ModesSurvey,
+  name: string,
+): number | 'unknown' | undefined {
   if (last === null) return undefined;
-  if (last.files === undefined) return 'unknown';
+  // An older node pushed everything with the usual mode. Otherwise, the earlier push may have been private.
+  if (last.files === undefined) return hasOlderNodes ? 'unknown' : undefined;
   const mode = last.files.find((file) => file.name === name)?.mode;
   return mode === undefined ? undefined : manifestMode('file', mode);
 }

@@ -232,6 +232,9 @@ export class AppSettings {
   async lastHealthy(release: Release): Promise<Settings> {
     const healthy = this.#confirmed(release);
     if (healthy === undefined) return this.desired(release);
+    // It was healthy without any secret, and a hook might write the first one where every user can read it.
+    const isOpen = healthy.privacy === 'public' && healthy.readable_by === undefined;
+    if (isOpen && healthy.location.runtime === 'hooks') return this.#inPlace(healthy);
     return this.#inPlace(await this.withCommittedSecrets(healthy));
   }
 

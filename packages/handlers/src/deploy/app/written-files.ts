@@ -4,26 +4,14 @@
 import { shortList } from '@tserf/agent/experimental';
 import { z } from '@tserf/agent/plugin';
 
-/** Caches, logs, and dependencies, which can be installed again. */
+/**
+ * Caches, logs, and dependencies, which can be installed again. An ordinary word such as `log` counts
+ * only in its usual places, because visitors may choose the names of their uploads.
+ */
 export const defaultDiscard = [
-  '.cache',
-  'cache',
-  '__pycache__',
-  '*.pyc',
-  '.next',
-  '.npm',
-  'node_modules',
-  '.venv',
-  'venv',
-  '/vendor',
-  '/tmp',
-  '/storage/framework',
-  'log',
-  'logs',
-  '*.log',
-  '*.log.*',
-  'nohup.out',
-  '*.pid',
+  ...['.cache', '__pycache__', '*.pyc', '.next', '.npm', 'node_modules', '.venv'],
+  ...['/venv', '/vendor', '/tmp', '/cache', '/var/cache', '/bootstrap/cache', '/storage/framework'],
+  ...['/log', '/logs', '/var/log', '/storage/logs', '/*.log', '/*.log.*', '/nohup.out', '/*.pid'],
 ];
 
 /** The syntax is the part of `find`'s that `discardRule` implements too. */
@@ -53,22 +41,28 @@ export interface LeftFiles {
   readonly bytes: number | undefined;
 }
 
-/** Returns the test of `find` for a pattern, which matches a name at any depth, or a path. */
-export function findTestOf(pattern: string): ['-name' | '-path', string] {
+/** A pattern with a slash is a path from the top of the release. Any other is a name at any depth. */
+function parsePattern(pattern: string): { readonly glob: string; readonly isPath: boolean } {
   const text = pattern.replace(/\/$/, '');
-  return text.includes('/') ? ['-path', `./${text.replace(/^\//, '')}`] : ['-name', text];
+  return { glob: text.replace(/^\//, ''), isPath: text.includes('/') };
+}
+
+/** Returns the test of `find` for a pattern. */
+export function findTestOf(pattern: string): string[] {
+  const { glob, isPath } = parsePattern(pattern);
+  if (!isPath) return ['-name', glob];
+  // In a path, `find` lets `*` match slashes too.
+  const deeper = `./${'*/'.repeat(glob.split('/').length)}*`;
+  return ['-path', `./${glob}`, '!', '-path', deeper];
 }
 
 /** Returns whether `discard` matches a path itself, whatever the directories above it are. */
 export function discardRule(patterns: readonly string[]): (path: string) => boolean {
-  const tests = patterns.map(findTestOf).map(([kind, glob]) => {
-    const parts = glob.split('*').map((part) => part.replace(/[$()+.\]^{|}]/g, '\\$&'));
-    return { kind, regex: new RegExp(`^${parts.join('.*')}$`, 's') };
+  const regexes = patterns.map(parsePattern).map(({ glob, isPath }) => {
+    const source = glob.split('*').map(RegExp.escape).join('[^/]*');
+    return new RegExp(`${isPath ? '^' : '(^|/)'}${source}$`);
   });
-  return (path) => {
-    const subjects = { '-name': path.slice(path.lastIndexOf('/') + 1), '-path': `./${path}` };
-    return tests.some(({ kind, regex }) => regex.test(subjects[kind]));
-  };
+  return (path) => regexes.some((regex) => regex.test(path));
 }
 
 /** Names a directory for the files of a release. Each call returns a later name. */
@@ -77,7 +71,7 @@ export function asideNameOf(version: string): string {
 }
 
 export function leftBehindRemark(version: string, { count, bytes, paths }: WrittenFiles): string {
-  return `leaves ${shortList(paths, namedLimit, count)} (${sizeText(bytes)}) behind in ${version}: list directories with data in 'shared', and caches in 'discard'`;
+  return `leaves ${shortList(paths, namedLimit, count)} (${sizeText(bytes)}) behind in ${version}, where they are kept: list directories with data in 'shared', and caches in 'discard'`;
 }
 
 export function leftFilesWarning(left: readonly LeftFiles[]): string | undefined {
@@ -86,7 +80,7 @@ export function leftFilesWarning(left: readonly LeftFiles[]): string | undefined
   const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
   const amount = sizes.length === left.length ? sizeText(total) : 'some';
   const dirs = left.map(({ dir }) => dir);
-  return `earlier releases have left ${amount} of the app's files in ${shortList(dirs, 2)} (move what you need to 'shared', and delete the rest)`;
+  return `earlier releases have left ${amount} of the app's files in ${shortList(dirs, 8)} (move the files that you need to 'shared', and delete the others)`;
 }
 
 function sizeText(bytes: number): string {

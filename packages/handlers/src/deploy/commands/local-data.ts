@@ -17,12 +17,12 @@ interface Kind {
 const kinds: readonly Kind[] = [
   { name: /\.tfstate(\.[\w.-]+)?$/, description: "Terraform's state", sentIf: [] },
   {
-    name: /(^|[._-])(secrets?|credentials)([._-][\w.-]+)?\.(ya?ml|json|toml|ini|properties)$|\.tfvars(\.json)?$|^(kubeconfig|\.vault[_-]pass(word)?(\.txt)?)$/,
+    name: /(^|[._-])(secrets?|credentials)([._-][\w.-]+)?\.(ya?ml|json|toml|ini|properties|exs|py)$|\.tfvars(\.json)?$|^(kubeconfig|\.vault[_-]pass(word)?(\.txt)?)$/,
     description: 'a file of secrets',
     sentIf: ['build-output'],
   },
   {
-    name: /(dump|backup).*\.sql$|\.(pg_?dump|dump|rdb|aof|bson)$/,
+    name: /(dump|backup).*\.sql$|\.(pg_?dump|dump|dmp|psql|rdb|aof|bson)$|^dump\.archive$/,
     description: 'a database dump',
     sentIf: ['build-output'],
   },
@@ -37,10 +37,17 @@ const kinds: readonly Kind[] = [
 ];
 
 /** A compressed file, or an old copy, is of the same kind. */
-const wrapper = /(\.(gz|bz2|xz|zst|lz4|zip|7z|tar|tgz|bak|old|orig))+$/;
+const wrapper = /(\.(gz|bz2|xz|zst|lz4|zip|7z|tar|tgz|bak|backup|old|orig|\d[\dt_-]{0,31})|~)+$/;
+
+/** An archive or an old copy may have only a word to say what it holds, as in db-dump.tar.gz. */
+const packedDump: Kind = {
+  name: /(^|[._-])(dump|backup|db|database)([._-][\d._t-]+)?$/,
+  description: 'a database dump',
+  sentIf: ['build-output'],
+};
 
 /** Dependencies and the caches of tools have files with such names, but none of the user's data. */
-const toolDir = /(^|\/)(node_modules|vendor|site-packages|gems|\.mypy_cache|\.nx)\//;
+const toolDir = /(^|\/)(node_modules|vendor|site-packages|python3\.\d+|gems|\.mypy_cache|\.nx)\//;
 
 /**
  * These are part of the app, even if a build has generated them. A directory named `migration` may also
@@ -81,7 +88,10 @@ function kindOf({ path, size, sha256: [first] }: FileEntry, files: FileSet): Kin
   if (size === 0 || first === undefined) return undefined;
   if (toolDir.test(path) || schemaFile.test(path)) return undefined;
   const name = path.slice(path.lastIndexOf('/') + 1).toLowerCase();
-  const kind = kinds.find((each) => each.name.test(name.replace(wrapper, '')));
+  const bare = name.replace(wrapper, '');
+  const kind =
+    kinds.find((each) => each.name.test(bare)) ??
+    (bare !== name && packedDump.name.test(bare) ? packedDump : undefined);
   if (kind?.magic === undefined || wrapper.test(name)) return kind;
   const start = Buffer.from(files.read(first).subarray(0, kind.magic.length));
   return `${start}` === kind.magic ? kind : undefined;

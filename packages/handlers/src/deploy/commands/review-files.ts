@@ -34,12 +34,15 @@ export function reviewFiles(files: FileSet, dir: string | undefined): FilesRevie
     if (!isRead && !local?.found.has(path)) continue;
     const content = Buffer.concat(isRead ? sha256.map((hash) => files.read(hash)) : []);
     const start = content.toString('latin1', 0, 256);
-    const secret = describeSecret(path, content) ?? local?.found.get(path);
-    const problem = secret ? `${secret} (${secretAdvice})` : describeDefect(start);
+    const credential = describeSecret(path, content);
+    const secret = credential ?? local?.found.get(path);
+    const problem = credential
+      ? `${credential} (${secretAdvice})`
+      : (secret ?? describeDefect(start));
     if (problem !== undefined && !files.includedByName.has(path)) refused.set(path, problem);
     else if (secret !== undefined && mode & 0o004)
       warnings.push(
-        `every user of the nodes can read ${path}, which ${secret} (to prevent that, deploy it with mode 600)`,
+        `unless the app's releases are private, every user of the nodes can read ${path}, which ${secret} (to prevent that, deploy it with mode 600)`,
       );
     else if (mode & 0o100 && /^#!.*\r\n/.test(start))
       warnings.push(`${path} has Windows line endings, so it cannot be executed directly`);

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path';
-import { type Check, syncTree } from '@tserf/agent/experimental';
+import { type Check, shortList, syncTree } from '@tserf/agent/experimental';
 import { runCommand, TserfError } from '@tserf/agent/plugin';
 import {
   type Files,
@@ -213,6 +213,10 @@ export class HooksRuntime implements Runtime {
     this.#context.log.warn(
       `${this.#context.name} ${spec.version}: repaired, because ${damage}; replaced files are kept in ${asideDir}`,
     );
+    if (repaired.length > 0)
+      step.remark?.(
+        `restored ${shortList(repaired, namedLimit)}; what it replaced is in ${asideDir}`,
+      );
   }
 
   migrate(command: string, settings: Settings, step: StepContext): Promise<void> {
