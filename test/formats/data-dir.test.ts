@@ -19,7 +19,9 @@ import { type Node, SampleCluster } from './sample-cluster.ts';
  */
 
 const samples = [...releasedCommits, 'current'];
-const slow = { tags: ['ci'] };
+
+/** These tests start more agents, so only those of the newest release run before each change. */
+const slow = (sample: string) => ({ tags: [sample === releasedCommits.at(-1) ? 'ci' : 'nightly'] });
 
 /** `history` shows a week by default, and the samples get older. */
 const always = '-since=876000h';
@@ -122,7 +124,7 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
     expect(readRememberedServers(env, 'sample')).toMatchObject([{ node: 'web-1', address }]);
   });
 
-  test('gives a new node everything', slow, async () => {
+  test('gives a new node everything', slow(sample), async () => {
     const operators = read('web-1/etc/operators').replace(/\n.*/s, '\n');
     writeNodeFiles(copy.cluster, 'web-3', { operators, keyring: read('web-1/keyring') });
     await copy.start('web-3');
@@ -158,7 +160,7 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
     await until(() => expect(copy.activity()).toEqual({ ...savedActivity, ...started }));
   });
 
-  test('rolls back to an old release, which gets the secrets', slow, async () => {
+  test('rolls back to an old release, which gets the secrets', slow(sample), async () => {
     await tserf('deploy rollback shop 1 -to=name=web-[12]');
     await tserf('push rollback /etc/motd b640e840');
 
@@ -169,7 +171,7 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
     expect(read('web-3/etc/motd')).toBe('first\n');
   });
 
-  test('keeps the modes of pushed files, whatever their source has now', slow, async () => {
+  test('keeps the modes of pushed files, whatever their source has now', slow(sample), async () => {
     const modeOf = (path: string) => (statSync(copy.cluster.path(path)).mode & 0o777).toString(8);
     copy.cluster.write('private/motd', 'third\n', 0o600);
     // Each node gets this like a new one, from the push alone.
@@ -183,7 +185,7 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
   });
 
   if (hasStops)
-    test('keeps an app stopped until it is started, with its secret', slow, async () => {
+    test('keeps an app stopped until it is started, with its secret', slow(sample), async () => {
       expect(await tserf('deploy blog 2', 1)).toContain('blog was stopped by ada@example.com');
 
       await tserf('secret grant blog -new-recipients=accept');
@@ -197,27 +199,28 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
     expect(await copy.complaintsExcept(/run "tserf secret grant/)).toEqual([]));
 });
 
-describe.for(samples)('a deploy during which %s was killed', slow, (sample) => {
-  const copy = openCopy(sample, 'interrupted');
-  const { tserf, until, versionsOf } = copy;
+for (const sample of samples)
+  describe(`a deploy during which ${sample} was killed`, slow(sample), () => {
+    const copy = openCopy(sample, 'interrupted');
+    const { tserf, until, versionsOf } = copy;
 
-  test('is undone, and can be repeated', async () => {
-    await until(async () => expect(await versionsOf('deploy')).toEqual({ shop: ['1', '1'] }));
-    expect(copy.startsOn('web-2')).toEqual({ shop: '1 first-token' });
-    expect(await tserf(`history ${always}`)).toMatch(/deploy shop 2 +interrupted/);
+    test('is undone, and can be repeated', async () => {
+      await until(async () => expect(await versionsOf('deploy')).toEqual({ shop: ['1', '1'] }));
+      expect(copy.startsOn('web-2')).toEqual({ shop: '1 first-token' });
+      expect(await tserf(`history ${always}`)).toMatch(/deploy shop 2 +interrupted/);
 
-    copy.cluster.write('source/index', 'shop 2');
-    await tserf('deploy shop 2 ./source');
+      copy.cluster.write('source/index', 'shop 2');
+      await tserf('deploy shop 2 ./source');
 
-    expect(copy.startsOn('web-1')).toEqual({ shop: '2 first-token' });
-    expect(copy.startsOn('web-2')).toEqual({ shop: '2 first-token' });
+      expect(copy.startsOn('web-1')).toEqual({ shop: '2 first-token' });
+      expect(copy.startsOn('web-2')).toEqual({ shop: '2 first-token' });
+    });
+
+    test('has left nothing unreadable', async () =>
+      expect(await copy.complaintsExcept(/shop 2 interrupted|lost touch with its rollout/)).toEqual(
+        [],
+      ));
   });
-
-  test('has left nothing unreadable', async () =>
-    expect(await copy.complaintsExcept(/shop 2 interrupted|lost touch with its rollout/)).toEqual(
-      [],
-    ));
-});
 
 interface HistoryEntry {
   readonly action: string;
