@@ -128,7 +128,7 @@ async function statusOf(tserf: Tserf): Promise<unknown> {
   const json = await tserf(`status -format=json 2> /dev/null ${orWarning}`);
   const { headline, ...status } = JSON.parse(json, comparable);
   // The headline names only the worst problem, which may be the question.
-  if (!/ (has a warning|have warnings)$/.test(headline.text))
+  if (!/ (has a warning|have warnings)\.$/.test(headline.text))
     expect(headline.level, headline.text).toMatch(/ok|notice/);
   for (const node of status.nodes) expect(node.warnings).toEqual([]);
   return status;
