@@ -16,6 +16,9 @@ import { buildSshImage } from './docker-images.ts';
 import { root } from './pages.ts';
 import { Running } from './processes.ts';
 
+/** The exit code that a command must have, which may depend on its output. */
+export type ExitCode = number | ((output: string) => number);
+
 /**
  * An operator's directory on this machine, with the clone's `tserf`, the SSH key `key`, and an `ssh`
  * that knows the test's servers and logs its command lines to the file `arguments`.
@@ -84,7 +87,7 @@ export class Laptop {
   }
 
   /** Runs one command, checks its exit code, and resolves to its output. */
-  run(line: string, exitCode = 0): Promise<string> {
+  run(line: string, exitCode: ExitCode = 0): Promise<string> {
     return outputOf(this.start(line), exitCode);
   }
 
@@ -98,9 +101,10 @@ export function on(host: string, commands: string): string {
   return inside(containerOf(host), `set -e\n${commands}`);
 }
 
-export async function outputOf(running: Running, exitCode = 0): Promise<string> {
+export async function outputOf(running: Running, exitCode: ExitCode = 0): Promise<string> {
   const code = await running.exited;
-  expect(code, running.stdout).toBe(exitCode);
+  const expected = typeof exitCode === 'number' ? exitCode : exitCode(running.stdout);
+  expect(code, running.stdout).toBe(expected);
   return running.stdout;
 }
 

@@ -15,12 +15,12 @@ import {
   thisClone,
 } from '../harness/released.ts';
 import {
-  orWarning,
   patiently,
   processesOn,
   pushedPath,
   reportsOf,
   ShopCluster,
+  statusExitCode,
   type Tserf,
   untilServed,
   untilVersions,
@@ -128,7 +128,7 @@ describe('by package', () => {
     );
 
     for (const tserf of [oldTserf, newTserf])
-      expect(await tserf(`status ${orWarning}`)).toContain(
+      expect(await tserf('status', statusExitCode)).toContain(
         `${newVersion} on web-1\n${oldVersion} on web-2`,
       );
   });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { removeServers } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
-import { Laptop, on } from '../harness/laptop.ts';
+import { type ExitCode, Laptop, on } from '../harness/laptop.ts';
 import { killAll } from '../harness/processes.ts';
 import type { Clone } from '../harness/released.ts';
 import { get, Traffic } from '../harness/traffic.ts';
@@ -13,7 +13,7 @@ export const patiently = { withinMs: 180_000, everyMs: 1_000 };
 export const pushedPath = '/srv/pushed/motd';
 
 /** Runs a `tserf` command on the laptop, checks its exit code, and resolves to its output. */
-export type Tserf = (line: string, exitCode?: number) => Promise<string>;
+export type Tserf = (line: string, exitCode?: ExitCode) => Promise<string>;
 
 /**
  * A laptop with the files in `fixtures`, and servers that accept pushes, `exec`, and `app` as both
@@ -95,13 +95,14 @@ export function processesOn(hosts: readonly string[], apps = '*'): string[] {
 /** Fields that change by themselves, or with the version of tserf. */
 const changingFields = new Set(['at_ms', 'since_ms', 'in_grace', 'memory_bytes', 'tserf_version']);
 
-/** Hides the exit code of `status`, which is 1 for a warning. The laptop's `exec` rules out `||`. */
-export const orWarning = '| cat';
-
 const reports = ['deploy status', 'secret list shop', 'push status', 'operators', 'history'];
 
 /** An upgraded node asks this about the shop, which has a secret. */
 const readersQuestion = /^shop has secrets, and every user can read its releases: [^;]*$/;
+
+/** `status` must exit with 0, or with 1 if it shows `readersQuestion`. */
+export const statusExitCode: ExitCode = (output) =>
+  output.includes('shop has secrets, and every user can read its releases') ? 1 : 0;
 
 /**
  * Resolves to what an operator can find out about the cluster, by command, apart from
@@ -119,13 +120,13 @@ export async function reportsOf(tserf: Tserf): Promise<Record<string, unknown>> 
 /** Waits until each node has this version of tserf, as the CLI's agent knows it. */
 export async function untilVersions(tserf: Tserf, versions: readonly string[]): Promise<void> {
   await eventually(async () => {
-    const { nodes } = JSON.parse(await tserf(`status -format=json 2> /dev/null ${orWarning}`));
+    const { nodes } = JSON.parse(await tserf('status -format=json 2> /dev/null', statusExitCode));
     expect(nodes).toMatchObject(versions.map((version) => ({ tserf_version: version })));
   }, patiently);
 }
 
 async function statusOf(tserf: Tserf): Promise<unknown> {
-  const json = await tserf(`status -format=json 2> /dev/null ${orWarning}`);
+  const json = await tserf('status -format=json 2> /dev/null', statusExitCode);
   const { headline, ...status } = JSON.parse(json, comparable);
   // The headline names only the worst problem, which may be the question.
   if (!/ (has a warning|have warnings)\.$/.test(headline.text))
