@@ -1,4 +1,4 @@
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readInventory } from '@tserf/agent/experimental';
@@ -145,8 +145,6 @@ async function runPush(
   try {
     const file = join(dir, 'new');
     await writeFile(file, content);
-    // Otherwise the push would pass this user's umask on to the nodes.
-    await chmod(file, 0o644);
     const forwarded = [
       ...(['format', 'rpc-addr', 'identity', 'trust-domain'] as const).flatMap((name) =>
         flags[name] ? `-${name}=${flags[name]}` : [],

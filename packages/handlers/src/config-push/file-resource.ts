@@ -435,7 +435,7 @@ export class FileResource implements Resource {
 }
 
 function noOriginal(path: string): string {
-  return `this node has no copy of the original ${path}: it was removed, or an older tserf replaced the file`;
+  return `this node has no copy of the original ${path}: it was removed, or tserf has written the file without keeping one`;
 }
 
 /** Returns a key that is equal for all specs that produce the same files. */

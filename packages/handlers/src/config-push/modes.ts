@@ -26,13 +26,13 @@ export interface NewMode {
  */
 export function newMode(
   source: number | undefined,
-  earlier: number | 'unknown' | undefined,
+  earlier: number | 'usual' | undefined,
 ): NewMode {
   const usual = usualMode(source);
   const limited = (mode: number) => limitReaders(mode, source ?? mode);
   if (earlier === undefined)
     return { mode: limited(usual), notice: limited(usual) === usual ? undefined : 'like-source' };
-  const mode = earlier === 'unknown' ? usual : earlier;
+  const mode = earlier === 'usual' ? usual : earlier;
   return { mode, notice: limited(mode) === mode ? undefined : 'wider-than-source' };
 }
 

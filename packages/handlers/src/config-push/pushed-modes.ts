@@ -31,7 +31,9 @@ export async function findPushedModes(
     context.ask(protocol.queries.pushedModes, push, { nodes, timeoutMs });
   const asked = await askMembers(names, ask, { tries: 2 });
   const known = [own, ...outputsOf(asked).outputs.values()].filter((each) => each !== null);
-  const newest = known.sort((one, other) => other.atMs - one.atMs);
+  // A member that has missed the last push has the modes of an earlier one.
+  const lastMs = Math.max(...known.map(({ atMs }) => atMs));
+  const newest = known.filter(({ atMs }) => atMs === lastMs);
   return {
     last: newest.find(({ files }) => files !== undefined) ?? newest[0] ?? null,
     hasOlderNodes: [...asked.replies.values()].some(

@@ -97,13 +97,6 @@ describe('the mode of a new file', () => {
     ['after 644', '600', '644', { pushedModes: [pushedWith(0o644)] }, wider],
     ['after 775', '644', '755', { pushedModes: [pushedWith(0o775)] }],
     [
-      'after a push whose mode nobody knows',
-      '600',
-      '600',
-      { pushedModes: [{ last: { atMs: 1 }, hasOlderNodes: false }] },
-      limited,
-    ],
-    [
       'after a push to older nodes',
       '600',
       '644',
@@ -128,6 +121,36 @@ describe('the mode of a new file', () => {
     chmodSync(join(dir, 'tls.key'), source);
 
     expect(await expectPush(join(dir, 'tls.key'), answers, Number.parseInt(mode, 8))).toBe(note);
+  });
+
+  test.for(['600', '644'])(
+    'must be given for a source with %s if no live node knows that of the last push',
+    async (source) => {
+      chmodSync(join(dir, 'tls.key'), source);
+      const agent = agentWith({ pushedModes: [{ last: { atMs: 1 }, hasOlderNodes: false }] });
+      const line = ['push', join(dir, 'tls.key'), '-path=/etc/a'];
+
+      const refusal = await run(line, agent);
+
+      expect([refusal.code, agent.inputOf('stage')]).toEqual([1, undefined]);
+      expect(refusal.stdout).toMatch(/no live node knows.*-mode.*tserf push forget \/etc\/a/);
+      expect((await run([...line, '-mode=640'], agent)).code).toBe(0);
+    },
+  );
+
+  test('does not hold up a change of the operators if no live node knows it', async () => {
+    const agent = agentWith({
+      signing: [{ action: 'admin', signatures: 'require' }],
+      pushedModes: [{ last: { atMs: 1 }, hasOlderNodes: false }],
+    });
+
+    const key = join(dir, 'id');
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
+    const signing = [`-identity=${key}`, '-trust-domain=test'];
+
+    const result = await run(['push', join(dir, 'tls.crt'), '-path=/etc/a', ...signing], agent);
+
+    expect(agent.inputOf('stage'), result.stdout).toMatchObject({ resource: '/etc/a' });
   });
 
   test('comes with a warning if older nodes would not apply it to an existing file', async () => {

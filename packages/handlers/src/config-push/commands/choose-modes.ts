@@ -1,23 +1,32 @@
 import { posix } from 'node:path';
 import { errorCode, shortList } from '@tserf/agent/experimental';
-import type { RpcClient } from '@tserf/command';
+import { shellWord } from '@tserf/agent/plugin';
+import { CommandError, type RpcClient } from '@tserf/command';
 import type { VersionSpec } from '@tserf/rollout';
 import { askNodeStatuses, manifestMode } from '@tserf/rollout/commands';
 import { parseDestination } from '../destination.js';
 import { newMode } from '../modes.js';
-import { kind, type ModesSurvey, protocol } from '../protocol.js';
+import { kind, type ModesSurvey, type PushedModes, protocol } from '../protocol.js';
 import type { LocalFile } from './read-files.js';
 
 type Push = Pick<VersionSpec, 'resource' | 'to'>;
 
-/** Chooses the modes for a push that sets none, by path, with notes for the operator. */
+/**
+ * Chooses the modes for a push that sets none, by path, with notes for the operator.
+ *
+ * @throws {CommandError} If the last push may have been private, and nobody can tell.
+ */
 export async function chooseModes(client: RpcClient, push: Push, files: readonly LocalFile[]) {
   const survey = await askSurvey(client, push);
-  const { hasOlderNodes } = survey;
+  const { last, hasOlderNodes } = survey;
+  if (last !== null && last.files === undefined && !hasOlderNodes)
+    throw new CommandError(
+      `no live node knows the mode that the last push has given to ${push.resource}, and new nodes must get the same (pass -mode; or run "tserf push forget ${shellWord(push.resource)}", so that this counts as its first push)`,
+    );
   const { dir } = parseDestination(push.resource);
   const chosen = files.map(({ path, sourceMode }) => ({
     path,
-    ...newMode(sourceMode, earlierMode(survey, posix.relative(dir, path))),
+    ...newMode(sourceMode, earlierMode(last, posix.relative(dir, path))),
   }));
   const limited = chosen
     .filter(({ notice }) => notice === 'like-source')
@@ -48,13 +57,10 @@ async function askSurvey(client: RpcClient, push: Push): Promise<ModesSurvey> {
 }
 
 /** The agent is not trusted, so it can choose no mode that a manifest doesn't allow. */
-function earlierMode(
-  { last, hasOlderNodes }: ModesSurvey,
-  name: string,
-): number | 'unknown' | undefined {
+function earlierMode(last: PushedModes, name: string): number | 'usual' | undefined {
   if (last === null) return undefined;
-  // An older node pushed everything with the usual mode. Otherwise, the earlier push may have been private.
-  if (last.files === undefined) return hasOlderNodes ? 'unknown' : undefined;
+  // Older nodes can't be asked, and their version has pushed everything with the usual mode.
+  if (last.files === undefined) return 'usual';
   const mode = last.files.find((file) => file.name === name)?.mode;
   return mode === undefined ? undefined : manifestMode('file', mode);
 }

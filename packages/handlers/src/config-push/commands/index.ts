@@ -99,8 +99,9 @@ export const command = defineRolloutCommand(kind, {
       for (const warning of await trustWarnings(client, resource, text))
         printLine(io.stderr, showText(`Warning: ${warning}`));
     }
-    const setsMode = mode !== undefined || secret;
-    const chosen = setsMode ? undefined : await chooseModes(client, { resource, to }, files);
+    // A trust file has only public keys, and a revocation must not depend on who knows its mode.
+    const hasMode = mode !== undefined || secret || signedAction === adminAction;
+    const chosen = hasMode ? undefined : await chooseModes(client, { resource, to }, files);
     for (const note of chosen?.notes ?? []) printLine(io.stderr, showText(note));
     const { template: isTemplate, overwrite: overwrites } = flags;
     return {
