@@ -46,13 +46,12 @@ import type { ReleaseList } from './release-list.js';
 import {
   contentProblem,
   expiredReleases,
-  hasFailed,
   ignoredDefinition,
-  isComplete,
   preparationFor,
   reuseProblem,
   runtimeProblem,
 } from './release-rules.js';
+import { ReleaseSteps } from './release-steps.js';
 import type { InstallStep, JobRun } from './runtime.js';
 import type { AppSettings, Settings } from './settings.js';
 import { siteHealth } from './site-health.js';
@@ -73,6 +72,7 @@ export class App implements Resource {
   readonly #state: AppState;
   readonly #overlap: AppOverlap;
   readonly #files: FileCare;
+  readonly #releases: ReleaseSteps;
   /** Set if `activate` has failed before it selected the release, as in the `before` hook. */
   #isUnswitched = false;
 
@@ -85,6 +85,7 @@ export class App implements Resource {
     this.#settings = parts.settings;
     this.#state = new AppState(entry, parts);
     this.#files = new FileCare(context, parts, this.#state);
+    this.#releases = new ReleaseSteps(context, parts, this.#state, this.#files);
     this.#overlap = new AppOverlap(context, {
       state: this.#state,
       settings: parts.settings,
@@ -93,9 +94,9 @@ export class App implements Resource {
         this.#prepared.damage !== undefined &&
         version === parts.settings.active?.version,
       beforeStart: (settings, step) => this.#beforeStart(settings, step),
-      beforeReturn: (settings, step) => this.#touch(settings, Date.now(), step),
+      beforeReturn: (settings, step) => this.#releases.touch(settings, Date.now(), step),
       afterSpare: (active, spare, signal) => this.#files.restoreReaders(active, spare, signal),
-      markFailed: (settings) => this.#markFailed(settings),
+      markFailed: (settings) => this.#releases.markFailed(settings),
     });
   }
 
@@ -147,8 +148,8 @@ export class App implements Resource {
       hasBuild: (install ?? build) !== undefined,
     });
     let damage: string | undefined;
-    if (preparation === 'install') await this.#install(settings, step);
-    else damage = await this.#damageOf(settings, step);
+    if (preparation === 'install') await this.#releases.install(settings, step);
+    else damage = await this.#releases.damageOf(settings, step);
     if (preparation === 'repair' && damage !== undefined)
       await runtime.repair?.(settings, step, damage);
     // The running release changes only in a step that can be undone.
@@ -166,7 +167,7 @@ export class App implements Resource {
     const settings = await this.#state.desired(spec, step);
     const { migrate } = this.#settings.optionsOf(settings);
     if (migrate === undefined) throw new StepError('the app no longer has a migration configured');
-    await this.#runIn(
+    await this.#releases.runIn(
       settings,
       this.#runtimeAt(settings.location).migrate(migrate, settings, step),
     );
@@ -182,7 +183,7 @@ export class App implements Resource {
     const current = await runtime.current();
     if (current?.is(settings)) {
       const damage =
-        prepared?.id === spec.id ? prepared.damage : await this.#damageOf(settings, step);
+        prepared?.id === spec.id ? prepared.damage : await this.#releases.damageOf(settings, step);
       if (damage !== undefined) await runtime.repair?.(settings, step, damage);
     }
     await this.#settings.activate(settings, current);
@@ -246,7 +247,9 @@ export class App implements Resource {
   /** Deletes the oldest releases that no spec needs. */
   async prune(specs: readonly VersionSpec[]): Promise<void> {
     this.#settings.assertReadable();
-    await this.#delete(expiredReleases(this.#list.all, specs, this.#settings.options.keep));
+    await this.#releases.delete(
+      expiredReleases(this.#list.all, specs, this.#settings.options.keep),
+    );
     await this.#files.settle();
     await this.#state.runtime.prune?.();
   }
@@ -488,62 +491,18 @@ export class App implements Resource {
     return isDeepStrictEqual(prepared?.entry, this.#entry) ? prepared : undefined;
   }
 
-  async #install(settings: Settings, step: InstallStep): Promise<void> {
-    const { install } = this.#settings.optionsOf(settings);
-    if (
-      step.spec.type === 'update' &&
-      step.spec.ignoresCache &&
-      !step.isReconciling &&
-      install === undefined
-    )
-      throw new StepError("-reinstall has nothing to run, because the app has no 'install'");
-    const failed = this.#list.all.filter(hasFailed);
-    await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));
-    await this.#list.put(settings, 'installing');
-    try {
-      await this.#runtimeAt(settings.location).install(settings, step);
-    } catch (error) {
-      // A build can open its release by accident, as with `cp -a`, and a failed one is kept.
-      await this.#files
-        .protect(settings, step)
-        .catch((cause) => this.#warn('cannot protect the failed release', cause));
-      throw error;
-    }
-    await this.#list.put(settings, 'prepared');
-  }
-
-  async #damageOf(settings: Settings, step: StepContext): Promise<string | undefined> {
-    const runtime = this.#runtimeAt(settings.location);
-    if (runtime.verify === undefined) return undefined;
-    // Fetch the files now, so that a repair doesn't wait for them while the node is drained.
-    await step.fetchFiles();
-    if (!isComplete(this.#list.find(settings), settings)) return 'its files were not on record';
-    step.enter('verifying');
-    return runtime.verify(settings, step);
-  }
-
   async #beforeStart(settings: Settings, step: InstallStep): Promise<void> {
     this.#context.preparations.delete(this.#context.name);
     await this.#files.protect(settings, step);
     const state = this.#list.find(settings)?.state;
     if (state === 'prepared' || !(await this.#state.isCurrent(settings)))
-      await this.#runIn(
+      await this.#releases.runIn(
         settings,
         this.#runtimeAt(settings.location).beforeSwitch?.(settings, step),
       );
     if (state !== 'good') await this.#list.put(settings, 'tried');
     if (state !== 'prepared')
-      await this.#touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
-  }
-
-  /** Awaits a command that may write to a release. If it fails, the next try installs a new one afresh. */
-  async #runIn(release: Release, command: Promise<void> | undefined): Promise<void> {
-    try {
-      await command;
-    } catch (error) {
-      if (this.#list.find(release)?.state === 'prepared') await this.#markFailed(release);
-      throw error;
-    }
+      await this.#releases.touch(settings, step.isReconciling ? Date.now() : step.spec.atMs, step);
   }
 
   /** False if the app has no health check. */
@@ -557,12 +516,6 @@ export class App implements Resource {
     }
   }
 
-  #markFailed(release: Release): Promise<void> {
-    return this.#list
-      .put(release, 'tried')
-      .catch((error) => this.#warn(`cannot record that ${release.version} has failed`, error));
-  }
-
   /**
    * Returns to a release, with the settings that it was last healthy with. It continues if it
    * cannot update the records, because the failed release may have filled the disk.
@@ -571,49 +524,20 @@ export class App implements Resource {
     const failed = this.#settings.active;
     const settings = spec && (await this.#state.lastHealthy(spec, step));
     const runtime = settings && this.#runtimeAt(settings.location);
-    const warn = (error: unknown) => this.#warn('cannot record the rollback', error);
+    const { name, log } = this.#context;
+    const warn = (error: unknown) =>
+      log.warn(`${name}: cannot record the rollback: ${reasonOf(error)}`);
     if (failed !== undefined) {
       const isRestart = settings !== undefined && isSameRelease(failed, settings);
       const isSelected = await this.#state.isCurrent(failed);
-      if (isSelected && !isRestart) await this.#markFailed(failed);
+      if (isSelected && !isRestart) await this.#releases.markFailed(failed);
       if (isSelected && this.#state.runtime !== runtime)
         await this.#state.runtime.deselect(step.signal, failed.replaced);
     }
     if (settings === undefined) return this.#settings.clear().catch(warn);
     await this.#settings.restore(settings);
     if (failed !== undefined) await this.#files.restoreReaders(settings, failed, step.signal);
-    await this.#touch(settings, Date.now(), step);
+    await this.#releases.touch(settings, Date.now(), step);
     await runtime?.select(settings, step);
-  }
-
-  /**
-   * Makes a release that is coming back look new. Otherwise, a web server would answer
-   * `If-Modified-Since` with 304, and browsers would keep the files of the undone release.
-   */
-  async #touch(release: Release, modifiedMs: number, { signal }: StepContext): Promise<void> {
-    if (await this.#state.isCurrent(release)) return;
-    await this.#runtimeAt(release.location)
-      .touch?.(release, modifiedMs, signal)
-      .catch((error) => this.#warn('caches may not notice the change of release', error));
-  }
-
-  /** Deletes those releases that are not in use. One that fails is tried again the next time. */
-  async #delete(releases: readonly Release[]): Promise<void> {
-    for (const release of releases) {
-      try {
-        const { spare } = this.#settings;
-        if (spare !== undefined && isSameRelease(spare, release)) continue;
-        if (await this.#state.isCurrent(release)) continue;
-        const kept = this.#list.all.filter((other) => !isSameRelease(other, release));
-        await this.#runtimeAt(release.location).delete(release, kept);
-        await this.#list.drop(release);
-      } catch (error) {
-        this.#warn(`cannot delete the release ${release.version}`, error);
-      }
-    }
-  }
-
-  #warn(what: string, error: unknown): void {
-    this.#context.log.warn(`${this.#context.name}: ${what}: ${reasonOf(error)}`);
   }
 }

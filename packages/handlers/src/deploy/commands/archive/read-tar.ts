@@ -7,12 +7,11 @@ import { errorCode, errorText } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { type EntryData, Parser } from 'tar';
 import type { ArchiveEntries } from './archive-entries.js';
+import { RawHeaders, recordBytes } from './raw-headers.js';
 import type { Spool } from './spool.js';
 
 /** The block size for reading and decompression. Node.js's default of 16 KiB is slower. */
 const blockBytes = 512 * 1_024;
-
-const recordBytes = 512;
 
 const fileTypes: ReadonlySet<string> = new Set(['File', 'OldFile', 'ContiguousFile']);
 
@@ -107,32 +106,4 @@ function refuseSparse({ path, type, extended }: EntryData, headers: Buffer): voi
     'INVALID',
     `${name} is a sparse file: repack the archive without --sparse (with the tar of macOS or BSD, add --format=gnutar), or deploy the directory`,
   );
-}
-
-/** Keeps the bytes between two entries' content, because the parser drops unknown pax fields. */
-class RawHeaders {
-  #bytes: Buffer = Buffer.alloc(0);
-  /** The offsets in the archive at which `#bytes` starts, and at which the input ends. */
-  #start = 0;
-  #end = 0;
-
-  /** The input after the last entry that was taken. */
-  get rest(): Buffer {
-    return this.#bytes;
-  }
-
-  push(block: Buffer): void {
-    const wanted = block.subarray(Math.max(0, this.#start - this.#end));
-    this.#bytes = this.#bytes.length === 0 ? wanted : Buffer.concat([this.#bytes, wanted]);
-    this.#end += block.length;
-  }
-
-  /** Returns the headers of the entry whose content starts at `offset`. */
-  take(offset: number, size: number): Buffer {
-    const headers = this.#bytes.subarray(0, offset - this.#start);
-    const next = offset + recordBytes * Math.ceil(size / recordBytes);
-    this.#bytes = this.#bytes.subarray(next - this.#start);
-    this.#start = next;
-    return headers;
-  }
 }
