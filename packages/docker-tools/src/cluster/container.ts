@@ -15,7 +15,7 @@ import { hasSecrets, secretsDir, secretsOption, tokenVariable } from './secrets.
 const rpcPort = 7373;
 
 /** Lets an agent with handlers run without a key. Unlike the flag, older versions ignore it. */
-export const trustedNetworkVariable = 'TSERF_TRUSTED_NETWORK=true';
+const trustedNetworkVariable = 'TSERF_TRUSTED_NETWORK=true';
 
 const ports: Readonly<Record<Publishable, readonly string[]>> = {
   gossip: ['7946/tcp', '7946/udp'],

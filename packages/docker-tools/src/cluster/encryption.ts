@@ -5,7 +5,7 @@ import type { Engine } from '../engine/engine.js';
 import { statusOf, unlessNotFound } from '../engine/engine-error.js';
 import { type Cluster, labels } from '../inventory/find.js';
 import type { ClusterSettings } from '../inventory/settings.js';
-import { confinement, trustedNetworkVariable } from './container.js';
+import { confinement } from './container.js';
 import { textOf } from './members.js';
 import type { ClusterSecrets } from './secrets.js';
 
@@ -20,7 +20,6 @@ const shownConfigSchema = z.object({
     keyring_file: z.string().optional(),
     trusted_network: z.boolean().optional(),
   }),
-  origins: z.record(z.string(), z.string()),
 });
 
 /** Turns encryption on if the caller has given a key, or if the existing cluster has one. */
@@ -50,27 +49,23 @@ export async function withNeededKey(
   if (!settings.agentArgs?.length) return settings;
   const image = await unlessNotFound(docker.getImage(settings.image).inspect());
   if (image === undefined) return settings;
-  const { Entrypoint, Env } = image.Config;
-  const program = [Entrypoint ?? []].flat().at(-1);
+  const program = [image.Config.Entrypoint ?? []].flat().at(-1);
   if (program === undefined || /(^|\/)serf$/.test(program)) return settings;
   const shown = await showConfig(docker, settings, signal);
-  return needsKey(shown, Env ?? []) ? { ...settings, isEncrypted: true } : settings;
+  return needsKey(shown) ? { ...settings, isEncrypted: true } : settings;
 }
 
 /**
  * Applies the agent's rule to the output of `tserf config show`. Any other output needs no key,
  * because the image has no tserf, or its agent will fail with the same error and report it.
  */
-export function needsKey(output: string, imageEnvironment: readonly string[]): boolean {
+export function needsKey(output: string): boolean {
   const shown = readJson(shownConfigSchema, output);
   if (shown === undefined) return false;
   const { handlers, operators, encrypt_key, keyring_file, trusted_network } = shown.settings;
-  // The default is not the agents' own, because `showConfig` sets the variable.
-  const isTrusted =
-    (shown.origins['trusted_network'] ?? 'default') === 'default'
-      ? imageEnvironment.includes(trustedNetworkVariable)
-      : trusted_network;
-  return Boolean(handlers?.length || operators) && !(encrypt_key || keyring_file || isTrusted);
+  return (
+    Boolean(handlers?.length || operators) && !(encrypt_key || keyring_file || trusted_network)
+  );
 }
 
 async function showConfig(
@@ -81,8 +76,6 @@ async function showConfig(
   const container = await docker.createContainer({
     Image: settings.image,
     Cmd: ['config', 'show', '-format=json', ...(settings.agentArgs ?? [])],
-    // Otherwise, the command would only report that the key is missing.
-    Env: [trustedNetworkVariable],
     Labels: { [labels.run]: randomUUID() },
     HostConfig: { ...confinement(settings), NetworkMode: settings.network },
   });

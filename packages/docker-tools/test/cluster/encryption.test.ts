@@ -6,25 +6,21 @@ import { fakeEngine } from '../support/fake-engine.js';
 const handlers = [{ name: 'log' }];
 const variable = 'TSERF_TRUSTED_NETWORK=true';
 
-/** The output of `tserf config show`, which runs with the variable. */
-const shown = (settings: object, origin = 'default') =>
-  JSON.stringify({
-    settings: { trusted_network: true, ...settings },
-    origins: { trusted_network: origin },
-  });
+/** The output of `tserf config show`. */
+const shown = (settings: object) =>
+  JSON.stringify({ settings: { trusted_network: false, ...settings } });
 
 test.each([
-  ['handlers', true, shown({ handlers, encrypt_key: '' }), []],
-  ['operators', true, shown({ handlers: [], operators: '/etc/operators' }), []],
-  ['an earlier version', true, JSON.stringify({ settings: { handlers }, origins: {} }), []],
-  ["only Serf's settings", false, shown({ handlers: [], operators: '' }), []],
-  ['their own key', false, shown({ handlers, encrypt_key: '<redacted>' }), []],
-  ['their own keyring', false, shown({ handlers, keyring_file: '/etc/keyring' }), []],
-  ['a trusted network', false, shown({ handlers }, '-trusted-network'), []],
-  ["the image's variable", false, shown({ handlers }), [variable]],
-  ['no tserf', false, 'Usage: serf', []],
-])('that agents with %s need a key is %s', (_, expected, output, environment) => {
-  expect(needsKey(output, environment)).toBe(expected);
+  ['handlers', true, shown({ handlers, encrypt_key: '' })],
+  ['operators', true, shown({ handlers: [], operators: '/etc/operators' })],
+  ['an earlier version', true, JSON.stringify({ settings: { handlers } })],
+  ["only Serf's settings", false, shown({ handlers: [], operators: '' })],
+  ['their own key', false, shown({ handlers, encrypt_key: '<redacted>' })],
+  ['their own keyring', false, shown({ handlers, keyring_file: '/etc/keyring' })],
+  ['a trusted network', false, shown({ handlers, trusted_network: true })],
+  ['no tserf', false, 'Usage: serf'],
+])('that agents with %s need a key is %s', (_, expected, output) => {
+  expect(needsKey(output)).toBe(expected);
 });
 
 test('a given key is never ignored', () => {
