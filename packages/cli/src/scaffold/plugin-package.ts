@@ -52,7 +52,7 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     devDependencies: {
       ...forPeers(sourceOf),
       ...(isTypeScript && { '@types/node': '>=26', typescript: '>=5.8' }),
-      vitest: '^4.1.0',
+      vitest: '^5.1.0',
     },
   };
 }
