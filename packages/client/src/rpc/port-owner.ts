@@ -36,7 +36,11 @@ export async function peerOwner(socket: Socket): Promise<number | 'unknown' | 'u
   const own = endpoint(socket.localAddress, socket.localPort);
   const row = new RegExp(`${peer} ${own} 01 \\S+ \\S+ \\S+ +(\\d+)`);
   const { readFile } = await import('node:fs/promises');
-  const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
+  // Only a system without the table is exempt. One that can't be read lists nobody.
+  const tableOf = (name: string) =>
+    readFile(`/proc/net/${name}`, 'latin1').catch(({ code }) =>
+      code === 'ENOENT' ? undefined : '',
+    );
   const table = await tableOf('tcp');
   if (table === undefined) return 'unsupported';
   const [, owner] = row.exec(table) ?? row.exec((await tableOf('tcp6')) ?? '') ?? [];
