@@ -167,6 +167,7 @@ export {
   systemErrorText,
   type Timer,
   tserfVersion,
+  unlessMissing,
   unsupportedText,
   within,
   withSignal,

@@ -76,6 +76,7 @@ export {
   within,
   withSignal,
 } from './common/timer.js';
+export { unlessMissing } from './common/unless-missing.js';
 export { tserfVersion, unsupportedText } from './common/version.js';
 export { distanceNanoseconds } from './coordinates/distance.js';
 export { KeyringFileError, readKeyringFile } from './engine/files/keyring-file.js';

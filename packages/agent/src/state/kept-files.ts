@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
-import { errorCode, replaceFile, syncDir, systemErrorText } from '@tserf/core/internal';
+import { replaceFile, syncDir, systemErrorText, unlessMissing } from '@tserf/core/internal';
 import { TserfError } from '../system/tserf-error.js';
 
 /** A file's content, permission bits and owner. */
@@ -99,7 +99,7 @@ export class KeptFiles {
   async original(path: string): Promise<FileOnDisk | undefined> {
     const copy = (await this.#list(path, 'original')).at(-1);
     if (copy === undefined) return undefined;
-    const access = parseAccess(await readFile(accessFileOf(copy), 'utf8').catch(unlessMissing));
+    const access = parseAccess(await unlessMissing(readFile(accessFileOf(copy), 'utf8')));
     const { mode, uid, gid } = access ?? (await stat(copy));
     return { content: await readFile(copy), mode: mode & 0o7777, uid, gid };
   }
@@ -128,7 +128,7 @@ export class KeptFiles {
   /** Returns the paths of a file's copies, oldest first. */
   async #list(path: string, kind: KeptKind): Promise<string[]> {
     const dir = this.#dirOf(path);
-    const names = (await readdir(dir).catch(unlessMissing)) ?? [];
+    const names = (await unlessMissing(readdir(dir))) ?? [];
     return names
       .filter((name) => new RegExp(`^${kind}\\.\\d+$`).test(name))
       .sort((one, other) => numberOf(one) - numberOf(other))
@@ -156,9 +156,9 @@ export class KeptFiles {
 
 /** Reads a file, following links. Resolves to undefined if it does not exist. */
 export async function readFileOnDisk(path: string): Promise<FileOnDisk | undefined> {
-  const stats = await stat(path).catch(unlessMissing);
+  const stats = await unlessMissing(stat(path));
   if (stats?.isFile() === false) throw new TserfError('MISCONFIGURED', `${path} is not a file`);
-  const content = stats && (await readFile(path).catch(unlessMissing));
+  const content = stats && (await unlessMissing(readFile(path)));
   return content && stats && { content, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid };
 }
 
@@ -191,10 +191,5 @@ const hashOf = (content: string | Uint8Array) => createHash('sha256').update(con
 
 async function findAsync(paths: readonly string[], isWanted: (path: string) => Promise<boolean>) {
   for (const path of paths) if (await isWanted(path)) return path;
-  return undefined;
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (errorCode(error) !== 'ENOENT') throw error;
   return undefined;
 }

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceFile } from '@tserf/core/internal';
+import { replaceFile, unlessMissing } from '@tserf/core/internal';
 import type { Engine } from '../engine/engine.js';
 import { toOperationError } from '../engine/engine-error.js';
 import { isRemote } from '../engine/locality.js';
@@ -78,7 +78,7 @@ async function readSetup(path: string): Promise<Setup | undefined> {
 /** Rejects if `setup.db` can't be written to the directory, or would replace an unrelated file. */
 export async function checkSetupDir(dir: string): Promise<void> {
   const path = join(dir, fileName);
-  const found = await stat(path).catch(() => undefined);
+  const found = await unlessMissing(stat(path));
   if (found?.isFile() && found.size > 0 && (await readSetup(path)) === undefined)
     throw new Error(`its ${fileName} is not a list of containers (move it away)`);
   const trial = join(dir, `${fileName}.new`);

@@ -1,4 +1,12 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -80,6 +88,17 @@ test("creates nothing if setup.db is another program's file", async () => {
 
   await expect(creation).rejects.toThrow('move it away');
   expect([requests, readFileSync(join(dir, 'setup.db'), 'utf8')]).toEqual([[], 'SQLite format 3']);
+});
+
+test('creates nothing if it cannot be told what setup.db is', async () => {
+  const { docker, requests } = await engine();
+  const dir = temporaryDir();
+  symlinkSync('setup.db', join(dir, 'setup.db'));
+
+  const creation = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir });
+
+  await expect(creation).rejects.toThrow('ELOOP');
+  expect(requests).toEqual([]);
 });
 
 test('rolls back if the final write of setup.db fails', async () => {

@@ -1,7 +1,7 @@
 import { defineHandler, type HandlerDefinition, localPath, z } from '@tserf/agent/plugin';
 import { keptFilesOf } from '../shared/kept-files.js';
 import { type BackEnd, backEndOptions, checkBackEndOptions } from '../shared/pool/back-ends.js';
-import { poolFile } from '../shared/pool/checked-file.js';
+import { ownFileMarker, poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 
 const options = z
@@ -115,7 +115,7 @@ function twemproxyFile(
     ({ name, host, port, weight }) =>
       `    - "${host}:${port}:${weight} ${encodeURIComponent(name)}"\n`,
   );
-  const comment = '# Written by tserf. This file is replaced when membership changes.\n';
+  const comment = `${ownFileMarker}. This file is replaced when membership changes.\n`;
   return `${comment}${pool}:\n${lines.join('')}  servers:\n${servers.join('')}`;
 }
 

@@ -7,12 +7,12 @@ import {
   type KeptFiles,
   reasonOf,
   requestControl,
+  unlessMissing,
   withSignal,
 } from '@tserf/agent/experimental';
 import { HttpError, httpRequest, runCommand, TserfError } from '@tserf/agent/plugin';
 import { writeChecked } from '../shared/pool/checked-file.js';
 import { sharedRead } from '../shared/shared-read.js';
-import { unlessMissing } from '../shared/unless-missing.js';
 import type { CaddyOptions } from './options.js';
 import { digestHeader, type SitesFile, statusHost, statusPath } from './sites-file.js';
 

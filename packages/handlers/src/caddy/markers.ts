@@ -1,7 +1,12 @@
 import { lstat, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createPublicDir, removeDir, syncDir, withDiskTimeout } from '@tserf/agent/experimental';
-import { unlessMissing } from '../shared/unless-missing.js';
+import {
+  createPublicDir,
+  removeDir,
+  syncDir,
+  unlessMissing,
+  withDiskTimeout,
+} from '@tserf/agent/experimental';
 
 /** Caddy's slots grow in steps of this size, because each step takes a reload. */
 const slotStep = 8;

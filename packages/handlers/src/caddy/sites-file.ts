@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { ownFileMarker } from '../shared/pool/checked-file.js';
 import type { Markers } from './markers.js';
 import type { Site } from './options.js';
 import { proxyDirectives } from './proxy-directives.js';
@@ -63,7 +64,7 @@ export function sitesFile(sites: readonly RoutedSite[]): SitesFile {
     `http://${statusHost}`,
     [...paths].map((path) => `header ${path} ${digestHeader} ${digest}`),
   );
-  const comment = "# Written by tserf, from the 'sites' option of its caddy plugin.";
+  const comment = `${ownFileMarker}, from the 'sites' option of its caddy plugin.`;
   return { digest, text: `${[comment, status, ...blocks].join('\n\n')}\n` };
 }
 

@@ -15,12 +15,12 @@ import {
   isDirRefusal,
   syncDir,
   systemErrorText,
+  unlessMissing,
   withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/experimental';
 import { type HandlerContext, runCommand, TserfError } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {
   readonly content: Uint8Array;

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { FileOnDisk, KeptFiles } from '@tserf/agent/experimental';
+import { unlessMissing } from '@tserf/agent/experimental';
 import { sha256Of } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
 import type { PushStates } from './push-states.js';
 
 interface ForeignFilesHost {

@@ -5,12 +5,12 @@ import {
   type FileOnDisk,
   readFileOnDisk,
   syncDir,
+  unlessMissing,
   withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
 import { type DraftHost, FileDraft, type NewContent } from './draft.js';
 import type { ForeignFiles } from './foreign-files.js';
 import type { Applied, Journal, PushState, PushStates } from './push-states.js';

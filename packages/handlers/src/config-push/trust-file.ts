@@ -1,6 +1,6 @@
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { withDiskTimeout } from '@tserf/agent/experimental';
+import { unlessMissing, withDiskTimeout } from '@tserf/agent/experimental';
 import { type HandlerContext, replaceFile, TserfError } from '@tserf/agent/plugin';
 import { isKept, sha256Of, signedText, type VersionSpec } from '@tserf/rollout';
 import {
@@ -16,7 +16,6 @@ import {
   withStamp,
 } from '@tserf/signing';
 import { physicalPath } from '../shared/physical-path.js';
-import { unlessMissing } from '../shared/unless-missing.js';
 import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'dir' | 'options' | 'operators'>;

@@ -13,7 +13,7 @@ import {
   backEndOptions,
   checkBackEndOptions,
 } from '../shared/pool/back-ends.js';
-import { poolFile } from '../shared/pool/checked-file.js';
+import { ownFileMarker, poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { probeNewPorts } from '../shared/pool/probe-new-ports.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
@@ -130,7 +130,7 @@ function upstreamFile(name: string | undefined, backEnds: readonly BackEnd[]): s
     const weight = backEnd.weight === 1 ? '' : ` weight=${backEnd.weight}`;
     return `server ${addressOf(backEnd)}${weight}; # ${printable(backEnd.name)}\n`;
   });
-  const comment = '# Written by tserf. This file is replaced when membership changes.\n';
+  const comment = `${ownFileMarker}. This file is replaced when membership changes.\n`;
   if (name === undefined) return comment + servers.join('');
   return `${comment}upstream ${name} {\n${servers.map((line) => `  ${line}`).join('')}}\n`;
 }

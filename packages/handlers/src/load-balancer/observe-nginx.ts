@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
+import { unlessMissing } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
 import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import { sharedRead } from '../shared/shared-read.js';
-import { unlessMissing } from '../shared/unless-missing.js';
 import { isRunning } from './is-running.js';
 
 export const usualPidFile = '/run/nginx.pid';

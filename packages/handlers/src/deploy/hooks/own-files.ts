@@ -2,9 +2,8 @@ import { lstat as lstatWithCallback, type Stats } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { createPublicDir, errorCode, readJson } from '@tserf/agent/experimental';
+import { createPublicDir, errorCode, readJson, unlessMissing } from '@tserf/agent/experimental';
 import { replaceFile, z } from '@tserf/agent/plugin';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import { discardRule } from '../app/written-files.js';
 
 /** The path, size and modification time of each file, or `unused` until the first switch. */

@@ -9,12 +9,12 @@ import {
   reserveSpace,
   shortList,
   syncDir,
+  unlessMissing,
   withDiskFullContext,
   withDiskTimeout,
   withReservedSpace,
 } from '@tserf/agent/experimental';
 import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import { pathsBeside, SetAside } from './set-aside.js';
 
 /** These prefixes cannot collide with a version name. */

@@ -1,7 +1,6 @@
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { removeDir, syncDir, withDiskTimeout } from '@tserf/agent/experimental';
-import { unlessMissing } from '../../shared/unless-missing.js';
+import { removeDir, syncDir, unlessMissing, withDiskTimeout } from '@tserf/agent/experimental';
 import { asideNameOf, type LeftFiles } from '../app/written-files.js';
 import { bytesOf, findFiles } from './own-files.js';
 

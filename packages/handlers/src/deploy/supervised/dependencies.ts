@@ -1,8 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readJson, reasonOf, syncDir } from '@tserf/agent/experimental';
+import { readJson, reasonOf, syncDir, unlessMissing } from '@tserf/agent/experimental';
 import { type Files, StepError } from '@tserf/rollout';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import { missingInputText } from '../app/definition.js';
 import type { Install } from '../app/options.js';
 import { installRemedy, missingPathsIn } from '../app/remedies.js';

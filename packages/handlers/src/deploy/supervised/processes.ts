@@ -1,8 +1,7 @@
 import { lstat, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { abortable, syncDir, withReservedSpace } from '@tserf/agent/experimental';
+import { abortable, syncDir, unlessMissing, withReservedSpace } from '@tserf/agent/experimental';
 import { shellWord } from '@tserf/agent/plugin';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import { webProcess } from '../app/names.js';
 import type { Settings } from '../app/settings.js';
 import { readProgram } from '../app/shell-program.js';

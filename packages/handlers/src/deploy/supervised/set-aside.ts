@@ -3,7 +3,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unlessMissing } from '../../shared/unless-missing.js';
+import { unlessMissing } from '@tserf/agent/experimental';
 import { asideNameOf, type LeftFiles } from '../app/written-files.js';
 import type { AppUnits } from './units.js';
 

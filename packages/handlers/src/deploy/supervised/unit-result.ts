@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { formatGoDuration } from '@tserf/agent/experimental';
-import { unlessMissing } from '../../shared/unless-missing.js';
+import { formatGoDuration, unlessMissing } from '@tserf/agent/experimental';
 
 export interface UnitFailure {
   readonly text: string;

@@ -6,12 +6,12 @@ import {
   pause,
   requestControl,
   reserveSpace,
+  unlessMissing,
   withReservedSpace,
 } from '@tserf/agent/experimental';
 import { replaceFile, ShellCommandError, shellWord } from '@tserf/agent/plugin';
 import type { CommandRemedy } from '../../shared/command-remedies.js';
 import { appUserPrefix, userNames } from '../../shared/listeners.js';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import { longOutputRemedy } from '../app/remedies.js';
 import { countOomKills, failureOf } from './unit-result.js';
 

@@ -4,10 +4,10 @@ import {
   type KeptFiles,
   readFileOnDisk,
   systemErrorText,
+  unlessMissing,
   withDiskTimeout,
 } from '@tserf/agent/experimental';
 import { replaceFile, runCommand, TserfError } from '@tserf/agent/plugin';
-import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';
 
@@ -22,6 +22,9 @@ interface CheckedFile {
   /** Called before the commands. The function that it returns rejects if no reload has followed. */
   readonly expectReload?: (() => Promise<(signal: AbortSignal) => Promise<void>>) | undefined;
 }
+
+/** Starts a file that tserf has written, if its format has comments. */
+export const ownFileMarker = '# Written by tserf';
 
 /** A command that takes longer is assumed to be hung. */
 const commandLimitMs = 30_000;
@@ -64,7 +67,7 @@ export async function writeChecked(
   const next = [content, previous ?? content];
   await kept.beforeChange(file, current === '' ? undefined : found, next).catch(async (error) => {
     // A node whose data directory is unusable has no records, and must still update its own file.
-    if (!current.startsWith('# Written by tserf') || (await kept.written(file))) throw error;
+    if (!current.startsWith(ownFileMarker) || (await kept.written(file))) throw error;
   });
   if (content === current && previous === undefined) return false;
 

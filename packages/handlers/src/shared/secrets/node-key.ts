@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createMutex } from '@tserf/agent/experimental';
+import { createMutex, unlessMissing } from '@tserf/agent/experimental';
 import { replaceFile, TserfError } from '@tserf/agent/plugin';
-import { unlessMissing } from '../unless-missing.js';
 
 /** The key pair that this node uses to receive secrets. */
 export interface NodeKey {

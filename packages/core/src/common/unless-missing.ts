@@ -1,4 +1,4 @@
-import { errorCode } from '@tserf/agent/experimental';
+import { errorCode } from './error-text.js';
 
 /** Resolves to the result of a file operation, or to undefined if the file does not exist. */
 export function unlessMissing<Result>(work: Promise<Result>): Promise<Result | undefined> {
