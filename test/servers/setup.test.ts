@@ -107,10 +107,12 @@ test('files are added and removed without a restart', async () => {
   laptop.write('server/zone.yaml', 'tags: { zone: a }');
   rmSync(join(laptop.dir, 'server/hosts'), { recursive: true });
 
-  expect(await tserf(both)).not.toContain('secret grant');
+  const output = await tserf(both);
+
+  expect(output).not.toContain('secret grant');
   expect(on('web-1', 'tserf info')).not.toContain('role = proxy');
   expect(on('web-2', 'tserf info')).toContain('zone = a');
-  expect(pidOf('web-1')).toBe(pid);
+  expect(pidOf('web-1'), output + on('web-1', 'journalctl -u tserf -n 40')).toBe(pid);
 });
 
 test.each([
