@@ -161,7 +161,9 @@ END
         );
         expect(inside(server, 'tserf info')).toContain('pool = a');
         expect(inside(server, 'readlink -f $(command -v tserf)')).toBe('/usr/lib/tserf/tserf');
-        const writable = 'find /usr /etc/systemd /etc/tserf-control ! -type l -writable';
+        // Nothing can be reached through a directory that the user may not enter.
+        const writable =
+          'find /usr /etc/systemd /etc/tserf-control ! -type l -writable -print -o -type d ! -executable -prune';
         expect(inside(server, `cd /; runuser -u tserf -- ${writable}`)).toBe('');
       }
     },
