@@ -85,7 +85,7 @@ describe("the repository's URL", () => {
     expect(await succeed(home, 'tserf greeter -h')).toContain('each node has greeted');
     await succeed(
       home,
-      'echo "handlers: [use: tserf-greeter]" > a.yaml; tserf config check a.yaml',
+      'echo "{ bind: 127.0.0.1, handlers: [use: tserf-greeter] }" > a.yaml; tserf config check a.yaml',
     );
   });
 
