@@ -14,7 +14,7 @@ export const defaultDiscard = [
   ...['/log', '/logs', '/var/log', '/storage/logs', '/*.log', '/*.log.*', '/nohup.out', '/*.pid'],
 ];
 
-/** The syntax is the part of `find`'s that `discardRule` implements too. */
+/** The syntax is the part of `find`'s that `discardRegexes` implements too. */
 export const discardPatternSchema = z
   .string()
   .max(200)
@@ -56,13 +56,12 @@ export function findTestOf(pattern: string): string[] {
   return ['-path', `./${glob}`, '!', '-path', deeper];
 }
 
-/** Returns whether `discard` matches a path itself, whatever the directories above it are. */
-export function discardRule(patterns: readonly string[]): (path: string) => boolean {
-  const regexes = patterns.map(parsePattern).map(({ glob, isPath }) => {
+/** Each regex matches a path itself, whatever the directories above it are. */
+export function discardRegexes(patterns: readonly string[]): RegExp[] {
+  return patterns.map(parsePattern).map(({ glob, isPath }) => {
     const source = glob.split('*').map(RegExp.escape).join('[^/]*');
     return new RegExp(`${isPath ? '^' : '(^|/)'}${source}$`);
   });
-  return (path) => regexes.some((regex) => regex.test(path));
 }
 
 /** Names a directory for the files of a release. Each call returns a later name. */

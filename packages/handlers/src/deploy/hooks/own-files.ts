@@ -1,10 +1,16 @@
-import { lstat as lstatWithCallback, type Stats } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { createPublicDir, errorCode, readJson, unlessMissing } from '@tserf/agent/experimental';
-import { replaceFile, z } from '@tserf/agent/plugin';
-import { discardRule } from '../app/written-files.js';
+import {
+  createPublicDir,
+  readJson,
+  unlessMissing,
+  withDiskTimeout,
+} from '@tserf/agent/experimental';
+import { replaceFile, runJob, z } from '@tserf/agent/plugin';
+import { discardRegexes } from '../app/written-files.js';
+import type { FileStats, FoundFiles, listFiles } from './list-files.js';
+
+const listModule = new URL('./list-files.js', import.meta.url);
 
 /** The path, size and modification time of each file, or `unused` until the first switch. */
 const recordSchema = z.union([
@@ -13,19 +19,6 @@ const recordSchema = z.union([
 ]);
 
 type OwnRecord = z.output<typeof recordSchema>;
-
-/** Twice as fast as that of `fs/promises`, and a release may have 250,000 files. */
-const lstat = promisify(lstatWithCallback);
-
-/** How many files are examined at once. */
-const batchSize = 64;
-
-type FileStats = Pick<Stats, 'size' | 'mtimeMs' | 'ctimeMs'>;
-
-/** By path. A directory that the agent may not read counts as one empty file. */
-export type FoundFiles = ReadonlyMap<string, FileStats>;
-
-const unreadable: FileStats = { size: 0, mtimeMs: 0, ctimeMs: Number.POSITIVE_INFINITY };
 
 interface Place {
   readonly releaseDir: string;
@@ -87,9 +80,9 @@ export class OwnFiles {
   async #survey(record: Exclude<OwnRecord, 'unused'> | undefined) {
     const isOwn = record === undefined ? await this.#isFromInstallation() : matcherOf(record);
     const own = new Set<string>();
-    const written = new Map<string, FileStats>();
+    const written = new Map<string, FileStats | 'unreadable'>();
     for (const [path, stats] of await this.#find())
-      if (isOwn(path, stats)) own.add(path);
+      if (stats !== 'unreadable' && isOwn(path, stats)) own.add(path);
       else written.set(path, stats);
     return { own, written };
   }
@@ -101,10 +94,11 @@ export class OwnFiles {
   }
 
   async #record(isOwn: (path: string) => boolean): Promise<void> {
-    const own = [...(await this.#find())].filter(
-      ([path, stats]) => stats !== unreadable && isOwn(path),
-    );
-    await this.#write(own.map(([path, { size, mtimeMs }]) => [path, size, Math.floor(mtimeMs)]));
+    const own: Exclude<OwnRecord, 'unused'> = [];
+    for (const [path, stats] of await this.#find())
+      if (stats !== 'unreadable' && isOwn(path))
+        own.push([path, stats.size, Math.floor(stats.mtimeMs)]);
+    await this.#write(own);
   }
 
   #find(): Promise<FoundFiles> {
@@ -112,7 +106,8 @@ export class OwnFiles {
   }
 
   async #read(): Promise<OwnRecord | undefined> {
-    const text = await unlessMissing(readFile(this.#path, 'utf8'));
+    const read = () => readFile(this.#path, 'utf8');
+    const text = await unlessMissing(withDiskTimeout(this.#place.notesDir, read));
     const record = text === undefined ? undefined : readJson(recordSchema, text);
     return record === 'unused' && this.#place.isGood ? undefined : record;
   }
@@ -125,44 +120,19 @@ export class OwnFiles {
 
 /** Lists the regular files under a directory, without following links. */
 export async function findFiles(top: string, discard: readonly string[]): Promise<FoundFiles> {
-  const isDiscarded = discardRule(discard);
-  const found = new Map<string, FileStats>();
-  const dirs = [''];
-  const files: string[] = [];
-
-  /** The app may delete a path meanwhile. A name that isn't UTF-8 only seems to be gone. */
-  const noteFailure = (path: string) => (error: unknown) => {
-    const code = errorCode(error);
-    if (code === 'EACCES' || (code === 'ENOENT' && path.includes('\uFFFD')))
-      found.set(path, unreadable);
-    else if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error;
-  };
-  async function list(dir: string): Promise<void> {
-    for (const entry of await readdir(join(top, dir), { withFileTypes: true })) {
-      const path = dir === '' ? entry.name : `${dir}/${entry.name}`;
-      if (isDiscarded(path)) continue;
-      if (entry.isDirectory()) dirs.push(path);
-      else if (entry.isFile()) files.push(path);
-    }
-  }
-  async function examine(path: string): Promise<void> {
-    const { size, mtimeMs, ctimeMs } = await lstat(join(top, path));
-    found.set(path, { size, mtimeMs, ctimeMs });
-  }
-
-  for (const [queue, visit] of [
-    [dirs, list],
-    [files, examine],
-  ] as const)
-    while (queue.length > 0)
-      await Promise.all(
-        queue.splice(-batchSize).map((path) => visit(path).catch(noteFailure(path))),
-      );
-  return found;
+  await withDiskTimeout(top);
+  const walk = { top, skipped: discardRegexes(discard) };
+  // A walk also precedes a deletion, which belongs to no step that could be canceled.
+  return runJob<typeof listFiles>(listModule, 'listFiles', walk, {
+    signal: new AbortController().signal,
+  });
 }
 
 export function bytesOf(files: FoundFiles): number {
-  return [...files.values()].reduce((sum, { size }) => sum + size, 0);
+  return [...files.values()].reduce(
+    (sum, stats) => sum + (stats === 'unreadable' ? 0 : stats.size),
+    0,
+  );
 }
 
 function matcherOf(record: Exclude<OwnRecord, 'unused'>) {
