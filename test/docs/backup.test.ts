@@ -54,7 +54,8 @@ beforeAll(async () => {
   await site.add('laptop');
   await site.run(
     'laptop',
-    `dpkg-deb --fsys-tarfile /dist/tserf-${process.arch}.deb |
+    `apt-get install -qy libatomic1
+    dpkg-deb --fsys-tarfile /dist/tserf-${process.arch}.deb |
       tar -xC /usr/local/bin --strip-components=4 ./usr/lib/tserf/node
     ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
     echo 'StrictHostKeyChecking accept-new' > ~/.ssh/config
