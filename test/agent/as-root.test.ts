@@ -63,7 +63,7 @@ function refusal(user: number, path: string) {
   return { status: 1, output, hasRun: false };
 }
 
-const asPlugin = (use: string) => ({ handlers: [{ use }] });
+const asPlugin = (use: string) => ({ bind: '127.0.0.1', handlers: [{ use }] });
 const asProvider = (name: string) => ({ retry_join: [`provider=${name}`] });
 
 const commands = [
