@@ -59,7 +59,10 @@ describe.concurrent('the image', () => {
       const name = `user-${user.split(':')[0]}`;
       // Enable the features that write to disk: the dashboard persists its history, and restricted
       // RPC needs a socket.
-      const config = mounted(`${name}.yaml`, 'http_addr: 127.0.0.1:7380\nrpc_anonymous: none\n');
+      const config = mounted(
+        `${name}.yaml`,
+        'http_addr: 127.0.0.1:7380\nrpc_anonymous: none\ntrusted_network: true\n',
+      );
       const flags = `--read-only --cap-drop=ALL --user=${user} ${config}`;
       await start(name, `${flags} tserf:local agent -config-file=/etc/${name}.yaml`);
 

@@ -251,7 +251,8 @@ async function setUpCi(): Promise<void> {
   await site.add('ci');
   await site.run(
     'ci',
-    `dpkg-deb --fsys-tarfile /dist/tserf-*.deb | tar -xC / ./usr/bin ./usr/lib/tserf
+    `apt-get install -qy libatomic1
+    dpkg-deb --fsys-tarfile /dist/tserf-*.deb | tar -xC / ./usr/bin ./usr/lib/tserf
     cp -r /opt/examples/notes .
     mkdir -p .ssh
     ssh-keyscan ${siteName} > .ssh/known_hosts
