@@ -257,6 +257,7 @@ export class Reconciler {
       await antiEntropy.sync();
       // The sync may have revealed another prerequisite, such as a secret.
       if (await this.#mustWait(executor)) return;
+      executor.waitingFor = undefined;
       if (!progress.isAudited && isStillDue()) {
         progress.isAudited = true;
         await verifier.recordReconciliation(spec);

@@ -46,6 +46,20 @@ describe('the first release on a node', () => {
     await world.until(() => versions().every((version) => version === '1'), minute);
   });
 
+  test('no longer names a file that has arrived, if the release itself is lost', async () => {
+    const { world, web, ops, begin, problem } = await withNewNode();
+    for (const machine of web) machine.recreate(second);
+    ops.disk.content.clear();
+    await world.clock.run(2 * minute);
+
+    await world.finish(begin('shop.conf', 'a'));
+    await world.clock.run(minute);
+
+    expect(await problem()).toBe(
+      'no live member has the content; unless a member that has it comes back, send it again with "tserf deploy"',
+    );
+  });
+
   test('waits until the other plugin knows which files exist', async () => {
     const { world, web, service, problem } = await withNewNode();
     world.network.drops = ({ plugin, from, name }) =>
