@@ -30,7 +30,7 @@ export type OwnersListener = (current: Owners, previous: Owners) => unknown;
 export interface OwnershipHost {
   /** Returns the same array until a member changes. */
   members(): readonly SerfMember[];
-  /** This node's name while it is offline, leaving or stopped, which its own entry may not show. */
+  /** This node's name while it is offline, joining, leaving or stopped, which its own entry may not show. */
   excluded(): string | undefined;
   listenerFailed(error: unknown): void;
 }
@@ -144,7 +144,12 @@ function isSameRanking(one: Owners, other: Owners): boolean {
     one.members.length === other.members.length &&
     one.members.every((member, index) => {
       const counterpart = other.members[index];
-      return member.name === counterpart?.name && handicapOf(member) === handicapOf(counterpart);
+      return (
+        member.name === counterpart?.name &&
+        member.address === counterpart.address &&
+        member.port === counterpart.port &&
+        handicapOf(member) === handicapOf(counterpart)
+      );
     })
   );
 }

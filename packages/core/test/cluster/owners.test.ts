@@ -186,3 +186,20 @@ describe('key owners in a cluster', () => {
     expect(() => ownership.watchOwners({ quorum: 1.5 }, () => {})).toThrow('quorum must be');
   });
 });
+
+test("watchers are told when a member's address changes", async () => {
+  let members = [{ name: 'a', address: '10.0.0.1', port: 7_946, status: 'alive', tags: {} }];
+  const ownership = new Ownership({
+    members: () => members as never,
+    excluded: () => undefined,
+    listenerFailed() {},
+  });
+  const seen: unknown[] = [];
+  ownership.watchOwners({}, (owners) => seen.push(owners.ownerOf('key')?.address));
+  await ownership.membersChanged();
+
+  members = members.map((member) => ({ ...member, address: '10.0.0.2' }));
+  await ownership.membersChanged();
+
+  expect(seen).toEqual(['10.0.0.1', '10.0.0.2']);
+});
