@@ -5,12 +5,14 @@
 
 export { RequestError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
+export { defaultMaxBlockedMs } from './cluster/cluster-options.js';
 export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
 export {
   type FollowAddressOption,
   followAddress,
   type OwnAddressNotice,
 } from './cluster/own-address.js';
+export { joinWarning, type OwnDiscoveryOption, ownDiscovery } from './cluster/own-discovery.js';
 export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';
@@ -80,6 +82,7 @@ export { unlessMissing } from './common/unless-missing.js';
 export { tserfVersion, unsupportedText } from './common/version.js';
 export { distanceNanoseconds } from './coordinates/distance.js';
 export { KeyringFileError, readKeyringFile } from './engine/files/keyring-file.js';
+export { Watchdog } from './engine/thread/watchdog.js';
 export { compileCost } from './go/compile-cost.js';
 export { DurationError, formatGoDuration, parseGoDuration } from './go/go-duration.js';
 export { goEscape, goQuote } from './go/go-quote.js';
@@ -102,6 +105,8 @@ export {
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';
+export type { JoinState } from './serf/healing/first-join.js';
+export { searchDelayMs } from './serf/healing/seeds.js';
 export { handicapOf, type Unfitness, unfitTag } from './serf/member.js';
 export { tagsProblem } from './serf/options-problem.js';
 export { carriedEvent, onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';

@@ -153,7 +153,7 @@ const checks: {
 
 const labelLimitBytes = 255;
 
-const defaultMaxBlockedMs = 5_000;
+export const defaultMaxBlockedMs = 5_000;
 
 /**
  * Checks all options and fills in the defaults. Rejects with a ClusterError that names the option.

@@ -1,6 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import { withRemedy } from '../common/remedy.js';
 import { abortable } from '../common/timer.js';
+import { type JoinState, mayOwn } from '../serf/healing/first-join.js';
 import type { SerfMember } from '../serf/member.js';
 import { programPrefix } from '../serf/queries/query-names.js';
 import { Metrics } from '../swim/metrics.js';
@@ -18,6 +19,7 @@ import { sameNameText } from './collisions.js';
 import { type ClusterNotice, EngineLink } from './engine-link.js';
 import type { Listeners } from './listeners.js';
 import { logOwnAddress, type OwnAddressNotice } from './own-address.js';
+import { joinWarning } from './own-discovery.js';
 import { Ownership } from './ownership.js';
 import {
   type Query,
@@ -35,6 +37,9 @@ import { SentRequests } from './sent-requests.js';
  * OpenTelemetry.
  */
 const eventChannel = channel('tserf:event');
+
+/** Maximum number of requests and queries that wait for startup. One more releases them all. */
+const heldLimit = 1_024;
 
 /**
  * The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them
@@ -55,11 +60,12 @@ export class ClusterState {
   });
   readonly ownership = new Ownership({
     members: () => this.members,
-    excluded: () => (this.#phase === 'online' ? undefined : this.#name),
+    excluded: () => (mayOwn(this.#joinState) && !this.#isEnding ? undefined : this.#name),
     listenerFailed: (error) => this.listeners.failed('watchOwners', error),
   });
   readonly metrics = new Metrics(nodeMetrics);
   onOwnAddress = (notice: OwnAddressNotice): void => logOwnAddress(this.listeners, notice);
+  onJoinState = (state: JoinState): void => this.#logJoinState(state);
   #meetOthers = (): void => {};
   /** Resolves once the list has another member. */
   readonly metOthers = new Promise<void>((resolve) => {
@@ -70,7 +76,10 @@ export class ClusterState {
   #memberList: readonly SerfMember[] | undefined;
   #bind: { readonly host: string; readonly port: number } | undefined;
   readonly #name: string;
-  #phase: 'offline' | 'online' | 'ending' = 'offline';
+  #joinState: JoinState = 'joining';
+  #isEnding = false;
+  /** The requests and queries that wait for startup, or `undefined` once it is over. */
+  #held: (() => void)[] | undefined = [];
 
   /** @param thread Whether the engine runs in a worker thread. */
   constructor(name: string, listeners: Listeners, thread: boolean) {
@@ -99,15 +108,16 @@ export class ClusterState {
     return this.#members.get(name);
   }
 
-  /** Lets this node own keys, unless it has already begun to leave or stop. */
-  startOwning(): void {
-    if (this.#phase === 'offline') this.#phase = 'online';
-    void this.ownership.membersChanged();
+  /** Delivers the requests and queries that arrived during startup, and holds no further ones. */
+  releaseHeld(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const deliver of held) deliver();
   }
 
   /** Gives up this node's keys for good. */
   stopOwning(): void {
-    this.#phase = 'ending';
+    this.#isEnding = true;
     void this.ownership.membersChanged();
   }
 
@@ -159,7 +169,12 @@ export class ClusterState {
         this.#handleEvent(notice.event);
         break;
       case 'call':
-        this.receivedRequests.receive(notice);
+        this.#afterStartup(() => this.receivedRequests.receive(notice));
+        break;
+      case 'joinState':
+        this.#joinState = notice.state;
+        this.onJoinState(notice.state);
+        void this.ownership.membersChanged();
         break;
       case 'reply':
       case 'callFailed':
@@ -194,6 +209,16 @@ export class ClusterState {
     }
   }
 
+  #afterStartup(deliver: () => void): void {
+    if (this.#held === undefined) deliver();
+    else if (this.#held.push(deliver) > heldLimit) this.releaseHeld();
+  }
+
+  #logJoinState(state: JoinState): void {
+    const warning = joinWarning(state);
+    if (warning !== undefined) this.listeners.log('WARN', `cluster: ${warning}`);
+  }
+
   #memberChanged(member: SerfMember): void {
     const { name, status } = member;
     this.#members.set(name, member);
@@ -214,8 +239,10 @@ export class ClusterState {
           await this.link.expectOk({ type: 'respond', query: event.query, payload: answer });
         };
         const query = new QueryEvent({ ...event, respond });
-        if (!query.name.startsWith(programPrefix)) this.#deliver(query);
-        void this.responders.answer(query);
+        this.#afterStartup(() => {
+          if (!query.name.startsWith(programPrefix)) this.#deliver(query);
+          void this.responders.answer(query);
+        });
         break;
       }
       default:
@@ -230,6 +257,7 @@ export class ClusterState {
 
   #ended(end: ClusterError): void {
     this.stopOwning();
+    this.#held = undefined;
     const hasCrashed = end.code === 'ENGINE_DIED';
     if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);
     this.#queries.fail(end, hasCrashed);

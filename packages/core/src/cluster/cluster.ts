@@ -10,7 +10,7 @@ import { unsavedKeyMessage } from '../serf/queries/received-key-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
-import { JoinError, KeysError, keysProblem } from './cluster-error.js';
+import { ClusterError, JoinError, KeysError, keysProblem } from './cluster-error.js';
 import {
   type ClusterEvent,
   type ClusterEvents,
@@ -26,6 +26,7 @@ import { type Command, unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
 import { type FollowAddressOption, followAddress } from './own-address.js';
+import { type OwnDiscovery, type OwnDiscoveryOption, ownDiscovery } from './own-discovery.js';
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
 import type { Query, QueryOptions } from './query.js';
 import type { RequestResponder } from './received-requests.js';
@@ -76,12 +77,17 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   #leaving: Promise<void> | undefined;
   /** The `join` option of a node that is still offline. */
   #deferredJoin: readonly string[] = [];
+  readonly #discovery: Omit<OwnDiscovery, 'changed'>;
 
-  private constructor(name: string, { thread = true, onEvent, logger }: ClusterOptions) {
+  private constructor(name: string, options: ClusterOptions & OwnDiscoveryOption) {
     super();
+    const { thread = true, onEvent, logger, serf, [ownDiscovery]: discovery } = options;
     this.name = name;
     this.#state = new ClusterState(name, new Listeners(this, logger), thread);
     this.closed = this.#state.link.closed;
+    const triesSeeds = !serf?.seeds?.length;
+    this.#discovery = discovery ?? { firstAttempt: undefined, triesSeeds, discovers: false };
+    if (discovery !== undefined) this.#state.onJoinState = discovery.changed;
     if (onEvent !== undefined) this.on('event', (event) => onEvent(event, this));
   }
 
@@ -90,7 +96,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * the worker thread are released.
    *
    * Events emitted during startup, such as this node's own `member-join`, are only passed to the
-   * `onEvent` option.
+   * `onEvent` option. Requests and queries wait, so responders can be registered right afterward.
    *
    * @throws {ClusterError} With `code` `BAD_OPTION`, `NO_KEY`, `BAD_KEY`, `BAD_KEYRING_FILE`,
    *   `BAD_SNAPSHOT`, `ADDRESS_IN_USE`, `BIND_FAILED` or `NO_ADDRESS`.
@@ -110,6 +116,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
       await cluster.shutdown();
       throw error;
     }
+    // Wait for the next turn, so that the code after `await` has registered its responders.
+    setImmediate(() => cluster.#state.releaseHeld());
     return cluster;
   }
 
@@ -177,11 +185,24 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
         if (!(error instanceof JoinError)) throw error;
         if (this.members.length === 1) this.#warnAlone(error.errors);
       });
-      // Other members rely on this node as soon as they know it, so a silent address must not wait.
-      const hasJoined = this.#state.metOthers.then(() => within(joinGraceMs, joining, undefined));
-      await Promise.race([joining, hasJoined]);
+      await this.#endOf(joining);
     }
-    this.#state.startOwning();
+    const { firstAttempt, triesSeeds: hasTriedSeeds, discovers } = this.#discovery;
+    const seek = () => this.#state.link.expectOk({ type: 'seekSeeds', hasTriedSeeds, discovers });
+    if (firstAttempt === undefined) return seek();
+    // The agent begins its attempt only once this has returned.
+    this.#endOf(firstAttempt)
+      .then(seek)
+      .catch((error) => {
+        // The node has stopped, which `closed` reports.
+        if (!(error instanceof ClusterError)) throw error;
+      });
+  }
+
+  /** Other members rely on this node as soon as they know it, so it won't wait for a silent address. */
+  #endOf(attempt: Promise<unknown>): Promise<unknown> {
+    const hasJoined = this.#state.metOthers.then(() => within(joinGraceMs, attempt, undefined));
+    return Promise.race([attempt, hasJoined]);
   }
 
   #warnAlone(errors: readonly string[]): void {
@@ -345,7 +366,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   /**
    * Returns the live member that owns a key according to rendezvous hashing, or `undefined` if
    * fewer than `quorum` live members have the given `tags`. Members with the tag `unfit` rank last,
-   * and this node owns nothing while it is offline, leaving or stopped.
+   * and this node owns nothing while it is offline, on its way into its cluster, leaving or stopped.
    *
    * The result is computed locally, and members with the same member list agree on it. They can
    * disagree for a few seconds after a change and for the duration of a partition, so this is not a

@@ -51,6 +51,8 @@ export class Engine {
   readonly #addressWatch: AddressWatch | undefined;
   /** Joins run one at a time (protocol/serf §10.1). */
   #joins: Promise<void> = this.#gate.opened;
+  /** Whether the members in the snapshot are being contacted. */
+  #isRejoining = false;
   #isClosed = false;
   #closing: Promise<void> | undefined;
 
@@ -170,7 +172,15 @@ export class Engine {
     if (this.#gate.isOpen) return;
     this.#gate.open();
     const previous = this.#parts.snapshot?.previous ?? [];
-    if (previous.length > 0) this.#rejoin(previous).catch((error) => this.#die(error));
+    if (previous.length === 0) return;
+    this.#isRejoining = true;
+    this.#rejoin(previous).then(
+      () => {
+        this.#isRejoining = false;
+        this.#guard(() => this.#shell.feed({ type: 'rejoinEnded' }));
+      },
+      (error) => this.#die(error),
+    );
   }
 
   /**
@@ -228,6 +238,10 @@ export class Engine {
         break;
       case 'goOnline':
         this.#guard(() => this.#goOnline());
+        this.#done(command.request, { type: 'ok' });
+        break;
+      case 'seekSeeds':
+        this.#guard(() => this.#shell.feed({ ...command, isRejoining: this.#isRejoining }));
         this.#done(command.request, { type: 'ok' });
         break;
       case 'leave':

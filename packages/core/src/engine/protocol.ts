@@ -94,6 +94,8 @@ export type EngineCommand =
       start: { options: EngineOptions };
       join: { request: number; addresses: readonly string[]; replay: boolean };
       goOnline: { request: number };
+      /** See the core's input of this name. */
+      seekSeeds: { request: number; hasTriedSeeds: boolean; discovers: boolean };
       leave: { request: number };
       forceLeave: { request: number; node: string; prune: boolean };
       stats: { request: number };
@@ -125,7 +127,7 @@ export type QueryNotice = Omit<IncomingQuery, 'deadlineMs'> & { readonly deadlin
 
 export type EngineNotice =
   | CallNotice
-  | Extract<SerfNotice, { type: 'queryAck' | 'queryResponse' | 'queryDone' }>
+  | Extract<SerfNotice, { type: 'queryAck' | 'queryResponse' | 'queryDone' | 'joinState' }>
   | Tagged<{
       /** The node has started. */
       started: { local: SerfMember; bind: Endpoint };

@@ -27,6 +27,7 @@ import { AcceptedStreams } from './streams/accepted-streams.js';
 import { DialedStreams } from './streams/dialed-streams.js';
 import {
   Exchanges,
+  ForeignPeerError,
   isStreamFailure,
   type StreamOptions,
   type StreamParts,
@@ -184,8 +185,15 @@ export class Shell {
    * Joins through a push/pull with `to`. With `replay`, past user events are delivered as well.
    * Rejects with a ConnectionError or an ExchangeError.
    */
-  join(to: Endpoint, replay: boolean): Promise<void> {
-    return this.#dialed.pushPull(to, true, !replay);
+  async join(to: Endpoint, replay: boolean): Promise<void> {
+    try {
+      await this.#dialed.pushPull(to, true, !replay);
+    } catch (error) {
+      const outcome = error instanceof ForeignPeerError ? 'refused' : 'failed';
+      this.feed({ type: 'joinAnswered', from: to, outcome });
+      throw error;
+    }
+    this.feed({ type: 'joinAnswered', from: to, outcome: 'reached' });
   }
 
   /** Resolves once the messages that are being sent over TCP have arrived or failed. */
@@ -284,6 +292,7 @@ export class Shell {
       }
       case 'queryAck':
       case 'queryDone':
+      case 'joinState':
       case 'nameClaimed':
       case 'conflictLost':
       case 'memberForgotten':

@@ -5,6 +5,7 @@ import type { Endpoint } from '../wire/endpoint.js';
 import type { GossipMessage } from '../wire/messages.js';
 import type { TagChanges } from '../wire/tags.js';
 import type { QueryHandle } from './event.js';
+import type { JoinOutcome } from './healing/first-join.js';
 import type { Tags } from './member.js';
 import type { MemberRecords } from './member-record.js';
 import type { SerfTimer } from './timer.js';
@@ -81,6 +82,15 @@ export type SerfInput =
       joinCompleted: { contacted: number };
       /** The addresses of a seed, in response to `lookUp`, or `undefined` if the lookup failed. */
       seedFound: { address: string; endpoints: readonly Endpoint[] | undefined };
+      /**
+       * The application's own attempt to join has ended, so this node goes on looking for its seeds.
+       * With `discovers`, the application has further seeds, which it keeps trying itself.
+       */
+      seekSeeds: { hasTriedSeeds: boolean; discovers: boolean; isRejoining: boolean };
+      /** The attempt to rejoin the members in the snapshot has ended. */
+      rejoinEnded: object;
+      /** An attempt to join an address has ended, whoever asked for it. */
+      joinAnswered: { from: Endpoint; outcome: JoinOutcome };
       /** A `contact` succeeded. */
       seedReached: object;
       /** This node has another address, with the same port. */

@@ -108,8 +108,8 @@ export class NodeParts {
     this.fitness = new Fitness(context, this.tags);
     this.replies = replies;
     this.coordinates = new MemberCoordinates(context, restored?.coordinate);
-    this.healing = new Healing(context, members);
     this.returns = new Returns(context, members);
+    this.healing = new Healing(context, members, this.returns);
     this.crashWatch = new CrashWatch(context);
     this.receivedKeyQueries = new ReceivedKeyQueries(context, {
       keyring: new Keyring(keys, keys[0]),

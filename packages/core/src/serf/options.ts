@@ -23,7 +23,10 @@ export interface SerfOptions {
   readonly reapIntervalMs: number;
   /** How often to try reconnecting to a failed member. */
   readonly reconnectIntervalMs: number;
-  /** How often this node tries to reach lost peers and missing seeds. 0 disables this. */
+  /**
+   * How often this node tries to reach lost peers and missing seeds, after its first quick retries.
+   * 0 disables this, and the pings to failed members.
+   */
   readonly healIntervalMs: number;
   /**
    * Seed addresses (`host` or `host:port`). The node keeps retrying any that don't belong to a

@@ -2,6 +2,7 @@ import type { Report, SwimEffect, SwimReport } from '../swim/output.js';
 import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { SerfEvent } from './event.js';
+import type { JoinState } from './healing/first-join.js';
 import type { KeyringChangeId, RequestId, WatchId } from './input.js';
 import type { MemberEvent, SerfMember } from './member.js';
 import type { SerfTimer } from './timer.js';
@@ -63,6 +64,8 @@ export type SerfNotice = Tagged<{
   /** A query has finished, either at its deadline or `early`. */
   queryDone: { request: RequestId; acks: number; responses: number; early: boolean };
   keysDone: { request: RequestId; report: KeyReport };
+  /** The state has changed. It starts as `joining`. */
+  joinState: { state: JoinState };
   /** This node lost the vote on its name and must shut down (protocol/serf §15.4). */
   conflictLost: object;
   /** Another node has this node's name, which keeps this one out. Emitted only the first time. */

@@ -172,7 +172,16 @@ export class SerfNode {
         if (input.contacted > 0) this.#parts.intents.announceJoin();
         break;
       case 'seedFound':
-        if (this.state === 'alive') healing.seedFound(input.address, input.endpoints);
+        if (this.state === 'alive') healing.seeds.found(input.address, input.endpoints);
+        break;
+      case 'seekSeeds':
+        healing.seeds.begin(input);
+        break;
+      case 'rejoinEnded':
+        healing.seeds.rejoinEnded();
+        break;
+      case 'joinAnswered':
+        healing.seeds.answered(input.from, input.outcome);
         break;
       case 'seedReached':
         this.#parts.intents.announceJoin();
@@ -245,6 +254,12 @@ export class SerfNode {
       case 'healTick':
         if (this.state === 'alive') this.#parts.healing.tick();
         this.#scheduleTick(timer.type);
+        break;
+      case 'failedPings':
+        this.#parts.healing.pingFailed(timer.dueMs);
+        break;
+      case 'seedSearch':
+        this.#parts.healing.seeds.wake();
         break;
       case 'queueCheckTick':
         measureQueues(this.#parts);

@@ -10,6 +10,10 @@ export type SerfTimer = Tagged<{
   reapTick: object;
   reconnectTick: object;
   healTick: object;
+  /** The next round of pings to recently failed members. */
+  failedPings: { dueMs: number };
+  /** A seed may be due, or the state of the first join may have changed. */
+  seedSearch: object;
   queueCheckTick: object;
   /** Continues the incremental merge of a large remote state. */
   merge: object;

@@ -66,7 +66,7 @@ export type SwimInput = Tagged<{
    * Pings a node once (protocol/membership §11.6). With `stream`, it falls back to TCP if no ack
    * arrives in time.
    */
-  ping: { token: Token; node: string; to: Endpoint; stream?: boolean };
+  ping: { token: Token; node: string; to: Endpoint; stream?: boolean; withoutGossip?: boolean };
   /** Pings a member once, directly and through other members at the same time. */
   pingWithHelpers: { token: Token; node: string };
   /** Declares a member dead without a suspicion, and tells the others immediately. */

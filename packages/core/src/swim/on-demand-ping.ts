@@ -4,7 +4,7 @@ import { askHelpers } from './indirect-pings.js';
 import type { SwimInput } from './input.js';
 import type { OpenPing } from './open-pings.js';
 import type { SwimState } from './state.js';
-import { sendWithGossip } from './transmit.js';
+import { sendParts, sendWithGossip, speaksChecksum } from './transmit.js';
 
 type PingInput = Extract<SwimInput, { type: 'ping' }>;
 type OnDemand = Extract<OpenPing, { type: 'onDemand' }>;
@@ -53,7 +53,10 @@ function sendPing(state: SwimState, input: PingInput): Ping | undefined {
     ping,
     triesStream,
   });
-  sendWithGossip(state, to, encodeMessage({ ...ping, sequence }));
+  const message = encodeMessage({ ...ping, sequence });
+  // Broadcasts are sent a limited number of times, which a member that is probably dead would waste.
+  if (input.withoutGossip) sendParts(state, to, [message], speaksChecksum(state, to));
+  else sendWithGossip(state, to, message);
   state.schedule({ type: 'pingTimeout', sequence }, nowMs + options.probeTimeoutMs);
   return { ...ping, sequence };
 }

@@ -42,7 +42,7 @@ test('event payloads are copied, strings are sent as UTF-8 and objects as JSON, 
   await cluster.event('json', { requests: 100 });
 
   const event = { type: 'userEvent', name: 'deploy' };
-  expect(host.sent.slice(1)).toMatchObject([
+  expect(host.sent.slice(2)).toMatchObject([
     { ...event, payload: bytes('v1 ü'), coalesce: false },
     { ...event, payload: Uint8Array.of(0, 255, 10), coalesce: true },
     { type: 'userEvent', name: 'none', payload: undefined, coalesce: false },

@@ -88,7 +88,7 @@ test('`close` leaves, shuts down, and may be called twice', async () => {
 
   await Promise.all([cluster.close(), cluster.close()]);
 
-  expect(host.sent.map(({ type }) => type)).toEqual(['start', 'leave', 'shutdown']);
+  expect(host.sent.map(({ type }) => type)).toEqual(['start', 'seekSeeds', 'leave', 'shutdown']);
 });
 
 test('`close` gives up on the leave after five seconds', async () => {

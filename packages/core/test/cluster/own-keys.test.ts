@@ -39,6 +39,53 @@ test('a node that has joined does not wait for a silent address before it takes 
   expect(b.ownersOf('leader')).toHaveLength(2);
 });
 
+test('a node does not have all keys while it tries `serf.seeds`', async () => {
+  const a = await start('a');
+  const b = await start('b', { serf: { seeds: [addressOf(a)] }, startOffline: true });
+  const seen = watch(b);
+
+  await b.goOnline();
+
+  await vi.waitFor(() => expect(seen.at(-1)).toBe('a,b'), soon);
+  expect(seen).not.toContain('b');
+});
+
+const keyOf = (byte: number) => Buffer.alloc(32, byte).toString('base64');
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
+
+test.each([
+  ['another key', { encryptionKey: keyOf(1) }, { encryptionKey: keyOf(2) }],
+  ['no key', {}, { encryptionKey: keyOf(2) }],
+  ['another label', { label: 'one' }, { label: 'two' }],
+])('a node whose seed has %s owns nothing, until that seed is off', async (_, theirs, own) => {
+  const a = await start('a', { ...theirs, logger, thread: false });
+  const b = await start('b', { ...own, logger, thread: false, join: [addressOf(a)] });
+  const seen = watch(b);
+  expect(b.ownerOf('leader')).toBeUndefined();
+
+  await a.shutdown();
+
+  await vi.waitFor(() => expect(seen).toEqual(['', 'b']), soon);
+});
+
+test('requests and queries wait for `start`, so that the next line can register responders', async () => {
+  const silent = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const a = await start('a');
+  const answers = once(a, 'member-join').then(async () => {
+    const query = await a.query('who', '', { filterNodes: ['b'], timeoutMs: 5_000 });
+    const first = async () => (await query.responses()[Symbol.asyncIterator]().next()).value;
+    return Promise.all([a.request('b', 'who'), first()]);
+  });
+
+  const join = [`127.0.0.1:${(silent.address() as AddressInfo).port}`, addressOf(a)];
+  const b = await start('b', { join });
+  b.onRequest('who', () => 'b').onQuery('who', () => 'b');
+
+  expect((await answers).map((answer) => answer?.text)).toEqual(['b', 'b']);
+});
+
 test('a newcomer is told of the keys that it has taken by joining', async () => {
   const a = await start('a');
 

@@ -19,6 +19,7 @@ import {
   compressedLimitBytes,
   ExchangeError,
   type Exchanges,
+  ForeignPeerError,
   isStreamFailure,
   type StreamOptions,
   type StreamParts,
@@ -177,8 +178,9 @@ export class DialedStreams {
     } catch (cause) {
       if (!(cause instanceof DecodeError)) throw cause;
       if (cause.code === 'WRONG_KEY') keyWatch?.failed(from, this.#world.nowMs());
-      const error = new ExchangeError(printable(cause.message), { cause });
-      throw withRemedy(error, decodeRemedies[cause.code]);
+      const remedy = foreignPeerRemedies[cause.code];
+      if (remedy === undefined) throw new ExchangeError(printable(cause.message), { cause });
+      throw withRemedy(new ForeignPeerError(printable(cause.message), { cause }), remedy);
     }
   }
 }
@@ -186,7 +188,7 @@ export class DialedStreams {
 const noCommonKey =
   'this node shares no encryption key with the cluster; configure it with one of the cluster keys';
 
-const decodeRemedies: { readonly [code in DecodeErrorCode]?: string } = {
+const foreignPeerRemedies: { readonly [code in DecodeErrorCode]?: string } = {
   WRONG_KEY: noCommonKey,
   NOT_ENCRYPTED: noCommonKey,
   NO_KEYRING: noCommonKey,
@@ -200,7 +202,7 @@ const decodeRemedies: { readonly [code in DecodeErrorCode]?: string } = {
 function eofError(end: 'complete' | 'empty' | 'truncated'): ExchangeError {
   if (end !== 'empty') return new ExchangeError('unexpected EOF');
   return withRemedy(
-    new ExchangeError(
+    new ForeignPeerError(
       'EOF (closed without a response: the peer has a different label or key, or is not a Serf node)',
     ),
     'all members need the same key and the same label',

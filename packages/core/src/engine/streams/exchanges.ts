@@ -39,6 +39,9 @@ export class ExchangeError extends Error {
   override readonly name = 'ExchangeError';
 }
 
+/** The peer has another key or label, as far as its behavior shows. */
+export class ForeignPeerError extends ExchangeError {}
+
 /** Whether the peer or the network caused the error. Any other error is a bug. */
 export function isStreamFailure(
   error: unknown,

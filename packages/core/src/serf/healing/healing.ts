@@ -1,12 +1,15 @@
 import type { SwimNotice } from '../../swim/output.js';
-import { type Endpoint, formatEndpoint } from '../../wire/endpoint.js';
+import { formatEndpoint } from '../../wire/endpoint.js';
 import type { SerfContext } from '../context.js';
 import { endpointOfMember } from '../member.js';
 import type { Members } from '../members.js';
 import type { SerfOutput } from '../output.js';
 import type { KnownPeer } from '../snapshot/restored-state.js';
 import { LostPeers } from './lost-peers.js';
-import { type Presence, Seeds } from './seeds.js';
+import { RecentFailures } from './recent-failures.js';
+import type { Returns } from './returns.js';
+import { SeedSearch } from './seed-search.js';
+import type { Presence } from './seeds.js';
 
 /**
  * Maximum number of lost peers to track. This covers more than half of a very large cluster, and
@@ -15,29 +18,27 @@ import { type Presence, Seeds } from './seeds.js';
 const lostPeerLimit = 8_192;
 
 /**
- * Heals partitions of any duration, which Serf doesn't do. This node pings lost peers, and keeps
- * resolving and contacting the seeds for as long as they are missing.
+ * Heals partitions of any duration, which Serf doesn't do. This node pings failed members and lost
+ * peers, and keeps resolving and contacting the seeds for as long as they are missing.
  */
 export class Healing {
+  readonly seeds: SeedSearch;
   readonly #context: SerfContext;
   readonly #members: Members;
   readonly #lost = new LostPeers(lostPeerLimit);
-  readonly #seeds: Seeds;
+  readonly #failures = new RecentFailures();
+  readonly #returns: Returns;
+  /** When the next round of pings to failed members is due. */
+  #roundDueMs = Number.POSITIVE_INFINITY;
   /** Outstanding pings, by token. */
   readonly #pinged = new Map<number, KnownPeer>();
   #lastToken = 0;
-  /**
-   * Whether this node has ever seen another member, including before a restart. If so, reaching a
-   * seed heals a partition, and the other side's events should be replayed. Otherwise it is the
-   * first join, and the `replaySeeds` option decides.
-   */
-  #hadMembers = false;
 
-  constructor(context: SerfContext, members: Members) {
+  constructor(context: SerfContext, members: Members, returns: Returns) {
     this.#context = context;
     this.#members = members;
-    const { seeds, healIntervalMs } = context.options;
-    this.#seeds = new Seeds(seeds, context.random, healIntervalMs);
+    this.#returns = returns;
+    this.seeds = new SeedSearch(context, () => this.#presence());
   }
 
   /** Number of former members that this node still pings occasionally. */
@@ -50,7 +51,7 @@ export class Healing {
     for (const peer of peers) {
       if (peer.name === this.#context.self) continue;
       this.#lost.add(peer);
-      this.#hadMembers = true;
+      this.seeds.knewMembers();
     }
   }
 
@@ -62,18 +63,23 @@ export class Healing {
       case 'member-join':
         for (const { name } of event.members) {
           this.#lost.forget(name);
-          if (name !== this.#context.self) this.#hadMembers = true;
+          if (this.#failures.returned(name)) this.#scheduleRound();
+          if (name !== this.#context.self) this.seeds.met();
         }
         break;
       case 'member-failed':
       case 'member-leave':
         for (const member of event.members) {
-          this.#seeds.missed(endpointOfMember(member), this.#context.nowMs);
+          this.seeds.missed(endpointOfMember(member));
+          if (event.type === 'member-leave') this.#failures.forget(member.name);
+          else this.#failures.add(member.name, this.#context.nowMs);
         }
+        if (event.type === 'member-failed') this.#scheduleRound();
         break;
       case 'member-reap':
         // A member that left or was forced to leave isn't expected back.
         for (const member of event.members) {
+          this.#failures.forget(member.name);
           if (member.status !== 'failed') continue;
           this.#lost.add({ name: member.name, endpoint: endpointOfMember(member) });
         }
@@ -89,27 +95,29 @@ export class Healing {
 
   /** Pings a few lost peers, and looks up the seeds that are due. */
   tick(): void {
-    const { random, nowMs, emit } = this.#context;
+    const { random } = this.#context;
     const presence = this.#presence();
     const peers = this.#lost.choose(presence.members, random);
     for (const peer of peers) {
       // Skip the peer if a different member now has its address.
-      if (!presence.has(peer.endpoint)) this.#ping(peer);
+      if (!presence.has(peer.endpoint)) this.#ping(peer, { stream: true });
     }
-    for (const address of this.#seeds.due(presence, nowMs)) emit({ type: 'lookUp', address });
+    this.seeds.lookUpDue();
   }
 
-  /**
-   * Contacts each of a seed's addresses at which no live member is known. `endpoints` is
-   * `undefined` if the lookup failed.
-   */
-  seedFound(address: string, endpoints: readonly Endpoint[] | undefined): void {
-    const { nowMs, options, emit } = this.#context;
-    for (const to of this.#seeds.found(address, endpoints, this.#presence(), nowMs)) {
-      const where = formatEndpoint(to);
-      emit({ type: 'report', code: 'contactingSeed', seed: address, address: where });
-      emit({ type: 'contact', to, replay: this.#hadMembers || options.replaySeeds });
+  /** Handles the `failedPings` timer. */
+  pingFailed(dueMs: number): void {
+    const { state, random, nowMs } = this.#context;
+    if (dueMs !== this.#roundDueMs || state !== 'alive') return;
+    this.#roundDueMs = Number.POSITIVE_INFINITY;
+    const presence = this.#presence();
+    const name = this.#failures.choose(presence.members, nowMs, random);
+    const member = name === undefined ? undefined : this.#members.failureOf(name)?.member;
+    if (member !== undefined) {
+      const peer = { name: member.name, endpoint: endpointOfMember(member) };
+      if (!presence.has(peer.endpoint)) this.#ping(peer, { withoutGossip: true });
     }
+    this.#scheduleRound();
   }
 
   /**
@@ -122,19 +130,32 @@ export class Healing {
     if (peer === undefined) return false;
     this.#pinged.delete(token);
     const { state, emit } = this.#context;
-    if (rttMs === undefined || state !== 'alive' || !this.#lost.has(peer.name)) return true;
+    if (rttMs === undefined || state !== 'alive') return true;
     const { name: node, endpoint: to } = peer;
-    emit({ type: 'report', code: 'peerFound', node, address: formatEndpoint(to) });
-    emit({ type: 'pushPull', to, node, join: true });
+    const found = { type: 'report', code: 'peerFound', node, address: formatEndpoint(to) } as const;
+    if (this.#lost.has(node)) {
+      emit(found);
+      emit({ type: 'pushPull', to, node, join: true });
+    } else if (this.#returns.repair(node, to)) emit(found);
     return true;
   }
 
-  #ping(peer: KnownPeer): void {
+  /** A failure or a return brings the next round forward, if the backoff has put it far off. */
+  #scheduleRound(): void {
+    const { nowMs, options } = this.#context;
+    if (options.healIntervalMs <= 0 || options.reconnectIntervalMs <= 0) return;
+    const roundMs = this.#failures.roundMs(nowMs);
+    if (roundMs === undefined || nowMs + roundMs >= this.#roundDueMs) return;
+    this.#roundDueMs = nowMs + roundMs;
+    this.#context.schedule({ type: 'failedPings', dueMs: this.#roundDueMs }, roundMs);
+  }
+
+  #ping(peer: KnownPeer, how: { stream: true } | { withoutGossip: true }): void {
     // Use negative tokens, because other components count up from 0.
     this.#lastToken -= 1;
     this.#pinged.set(this.#lastToken, peer);
     const { name: node, endpoint: to } = peer;
-    this.#context.feedSwim({ type: 'ping', token: this.#lastToken, node, to, stream: true });
+    this.#context.feedSwim({ type: 'ping', token: this.#lastToken, node, to, ...how });
   }
 
   #presence(): Presence {

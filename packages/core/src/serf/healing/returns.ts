@@ -1,6 +1,6 @@
 import type { Member } from '../../swim/member.js';
 import { RateTable } from '../../swim/rate-table.js';
-import { endpointOf, formatEndpoint } from '../../wire/endpoint.js';
+import { type Endpoint, endpointOf, formatEndpoint } from '../../wire/endpoint.js';
 import type { Ping } from '../../wire/messages.js';
 import type { SerfContext } from '../context.js';
 import { hasMarker } from '../marker.js';
@@ -50,17 +50,24 @@ export class Returns {
   /** Called for every ping. */
   pingedBy(ping: Ping): void {
     if (this.#members.failedCount === 0) return;
-    const { self, state, nowMs, emit } = this.#context;
+    const { self, emit } = this.#context;
     const { sourceNode: node, sourceAddress, sourcePort } = ping;
-    const failure = this.#members.failureOf(node);
-    if (failure === undefined || ping.node !== self || state !== 'alive') return;
+    if (ping.node !== self) return;
     const to = sourceAddress && endpointOf(sourceAddress, sourcePort);
-    if (to === undefined || !isAt(failure.member, to)) return;
-    if (nowMs - this.#lastRepairMs < intervalMs || !this.#rates.allows(node, nowMs)) return;
-    this.#lastRepairMs = nowMs;
+    if (to === undefined || !this.repair(node, to)) return;
     emit({ type: 'report', code: 'failedMemberHeard', node, address: formatEndpoint(to) });
+  }
+
+  /** Brings back a failed member that was heard at `to`. Returns false if it isn't time to. */
+  repair(node: string, to: Endpoint): boolean {
+    const { state, nowMs, emit } = this.#context;
+    const failure = this.#members.failureOf(node);
+    if (failure === undefined || state !== 'alive' || !isAt(failure.member, to)) return false;
+    if (nowMs - this.#lastRepairMs < intervalMs || !this.#rates.allows(node, nowMs)) return false;
+    this.#lastRepairMs = nowMs;
     this.#context.feedSwim({ type: 'tellDead', to, node, incarnation: failure.incarnation });
     // The member ignores that message if it has refuted it already, so ask for its state as well.
     emit({ type: 'pushPull', to, node, join: true });
+    return true;
   }
 }

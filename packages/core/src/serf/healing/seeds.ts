@@ -7,9 +7,13 @@ interface Seed {
   endpoints: readonly Endpoint[];
   /** When the seed may be looked up and contacted again. */
   nextMs: number;
+  /** When the last lookup ended. */
+  lastMs: number;
   /** Number of consecutive rounds in which one of the seed's addresses had no live member. */
   rounds: number;
   isResolving: boolean;
+  /** Whether another member has ever been there. If not, it may simply be starting late. */
+  wasPresent: boolean;
 }
 
 /** A view of the live members' addresses. */
@@ -37,6 +41,17 @@ const seekersPerRound = 2;
 /** Maximum number of addresses contacted per seed and round. */
 const contactsPerRound = 3;
 
+/** Nodes that are started together are usually up within seconds of each other. */
+const firstDelayMs = 500;
+
+/**
+ * The pause after a number of searches that found nobody. It doubles up to `limitMs`, and has jitter
+ * so that nodes that started together don't search in lockstep.
+ */
+export function searchDelayMs(rounds: number, limitMs: number, random: Random): number {
+  return Math.min(firstDelayMs * 2 ** (rounds - 1), limitMs) * (1 - random() / 4);
+}
+
 /**
  * The addresses that this node was configured to join. Serf contacts them only once. This node
  * keeps resolving and contacting them, with exponential backoff, whenever no live member is there.
@@ -45,19 +60,34 @@ const contactsPerRound = 3;
  */
 export class Seeds {
   readonly #random: Random;
-  readonly #initialBackoffMs: number;
+  readonly #intervalMs: number;
   readonly #byAddress = new Map<string, Seed>();
 
-  /** `initialBackoffMs` is the delay after the first round. It doubles with each round. */
-  constructor(addresses: readonly string[], random: Random, initialBackoffMs = 30_000) {
+  /**
+   * `intervalMs` is the longest delay while this node is alone, and the first delay for a seed that
+   * has gone missing.
+   */
+  constructor(addresses: readonly string[], random: Random, intervalMs = 30_000) {
     this.#random = random;
-    this.#initialBackoffMs = initialBackoffMs;
+    this.#intervalMs = intervalMs;
     for (const address of addresses.slice(0, seedLimit))
-      this.#byAddress.set(address, { endpoints: [], nextMs: 0, rounds: 0, isResolving: false });
+      this.#byAddress.set(address, {
+        endpoints: [],
+        nextMs: 0,
+        rounds: 0,
+        isResolving: false,
+        wasPresent: false,
+        lastMs: 0,
+      });
   }
 
   get size(): number {
     return this.#byAddress.size;
+  }
+
+  /** When a seed is due again. */
+  nextMs(address: string): number {
+    return this.#byAddress.get(address)?.nextMs ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -66,7 +96,9 @@ export class Seeds {
   due(presence: Presence, nowMs: number): string[] {
     const due: string[] = [];
     for (const [address, seed] of this.#byAddress) {
-      if (seed.isResolving || nowMs < seed.nextMs) continue;
+      // The backoff may date from a time when this node had company.
+      const isOverdue = presence.members === 1 && nowMs - seed.lastMs >= this.#intervalMs;
+      if (seed.isResolving || (nowMs < seed.nextMs && !isOverdue)) continue;
       // The other members are missing the same seed, so contact it only with a probability that
       // shrinks as the cluster grows.
       const isMissing = seed.endpoints.length > 0 && !areAllPresent(seed, presence);
@@ -90,13 +122,17 @@ export class Seeds {
     if (seed === undefined) return [];
     seed.isResolving = false;
     if (endpoints !== undefined) seed.endpoints = endpoints;
-    if (seed.endpoints.length > 0 && areAllPresent(seed, presence)) {
+    seed.lastMs = nowMs;
+    // A name that leads only to this node may lead to others soon.
+    const isAlone = presence.members === 1;
+    if (!isAlone && seed.endpoints.length > 0 && areAllPresent(seed, presence)) {
+      seed.wasPresent = true;
       seed.rounds = 0;
       seed.nextMs = nowMs + maxBackoffMs;
       return [];
     }
     seed.rounds += 1;
-    seed.nextMs = nowMs + this.#backoffMs(seed.rounds);
+    seed.nextMs = nowMs + this.#backoffMs(seed, isAlone);
     return choose(contactsPerRound, seed.endpoints, (at) => !presence.has(at), this.#random);
   }
 
@@ -108,7 +144,8 @@ export class Seeds {
     for (const seed of this.#byAddress.values()) {
       if (!seed.endpoints.some((at) => formatEndpoint(at) === gone)) continue;
       seed.rounds = 0;
-      seed.nextMs = Math.min(seed.nextMs, nowMs + this.#initialBackoffMs);
+      seed.wasPresent = true;
+      seed.nextMs = Math.min(seed.nextMs, nowMs + this.#intervalMs);
     }
   }
 
@@ -116,8 +153,10 @@ export class Seeds {
    * Exponential backoff with ±50% jitter, so that nodes that lost each other at the same time don't
    * dial simultaneously.
    */
-  #backoffMs(rounds: number): number {
-    const backoffMs = Math.min(this.#initialBackoffMs * 2 ** (rounds - 1), maxBackoffMs);
+  #backoffMs({ rounds, wasPresent }: Seed, isAlone: boolean): number {
+    if (isAlone) return searchDelayMs(rounds, this.#intervalMs, this.#random);
+    if (!wasPresent) return searchDelayMs(rounds, maxBackoffMs, this.#random);
+    const backoffMs = Math.min(this.#intervalMs * 2 ** (rounds - 1), maxBackoffMs);
     return backoffMs * (0.5 + this.#random());
   }
 }

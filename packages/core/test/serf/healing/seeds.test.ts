@@ -24,11 +24,13 @@ test('seeds that are all members are looked up every ten minutes and not contact
 
 test('a missing seed is retried indefinitely, with exponential backoff', () => {
   const seeds = new Seeds(['a'], half);
-  const alone = present(9);
+  const company = present(8, 9);
+  seeds.found('a', [at(1)], present(1, 8, 9), 0);
+  seeds.missed(at(1), -30_000);
   const contactsMs: number[] = [];
   for (let nowMs = 0; nowMs < 24 * 60 * minute; nowMs += 30_000) {
-    for (const address of seeds.due(alone, nowMs)) {
-      if (seeds.found(address, [at(1)], alone, nowMs).length > 0) contactsMs.push(nowMs);
+    for (const address of seeds.due(company, nowMs)) {
+      if (seeds.found(address, [at(1)], company, nowMs).length > 0) contactsMs.push(nowMs);
     }
   }
 
@@ -36,6 +38,24 @@ test('a missing seed is retried indefinitely, with exponential backoff', () => {
   expect(pauses.slice(0, 6)).toEqual([30_000, 60_000, 120_000, 240_000, 480_000, 600_000]);
   expect(Math.max(...pauses)).toBe(600_000);
   expect(contactsMs.at(-1)).toBeGreaterThan(23 * 60 * minute);
+});
+
+test.each([
+  ['is off', at(1)],
+  ['leads only to the node itself', at(9)],
+])('a node that is alone retries a seed that %s soon, and then every 30 s', (_, endpoint) => {
+  const seeds = new Seeds(['a'], () => 0);
+  const lookUpsMs: number[] = [];
+  for (let nowMs = 0; nowMs <= 2 * minute; nowMs += 500) {
+    for (const address of seeds.due(present(9), nowMs)) {
+      seeds.found(address, [endpoint], present(9), nowMs);
+      lookUpsMs.push(nowMs);
+    }
+  }
+
+  expect(lookUpsMs.map((atMs) => atMs / 1_000)).toEqual([
+    0, 0.5, 1.5, 3.5, 7.5, 15.5, 31.5, 61.5, 91.5,
+  ]);
 });
 
 test('a seed whose name resolves to new addresses is contacted at those addresses', () => {
