@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { Machine } from '../harness/machine.ts';
@@ -66,9 +67,9 @@ test('a wrong key stalls the update of the agents and of the service', async () 
       expect(names).toHaveLength(1);
       return names[0];
     }, patiently);
-    // Wait for several failed join attempts, which gives the pod enough time to become ready if it
-    // were going to.
-    await until(`logs ${added}`, /((Not connected to any other member|Join failed).*){3}/s);
+    await until(`logs ${added}`, /has another gossip key|Join failed/);
+    // Give the pod enough time to become ready if it were going to.
+    await sleep(15_000);
     const status = '{.status.updatedReplicas} new, {.status.unavailableReplicas} unavailable';
     expect(await kubectl(`get deployment/${app} -o 'jsonpath=${status}'`)).toBe(
       '1 new, 1 unavailable',

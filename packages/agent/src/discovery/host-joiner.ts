@@ -58,7 +58,9 @@ export class HostJoiner {
    */
   async joinAll(found: readonly FoundHost[]): Promise<void> {
     const { signal, log, component } = this.#parts;
-    let waiting = found.filter((host) => this.#backoff.isDue(host));
+    // A node that is alone has nothing better to try, and its searches back off anyway.
+    const isAlone = this.#parts.alive().length === 1;
+    let waiting = found.filter((host) => this.#backoff.isDue(host) || isAlone);
     let joined = 0;
     while (!signal.aborted) {
       waiting = waiting.filter((host) => !this.isKnown(host));

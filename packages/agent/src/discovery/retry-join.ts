@@ -1,8 +1,6 @@
-import { ClusterError, JoinError } from '@tserf/core';
+import { ClusterError } from '@tserf/core';
 import { errorText, formatGoDuration, pause } from '@tserf/core/internal';
-import type { Agent } from '../node/agent.js';
 import { type JoiningAgent, joinListed } from './providers/join-listed.js';
-import { findOtherSeeds, hasMetOthers } from './seeds.js';
 import type { DiscoveryConfig } from './settings.js';
 
 export type RetryJoinResult = 'joined' | 'gave up' | 'stopped';
@@ -15,7 +13,10 @@ const firstPauseMs = 1_000;
 
 /**
  * Retries joining in the background until an address responds (protocol/agent §8.2). Only retries
- * that waited a full interval count toward the limit.
+ * that waited a full interval count toward the limit. As in Serf, the agent's own address counts. The
+ * engine goes on looking for the other seeds, and the search for members for those of providers.
+ *
+ * @param onFailure Called after each attempt that will be repeated.
  */
 export async function retryJoin(
   agent: JoiningAgent,
@@ -24,6 +25,7 @@ export async function retryJoin(
     'retryJoin' | 'retryIntervalMs' | 'retryMaxAttempts' | 'replayOnJoin'
   >,
   signal: AbortSignal,
+  onFailure?: () => void,
 ): Promise<RetryJoinResult> {
   const { retryIntervalMs, retryMaxAttempts, replayOnJoin: replay } = config;
   let pauseMs = firstPauseMs;
@@ -47,42 +49,12 @@ export async function retryJoin(
       const interval = formatGoDuration(pauseMs);
       const reason = errorText(error);
       agent.log('WARN', `agent: Join failed: ${reason}, retrying in ${interval}`);
+      onFailure?.();
       await pause(pauseMs, signal);
       pauseMs *= 2;
     }
   }
   return 'stopped';
-}
-
-/**
- * Keeps trying to join after `retryJoin` reached only the agent itself, which Serf counts as
- * success. This is common when one DNS name resolves to all members. Stops once the agent knows
- * another member, or the seeds resolve to no other address.
- */
-export async function joinOtherSeeds(
-  agent: JoiningAgent & Pick<Agent, 'members'>,
-  config: Pick<DiscoveryConfig, 'retryJoin' | 'retryIntervalMs' | 'replayOnJoin'>,
-  signal: AbortSignal,
-): Promise<void> {
-  let pauseMs = firstPauseMs;
-  for (;;) {
-    await pause(pauseMs, signal);
-    if (signal.aborted || hasMetOthers(agent)) return;
-    try {
-      const { addresses, problems } = await findOtherSeeds(agent, config.retryJoin, signal);
-      if (addresses.length > 0) await agent.join(addresses, { replay: config.replayOnJoin });
-      else if (problems.length > 0) throw new JoinError(problems);
-      return;
-    } catch (error) {
-      if (signal.aborted || hasEnded(error)) return;
-      pauseMs = Math.min(2 * pauseMs, config.retryIntervalMs);
-      const retry = `retrying in ${formatGoDuration(pauseMs)}`;
-      agent.log(
-        'WARN',
-        `agent: Not connected to any other member yet: ${errorText(error)}, ${retry}`,
-      );
-    }
-  }
 }
 
 /** Whether a request failed because the agent has shut down. */

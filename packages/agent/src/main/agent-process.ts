@@ -6,7 +6,7 @@ import { ConfigError } from '../config/config-error.js';
 import { hideValues, resolvedOf } from '../config/hide-values.js';
 import { mergeLayers, referencesOf } from '../config/layers.js';
 import { joinListed } from '../discovery/providers/join-listed.js';
-import { hasEnded, joinOtherSeeds, retryJoin } from '../discovery/retry-join.js';
+import { hasEnded, retryJoin } from '../discovery/retry-join.js';
 import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
 import { guardProcess } from '../plugins/process-guard.js';
@@ -81,6 +81,8 @@ export class AgentProcess {
   readonly #stopRetrying = new AbortController();
   /** Aborted if a signal interrupts startup, which suppresses any remaining startup output. */
   readonly #abandoned = new AbortController();
+  /** Resolves when `start_join` and `retry_join` have each been tried once. */
+  readonly #firstJoin = Promise.withResolvers<void>();
   #rpcListener: RpcListener | undefined;
   #syslog: Syslog | undefined;
   #starting: Promise<Agent> | undefined;
@@ -146,6 +148,7 @@ export class AgentProcess {
         httpApp: this.#parts.httpApp,
         rpcListener,
         reload: () => this.#reloadForClient(),
+        firstJoin: this.#firstJoin.promise,
       });
       const agent = await this.#starting;
       signal.throwIfAborted();
@@ -281,10 +284,11 @@ export class AgentProcess {
    */
   async #retryJoin(agent: Agent): Promise<number> {
     if (agent.config.retryJoin.length > 0) {
-      const end = await retryJoin(agent, agent.config, this.#stopRetrying.signal);
+      const { signal } = this.#stopRetrying;
+      const end = await retryJoin(agent, agent.config, signal, this.#firstJoin.resolve);
       if (end === 'gave up') return 1;
-      await joinOtherSeeds(agent, agent.config, this.#stopRetrying.signal);
     }
+    this.#firstJoin.resolve();
     return new Promise(() => {});
   }
 

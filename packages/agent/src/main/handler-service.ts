@@ -61,6 +61,8 @@ export async function startHandlers(
     recordOf: (node) => records.effectOn(node),
   });
   const readiness = new Readiness(agent);
+  const hasJoined = async () =>
+    hasMetOthers(agent) || (agent.joinState === 'settled' && readiness.check());
   const status: NodeStatus = new NodeStatus(agent, {
     records: () => records.table.inEffect(Date.now()),
     services: () => services.list(),
@@ -69,7 +71,7 @@ export async function startHandlers(
     isExpected: (service) => services.isExpected(service),
     arePluginsRunning: () => handlers.plugins.areRunning(),
     handlerWarnings: () => handlers.warnings(),
-    hasJoined: async () => hasMetOthers(agent) || readiness.check(),
+    hasJoined,
   });
   agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
   const maintenance: MaintenanceService = new MaintenanceService(agent, {
@@ -90,6 +92,7 @@ export async function startHandlers(
     supervise: agent.supervise,
     status: () => status.read(),
     inventory: (options) => status.nodes(options),
+    hasJoined,
     services,
     leases,
     reconnect: (member) => void agent.reconnect(member),

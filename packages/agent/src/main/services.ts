@@ -18,6 +18,8 @@ interface ServiceParts {
   readonly httpApp: StartHttpApp | undefined;
   readonly reload: RpcServerOptions['reload'];
   readonly records: RecordStore;
+  /** See `StartOptions.firstJoin`. */
+  readonly firstJoin: Promise<void> | undefined;
 }
 
 interface ServiceEntry {
@@ -54,7 +56,10 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: ({ startJoin, retryJoin }) => [...startJoin, ...retryJoin].some(isProviderAddress),
-    load: async () => (await import('../discovery/providers/search.js')).startSearch,
+    async load({ firstJoin }) {
+      const { startSearch } = await import('../discovery/providers/search.js');
+      return (agent) => startSearch(agent, firstJoin);
+    },
   },
   {
     isEnabled: ({ httpAddr }) => httpAddr !== '',

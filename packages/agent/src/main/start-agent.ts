@@ -1,6 +1,11 @@
 import { join } from 'node:path';
 import type { ReloadReport } from '@tserf/client';
-import { followAddress, KeyringFileError, readKeyringFile } from '@tserf/core/internal';
+import {
+  followAddress,
+  KeyringFileError,
+  ownDiscovery,
+  readKeyringFile,
+} from '@tserf/core/internal';
 import { isOpenToNetwork, missingKey, openNetworkWarning } from '../auth/gossip-key.js';
 import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
 import type { HandlerEntry } from '../handlers/handler-schema.js';
@@ -9,6 +14,7 @@ import { openRecords } from '../maintenance/own-record.js';
 import { addressWarning } from '../node/address-warning.js';
 import { Agent as NodeAgent } from '../node/agent.js';
 import { EventLoop } from '../node/events/event-loop.js';
+import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
 import { LocalTags } from '../node/tags/local-tags.js';
 import { TagsFileError } from '../node/tags/tags-file.js';
@@ -46,11 +52,16 @@ export interface StartOptions {
    * Called on `tserf reload` to reread and apply the configuration. Without it, that command fails.
    */
   readonly reload?: (() => Promise<ReloadReport>) | undefined;
+  /**
+   * For a caller that joins `startJoin` and `retryJoin` itself: resolves when its first attempt has
+   * ended. The agent owns no keys until then.
+   */
+  readonly firstJoin?: Promise<void> | undefined;
 }
 
 /**
- * Starts an agent, which is a cluster node plus services such as the RPC server. It does not join
- * other nodes automatically. Several agents can run in one process. An agent with plugins stays
+ * Starts an agent, which is a cluster node plus services such as the RPC server. It looks for
+ * the seeds in `startJoin` and `retryJoin` in the background, if there are any. Several agents can run in one process. An agent with plugins stays
  * offline until their `setup` has run; see `agent.online`.
  *
  * @throws {ConfigError} If an entry of `handlers` is invalid, or its plugin cannot be loaded. Also if
@@ -70,6 +81,7 @@ export async function startAgent(
     onLog,
     httpApp,
     reload,
+    firstJoin,
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
   }: StartOptions = {},
 ): Promise<Agent> {
@@ -98,12 +110,14 @@ export async function startAgent(
     const records = await openRecords(config.node, dataDirOf(config), tags, stateFiles);
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
-    // Start offline if there are plugins, because they may set tags such as `drain` in `setup`, and
-    // peers must not see this node without those tags.
-    const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
+    const hasPlugins = config.handlers.some(({ runs }) => isPlugin(runs));
     // The record file stores when this machine first ran under its node name. It is written only if
     // the agent already keeps other state on disk.
-    const keepsState = startOffline || Boolean(config.operators || config.dataDir);
+    const keepsState = hasPlugins || Boolean(config.operators || config.dataDir);
+    const seeds = [...config.startJoin, ...config.retryJoin];
+    const discovers = config.discover !== '' || seeds.some(isProviderAddress);
+    const ownJoin = seeds.length > 0 ? firstJoin : undefined;
+    const searched = Promise.withResolvers<void>();
     const [, cluster, ...starts] = await Promise.all([
       keepsState && records.save(),
       startCluster(
@@ -111,7 +125,15 @@ export async function startAgent(
         {
           onEvent: (event) => events.take(event),
           logger: loggerOf(log),
-          startOffline,
+          // No event may arrive before the handlers are ready. And plugins may set tags such as
+          // `drain` in `setup`, without which peers must not see this node.
+          startOffline: true,
+          [ownDiscovery]: {
+            firstAttempt: discovers ? searched.promise : ownJoin,
+            triesSeeds: ownJoin !== undefined,
+            discovers,
+            changed: (state) => agent?.joinStateChanged(state),
+          },
           [followAddress](notice) {
             addressProblem = addressWarning(notice);
             agent?.warn?.('address', addressProblem);
@@ -121,7 +143,7 @@ export async function startAgent(
       // Load the services while the engine's thread is starting.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
-        .map(({ load }) => load({ httpApp, rpcListener, reload, records })),
+        .map(({ load }) => load({ httpApp, rpcListener, reload, records, firstJoin: ownJoin })),
     ]);
     agent = new NodeAgent<AgentConfig>({
       config,
@@ -135,14 +157,17 @@ export async function startAgent(
       rpcListener,
     });
     const starting = startServices(agent, starts);
-    if (startOffline)
-      agent.goOnlineAfterSetup(
-        starting.then(
-          () => true,
-          () => false,
-        ),
-      );
-    await starting;
+    agent.goOnlineAfterSetup(
+      starting.then(
+        () => true,
+        () => false,
+      ),
+    );
+    const started = await starting;
+    void Promise.all([ownJoin, ...started.map((each) => each.searched)]).then(() =>
+      searched.resolve(),
+    );
+    if (!hasPlugins) await agent.online;
     if (isOpenToNetwork(config) && !config.isNetworkTrusted) log('WARN', openNetworkWarning);
     // The address may have disappeared while the services were starting.
     agent.warn?.('address', addressProblem);
@@ -158,8 +183,14 @@ export async function startAgent(
 async function startServices(
   agent: Agent,
   starts: readonly ((agent: Agent) => Service | Promise<Service>)[],
-): Promise<void> {
-  for (const start of starts) agent.addService(await start(agent));
+): Promise<Service[]> {
+  const started: Service[] = [];
+  for (const start of starts) {
+    const service = await start(agent);
+    agent.addService(service);
+    started.push(service);
+  }
+  return started;
 }
 
 async function handlersOf({ handlers = [], operators }: AgentOptions) {

@@ -1,5 +1,10 @@
 import { Cluster, ClusterError, type ClusterOptions } from '@tserf/core';
-import { errorText, type FollowAddressOption, joinHostPort } from '@tserf/core/internal';
+import {
+  errorText,
+  type FollowAddressOption,
+  joinHostPort,
+  type OwnDiscoveryOption,
+} from '@tserf/core/internal';
 import { hasClosedDefaults } from '../auth/closed-defaults.js';
 import { isProviderAddress } from '../node/provider-address.js';
 import { portRemedy } from '../system/port-holder.js';
@@ -13,7 +18,9 @@ import type { AgentConfig } from './config/agent-config.js';
  */
 export async function startCluster(
   config: AgentConfig,
-  options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'> & FollowAddressOption,
+  options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'> &
+    FollowAddressOption &
+    OwnDiscoveryOption,
 ): Promise<Cluster> {
   try {
     return await Cluster.start({

@@ -10,7 +10,7 @@ import type {
 } from '@tserf/client';
 import { callBody, declaredInput, requestOutput } from '@tserf/client/protocol';
 import { type Cluster, ClusterError, type ClusterEvent, type TagChanges } from '@tserf/core';
-import { errorText, statsOf } from '@tserf/core/internal';
+import { errorText, type JoinState, joinWarning, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
 import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
@@ -89,6 +89,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
   readonly #services: Service[] = [];
   readonly #leaving = new AbortController();
   #online: Promise<void> = Promise.resolve();
+  #joinState: JoinState = 'joining';
   #shutdown: Promise<void> | undefined;
 
   constructor(parts: AgentParts<Config>) {
@@ -145,8 +146,20 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return this.#online;
   }
 
+  /** How far this node has come with finding its cluster. */
+  get joinState(): JoinState {
+    return this.#joinState;
+  }
+
+  joinStateChanged(state: JoinState): void {
+    this.#joinState = state;
+    const warning = joinWarning(state);
+    if (warning !== undefined) this.log('WARN', `agent: ${warning}`);
+    this.warn?.('join', warning);
+  }
+
   /**
-   * Brings the node online once the plugins' `setup` has finished, if it was started offline. Call
+   * Brings the node online once the plugins' `setup` has finished. Call
    * it before the plugins start, because events that they send wait for `online`.
    *
    * @param haveStarted Resolves to whether all services have been added.

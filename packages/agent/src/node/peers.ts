@@ -8,7 +8,7 @@ export interface Peers extends Pick<Cluster, 'request' | 'ownerOf' | 'ownersOf' 
   offRequest(name: string): unknown;
 }
 
-/** Whether a node may own keys, which it doesn't while it is offline, leaving or stopped. */
+/** Whether a node may own keys, which it doesn't while it is offline, joining, leaving or stopped. */
 export function isCandidate(peers: Pick<Peers, 'ownersOf'>, node: string): boolean {
   return peers.ownersOf('').some(({ name }) => name === node);
 }

@@ -24,6 +24,8 @@ export interface Service {
    * `limitMs`.
    */
   prepared?(limitMs: number): Promise<void>;
+  /** Resolves when the service's first search for members has ended. It never rejects. */
+  readonly searched?: Promise<void> | undefined;
   /** Called before this node leaves for a shutdown from which it is expected to return. */
   shuttingDown?(): Promise<void>;
   /** Called before a member, possibly this node, is permanently removed from the cluster. */

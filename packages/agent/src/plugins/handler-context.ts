@@ -59,7 +59,7 @@ export interface PeerFunctions {
   offRequest(name: string): void;
   /**
    * The live member that owns a key, as in `Cluster.ownerOf`. This node owns nothing during its
-   * agent's first `setup`, because it is still offline.
+   * agent's first `setup`, nor afterward until its first attempt to join has ended.
    */
   ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined;
   /**
@@ -88,6 +88,12 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
   readonly self: SerfMember;
   /** All members of any status, including this node. */
   members(): readonly SerfMember[];
+  /**
+   * Whether `members()` can be taken for the whole cluster. It can't while this node has seeds other
+   * than itself and knows no other member. Until then, remove nobody from what the cluster shares,
+   * such as DNS records.
+   */
+  hasJoined(): Promise<boolean>;
   /**
    * Sends a user event to the whole cluster, or to the members that match `to`. Resolves once it
    * has been sent.

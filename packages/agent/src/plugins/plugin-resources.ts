@@ -34,6 +34,8 @@ import { problemText } from './problem-text.js';
 export interface ResourceHost {
   self(): SerfMember;
   members(): readonly SerfMember[];
+  /** Default: true. */
+  hasJoined?(): Promise<boolean>;
   readonly peers: Peers;
   event(name: string, payload: Payload, options: EventOptions): Promise<void>;
   query(name: string, payload: Payload, options: QueryOptions): Promise<Query>;
@@ -141,6 +143,7 @@ export class PluginResources {
       self: liveMember(() => host.self()),
       log,
       members: () => host.members(),
+      hasJoined: async () => host.hasJoined?.() ?? true,
       ...this.peers.functions,
       async event(name, payload, options = {}) {
         checkEventOptions(options);

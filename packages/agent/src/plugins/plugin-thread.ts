@@ -21,6 +21,7 @@ import { pluginStorage } from '../state/storage.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { Supervisor } from '../system/supervisor.js';
+import { BlockWatch } from './block-watch.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
 import type { StateToCheck } from './check-state.js';
 import type { HandlerFunctions } from './define-handler.js';
@@ -59,8 +60,9 @@ let known: Snapshot;
 const checks = new Map<string, ServiceCheck>();
 const pools = new Map<string, PoolReader>();
 const responders = new PluginResponders();
+const blockWatch = new BlockWatch({ ping: () => agent.flush(), changed: () => update(known) });
 const ownership = new Ownership({
-  members: () => known.all,
+  members: () => blockWatch.membersFor(known),
   excluded: () => (known.isCandidate ? undefined : known.self.name),
   listenerFailed: (error) => log('error', `a listener for 'watchOwners' threw: ${reasonOf(error)}`),
 });
@@ -94,6 +96,7 @@ export async function checkState(state: StateToCheck): Promise<StateFindings> {
 export function start({ config, members }: Start): Promise<Result> {
   return resultOf(async () => {
     update(members);
+    blockWatch.start();
     plugin = await loadPlugin(config);
     const { definition } = plugin;
     const returned = (await definition.setup?.(context as never)) ?? {};
@@ -334,6 +337,7 @@ const context: HandlerContext = {
     },
     routing: (name, nextPort) => limited(() => agent.routing(name, nextPort)),
   },
+  hasJoined: () => limited(() => agent.hasJoined()),
   status: () => limited(() => agent.status()),
   inventory: (options) => limited(() => agent.inventory(options)),
   timeline(note) {

@@ -94,7 +94,7 @@ export interface ThreadFunctions {
 export interface AgentFunctions
   extends Pick<
     HandlerContext,
-    'count' | 'gauge' | 'problem' | 'timeline' | 'status' | 'inventory'
+    'count' | 'gauge' | 'problem' | 'timeline' | 'status' | 'inventory' | 'hasJoined'
   > {
   /** Resolves to a snapshot that has the new tags. */
   setTag(name: string, value: string | undefined): Promise<Snapshot>;

@@ -270,6 +270,7 @@ export class PluginThreads {
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       status: this.#context.status,
       inventory: this.#context.inventory,
+      hasJoined: this.#context.hasJoined,
       timeline,
       count,
       gauge,

@@ -1,7 +1,7 @@
 import { JoinError } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { JoiningAgent } from '../../src/discovery/providers/join-listed.js';
-import { joinOtherSeeds, retryJoin } from '../../src/discovery/retry-join.js';
+import { retryJoin } from '../../src/discovery/retry-join.js';
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -44,34 +44,3 @@ test.each([
     );
   },
 );
-
-test.each([
-  {
-    seeds: ['10.0.0.1', '10.0.0.2'],
-    attempts: ['10.0.0.2:7946', '10.0.0.2:7946', '10.0.0.2:7946'],
-  },
-  { seeds: ['10.0.0.1'], attempts: [] },
-])('an agent that has joined only itself retries the other seeds of $seeds', async (each) => {
-  const attempts: string[] = [];
-  const log = vi.fn();
-  const agent = {
-    log,
-    local: { address: '10.0.0.1', port: 7946 },
-    bindAddress: { host: '10.0.0.1', port: 7946 },
-    members: () => [{}],
-    async join(addresses: readonly string[]) {
-      if (attempts.push(...addresses) < 3) throw new JoinError(['connection refused']);
-      return 1;
-    },
-  } as unknown as Parameters<typeof joinOtherSeeds>[0];
-  const config = { retryJoin: each.seeds, retryIntervalMs: 30_000, replayOnJoin: false };
-
-  const done = joinOtherSeeds(agent, config, new AbortController().signal);
-  await vi.advanceTimersByTimeAsync(7_000);
-  await done;
-
-  expect(attempts).toEqual(each.attempts);
-  expect(log.mock.calls).toEqual(
-    attempts.slice(1).map(() => ['WARN', expect.stringMatching(/connection refused.*retrying/s)]),
-  );
-});

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
-import { errorText, networkInterfaces, pause } from '@tserf/core/internal';
+import { errorText, networkInterfaces, pause, searchDelayMs } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
+import type { Service } from '../../node/service.js';
 import type { NodeConfig } from '../../node/settings.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import { AgentStartError } from '../../system/start-error.js';
@@ -21,12 +22,16 @@ import { DiscoveryError, service } from './service.js';
 /** As in Serf. */
 const pollIntervalMs = 60_000;
 /**
- * Poll interval until another node is found, chosen so that at most three queries per minute are
- * sent for each IP family.
+ * The longest poll interval while this node is alone. The intervals before it double, as RFC 6762
+ * §5.2 requires.
  */
-const initialPollIntervalMs = 25_000;
+const alonePollIntervalMs = 29_000;
 
 const addressCheckMs = 5_000;
+
+interface Discovery extends Pick<Service, 'searched'> {
+  stop(): void;
+}
 
 export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' | 'log'> {
   readonly config: DiscoveryConfig & Pick<NodeConfig, 'node' | 'bind'>;
@@ -39,7 +44,7 @@ export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' |
  * Starts the agent's discovery service, which stops when the node leaves the cluster. It starts over
  * when the node's address changes, because its records and multicast groups are then out of date.
  */
-export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
+export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<Discovery> {
   let { address } = agent.local;
   let discovery = await startFor(agent);
   const stop = () => discovery.stop();
@@ -55,10 +60,10 @@ export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ s
   }
   const options = { wait: addressCheckMs, waitsFirst: true, signal: agent.leaving };
   void agent.supervise('restarting mDNS discovery', followAddress, options);
-  return { stop };
+  return { stop, searched: discovery.searched };
 }
 
-async function startFor(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
+async function startFor(agent: Agent<DiscoveryConfig>): Promise<Discovery> {
   const { address: host, port } = agent.local;
   try {
     return await discover({
@@ -87,7 +92,7 @@ export async function discover({
   self,
   supervise,
   ...parts
-}: DiscoveryParts): Promise<{ stop(): void }> {
+}: DiscoveryParts): Promise<Discovery> {
   const { discover: cluster, node, bind, replayOnJoin: replay } = config;
   const { log } = parts;
   const offered = service({ cluster, node, machine: hostname(), ...self });
@@ -108,7 +113,6 @@ export async function discover({
     ({ type }) => !(type === 'udp4' ? config.mdnsDisableIPv4 : config.mdnsDisableIPv6),
   );
   const failed = 'agent.mdns: Failed to poll for new hosts';
-  let hasFound = false;
   async function pollOnce(): Promise<void> {
     const { found, failures } = await poll({
       families: asked,
@@ -122,13 +126,20 @@ export async function discover({
     const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
     if (failures.length > 0) rareLog.write(level, `${failed}: ${reasons}`);
     const others = found.filter((host) => !isSame(host, self));
-    hasFound ||= others.length > 0;
     await joiner.joinAll(others);
   }
-  const wait = () => pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
-  if (asked.length > 0) void supervise('mDNS discovery', pollOnce, { wait, signal });
+  let pollsAlone = 0;
+  function wait(): Promise<void> {
+    pollsAlone = parts.alive().length <= 1 ? pollsAlone + 1 : 0;
+    if (pollsAlone === 0) return pause(pollIntervalMs, signal);
+    return pause(searchDelayMs(pollsAlone, alonePollIntervalMs, Math.random), signal);
+  }
+  const searched = Promise.withResolvers<void>();
+  if (asked.length > 0)
+    void supervise('mDNS discovery', () => pollOnce().finally(searched.resolve), { wait, signal });
   else log('ERR', `${failed}: Must enable at least one of IPv4 and IPv6 querying`);
   return {
+    searched: asked.length > 0 ? searched.promise : undefined,
     stop() {
       stopped.abort();
       responder.stop();

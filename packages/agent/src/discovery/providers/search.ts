@@ -1,4 +1,4 @@
-import { pause } from '@tserf/core/internal';
+import { pause, searchDelayMs } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
 import { isProviderAddress, ProviderError } from '../../node/provider-address.js';
 import type { Service } from '../../node/service.js';
@@ -21,9 +21,12 @@ const searchersPerRound = 2;
 
 /**
  * Periodically polls the providers in `start_join` and `retry_join`, and joins any hosts that are
- * not members. This heals a split cluster even if every node's address has changed.
+ * not members. This heals a split cluster even if every node's address has changed. A node that
+ * is alone searches at the pace at which the engine retries its other seeds.
+ *
+ * @param firstJoin The attempt that takes the place of the first search, if there is one.
  */
-export function startSearch(agent: Agent<DiscoveryConfig>): Service {
+export function startSearch(agent: Agent<DiscoveryConfig>, firstJoin?: Promise<void>): Service {
   const { leaving: signal, config } = agent;
   const { startJoin, retryJoin, reconnectIntervalMs } = config;
   const providers = [...new Set([...startJoin, ...retryJoin])].filter(isProviderAddress);
@@ -33,10 +36,25 @@ export function startSearch(agent: Agent<DiscoveryConfig>): Service {
   const replay = config.replayOnJoin;
   const joiner = new HostJoiner({ ...parts, component, replay, signal });
   const intervalMs = Math.min(reconnectIntervalMs || maxIntervalMs, maxIntervalMs);
-  // Add jitter so that nodes that started together don't search in lockstep.
-  const wait = () => pause(intervalMs * (0.5 + Math.random()), signal);
-  void agent.supervise('the search for members', search, { wait, waitsFirst: true, signal });
-  return { stop: () => undefined };
+  const searched = Promise.withResolvers<void>();
+  let roundsAlone = 0;
+  void agent.supervise('the search for members', () => search().finally(searched.resolve), {
+    wait,
+    waitsFirst: firstJoin !== undefined,
+    signal,
+  });
+  return { stop: () => undefined, searched: firstJoin ?? searched.promise };
+
+  async function wait(): Promise<void> {
+    await firstJoin;
+    roundsAlone = parts.alive().length === 1 ? roundsAlone + 1 : 0;
+    // Add jitter so that nodes that started together don't search in lockstep.
+    const delayMs =
+      roundsAlone > 0
+        ? searchDelayMs(roundsAlone, intervalMs, Math.random)
+        : intervalMs * (0.5 + Math.random());
+    await pause(delayMs, signal);
+  }
 
   async function search(): Promise<void> {
     if (Math.random() > searchersPerRound / parts.alive().length) return;

@@ -44,16 +44,16 @@ async function asked(found: readonly FoundHost[]): Promise<number[]> {
   return minutes;
 }
 
-test('an agent that has found no other node sends two or three queries a minute', async () => {
-  const minutes = await asked([self]);
+test.each([
+  ['no other node', [self]],
+  ['only a node that it cannot join', [{ host: '127.0.0.1', port: 1 }]],
+])(
+  'an agent that has found %s asks often at first, and then twice or thrice a minute',
+  async (_, hosts) => {
+    const [first = 0, ...later] = await asked(hosts);
 
-  expect(Math.max(...minutes)).toBe(3);
-  expect(Math.min(...minutes)).toBe(2);
-});
-
-test('an agent that has found another node sends one query a minute, even if it cannot join', async () => {
-  const [first = 0, ...later] = await asked([{ host: '127.0.0.1', port: 7947 }]);
-
-  expect(first).toBeLessThanOrEqual(2);
-  expect(new Set(later)).toEqual(new Set([1]));
-});
+    expect(first).toBeGreaterThanOrEqual(6);
+    expect(first).toBeLessThanOrEqual(8);
+    expect(new Set(later).isSubsetOf(new Set([2, 3]))).toBe(true);
+  },
+);
