@@ -1,3 +1,4 @@
+import { unescape as decodeName } from 'node:querystring';
 import { defineHandler, type HandlerDefinition, localPath, z } from '@tserf/agent/plugin';
 import { keptFilesOf } from '../shared/kept-files.js';
 import { type BackEnd, backEndOptions, checkBackEndOptions } from '../shared/pool/back-ends.js';
@@ -87,11 +88,15 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
     const targets: PoolTarget[] = [];
     if (file !== undefined) {
       const contentOf = (backEnds: readonly BackEnd[]) => twemproxyFile(context.options, backEnds);
-      targets.push(poolFile('twemproxy', { file, kept, validate, reload }, contentOf));
+      targets.push(
+        poolFile('twemproxy', { file, kept, validate, reload }, contentOf, twemproxyServers),
+      );
     }
     if (json !== undefined) {
       const ownReload = file === undefined ? reload : undefined;
-      targets.push(poolFile('list', { file: json, kept, reload: ownReload }, listFile));
+      targets.push(
+        poolFile('list', { file: json, kept, reload: ownReload }, listFile, listServers),
+      );
     }
     return keepPool(context, targets);
   },
@@ -117,6 +122,26 @@ function twemproxyFile(
   );
   const comment = `${ownFileMarker}. This file is replaced when membership changes.\n`;
   return `${comment}${pool}:\n${lines.join('')}  servers:\n${servers.join('')}`;
+}
+
+/** The reverse of `twemproxyFile`. */
+function twemproxyServers(content: string): BackEnd[] {
+  const lines = content.matchAll(/^ +- "(\S+):(\d+):(\d+) (\S+)"$/gm);
+  return [...lines].map(([, host = '', port, weight, name = '']) => ({
+    name: decodeName(name),
+    host,
+    port: Number(port),
+    weight: Number(weight),
+  }));
+}
+
+const listSchema = z.array(
+  z.object({ name: z.string(), host: z.string(), port: z.int(), weight: z.number() }),
+);
+
+/** The reverse of `listFile`. Other JSON lists no members, but a damaged file is an error. */
+function listServers(content: string): BackEnd[] {
+  return content.trim() === '' ? [] : (listSchema.safeParse(JSON.parse(content)).data ?? []);
 }
 
 function listFile(backEnds: readonly BackEnd[]): string {

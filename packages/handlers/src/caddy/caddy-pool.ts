@@ -6,7 +6,7 @@ import {
 } from '@tserf/agent/experimental';
 import { publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { addressOf, type BackEnd } from '../shared/pool/back-ends.js';
+import { addressOf, type BackEnd, parseAddress, unnamedBackEnd } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 import type { PoolContents, ServerUse } from '../shared/pool/pool-report.js';
 import { Reachability } from '../shared/pool/reachability.js';
@@ -77,6 +77,11 @@ export class CaddyPool implements PoolTarget {
       this.#used = used;
       return hasChanged;
     });
+  }
+
+  async listed(): Promise<readonly BackEnd[]> {
+    const marked = await this.#exclusively(() => this.markers.recent());
+    return marked.map((address) => unnamedBackEnd(parseAddress(address)));
   }
 
   /** A pool keeps its only server in any case, so it is enough to see that a local one listens. */

@@ -113,8 +113,11 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
         pidFile === undefined
           ? undefined
           : () => expectNginxReload(pidFile, (text) => context.log.warn(text));
-      const file = poolFile('nginx', { ...nginx, kept, expectReload }, (backEnds) =>
-        upstreamFile(nginx.upstream, backEnds),
+      const file = poolFile(
+        'nginx',
+        { ...nginx, kept, expectReload },
+        (backEnds) => upstreamFile(nginx.upstream, backEnds),
+        upstreamServers,
       );
       const throttled = throttleWeights(file, nginx.weight_interval);
       targets.push(observeNginx(throttled, nginx.pid, () => whyReloadIsUnseen(pidFile)));
@@ -133,4 +136,15 @@ function upstreamFile(name: string | undefined, backEnds: readonly BackEnd[]): s
   const comment = `${ownFileMarker}. This file is replaced when membership changes.\n`;
   if (name === undefined) return comment + servers.join('');
   return `${comment}upstream ${name} {\n${servers.map((line) => `  ${line}`).join('')}}\n`;
+}
+
+/** The reverse of `upstreamFile`. */
+function upstreamServers(content: string): BackEnd[] {
+  const lines = content.matchAll(/^ *server \[?([^\s\]]+)\]?:(\d+)(?: weight=(\d+))?; # (.+)$/gm);
+  return [...lines].map(([, host = '', port, weight = 1, name = '']) => ({
+    name,
+    host,
+    port: Number(port),
+    weight: Number(weight),
+  }));
 }

@@ -15,6 +15,8 @@ const batchMs = 500;
 const pauseMs = 5_000;
 /** How often all records are reconciled with the server. */
 const refreshMs = 600_000;
+/** How long that is put off while this node has not found its cluster. */
+const joinCheckMs = 30_000;
 
 /** Keeps the zones of a DNS server up to date until the handler is stopped. */
 export function startUpdates(
@@ -49,8 +51,10 @@ export function startUpdates(
     change = new AbortController();
     drainChange = new AbortController();
     if (performance.now() >= refreshAtMs) {
-      for (const updater of updaters) updater.refresh();
-      refreshAtMs = performance.now() + refreshMs;
+      // A node that has not found its cluster would delete the records of all other members.
+      const hasJoined = await context.hasJoined();
+      if (hasJoined) for (const updater of updaters) updater.refresh();
+      refreshAtMs = performance.now() + (hasJoined ? refreshMs : joinCheckMs);
     }
     return (await updateAll()) ? undefined : 'retry';
   }

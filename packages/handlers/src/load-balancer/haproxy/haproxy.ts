@@ -5,13 +5,14 @@ import {
   withDiskTimeout,
 } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
-import type { BackEnd } from '../../shared/pool/back-ends.js';
+import { type BackEnd, unnamedBackEnd } from '../../shared/pool/back-ends.js';
 import { replace } from '../../shared/pool/checked-file.js';
 import type { PoolTarget } from '../../shared/pool/pool-keeper.js';
 import type { PoolContents } from '../../shared/pool/pool-report.js';
 import { isRunning } from '../is-running.js';
 import {
   type HeldStates,
+  isFree,
   nextCommands,
   noteHeldStates,
   notePlacements,
@@ -52,7 +53,7 @@ export function haproxyBackend(
   let pids: readonly number[] = [];
   let refusal: TserfError | undefined;
   // Poll often, because HAProxy forgets its servers when it restarts without a state file.
-  return { name: 'haproxy', intervalMs: 1_000, canBeEmpty: true, apply, read, restore };
+  return { name: 'haproxy', intervalMs: 1_000, canBeEmpty: true, apply, listed, read, restore };
 
   async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
     let responses = '';
@@ -78,6 +79,13 @@ export function haproxyBackend(
       `HAProxy refused a change: ${[...reasons].join('; ')}${hint}`,
     );
     throw refusal;
+  }
+
+  async function listed(signal: AbortSignal): Promise<BackEnd[]> {
+    const text = await showHaproxy(socket, `servers state ${backend}`, signal);
+    return parseServers(text, backend)
+      .filter((server) => !isFree(server) && server.weight > 0)
+      .map((server) => ({ ...unnamedBackEnd(server), weight: server.weight }));
   }
 
   async function read(signal: AbortSignal): Promise<PoolContents> {

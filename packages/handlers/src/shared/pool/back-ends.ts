@@ -131,3 +131,14 @@ function numberOf({ name, tags }: SerfMember, tag: string, min: number, max: num
     `${name} has an invalid tag ${tag}=${JSON.stringify(text)} (${expected})`,
   );
 }
+
+/** A server of which only the address is known. */
+export function unnamedBackEnd({ host, port }: Pick<BackEnd, 'host' | 'port'>): BackEnd {
+  return { name: addressOf({ host, port }), host, port, weight: 1 };
+}
+
+/** The reverse of `addressOf`. */
+export function parseAddress(address: string): Pick<BackEnd, 'host' | 'port'> {
+  const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+  return { host, port: Number(port) };
+}

@@ -37,12 +37,17 @@ export function poolFile(
   name: string,
   file: CheckedFile,
   contentOf: (backEnds: readonly BackEnd[]) => string,
+  serversIn: (content: string) => BackEnd[],
 ): PoolTarget {
   return {
     name,
     // The periodic call is only needed to retry failures.
     intervalMs: 10_000,
     apply: (backEnds, signal) => writeChecked(file, contentOf(backEnds), signal),
+    async listed() {
+      const found = await reading(file.file, () => readFileOnDisk(file.file));
+      return found === undefined ? [] : serversIn(`${found.content}`);
+    },
   };
 }
 

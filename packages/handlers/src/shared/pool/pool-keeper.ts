@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   after,
   alignedDelayMs,
+  byCodePoint,
   memberSelector,
   type PoolReading,
   type PoolServer,
@@ -51,6 +52,8 @@ export interface PoolTarget {
    * is then repeated only every `settledMs`.
    */
   isSettled?(): Promise<boolean>;
+  /** The servers that it has now, which may be from before the agent started. */
+  listed?(signal: AbortSignal): Promise<readonly BackEnd[]>;
   /** Finds out what a load balancer does with its servers. Rejects if it cannot tell. */
   read?(signal: AbortSignal, occasion: ReadOccasion): Promise<PoolContents>;
   /** Returns the addresses at which visitors reach the pool. */
@@ -157,6 +160,18 @@ function keepTarget(
     return table.update(members, performance.now(), stopped);
   }
 
+  /**
+   * A node that has not found its cluster knows nothing about the servers on other machines, so it
+   * leaves them as they are.
+   */
+  async function withUnknownServers(own: readonly BackEnd[]): Promise<readonly BackEnd[]> {
+    if (await context.hasJoined()) return own;
+    const ownHosts = new Set(['127.0.0.1', context.self.address, ...own.map(({ host }) => host)]);
+    const listed = (await target.listed?.(signal)) ?? [];
+    const others = listed.filter(({ host }) => !ownHosts.has(host));
+    return [...own, ...others].sort((one, other) => byCodePoint(one.name, other.name));
+  }
+
   async function update(isPeriodic: boolean): Promise<void> {
     if (isPeriodic && (await isSettled())) return;
     settled = undefined;
@@ -168,8 +183,10 @@ function keepTarget(
     lastGiven = backEnds;
     try {
       if (target.restore !== undefined) await temporary.update(members, backEnds);
-      if ((backEnds.length > 0 || table.isEmptied) && (await target.apply(backEnds, signal)))
-        log.info(`${target.name}: ${describeServers(backEnds)}`);
+      if (backEnds.length > 0 || table.isEmptied) {
+        const all = await withUnknownServers(backEnds);
+        if (await target.apply(all, signal)) log.info(`${target.name}: ${describeServers(all)}`);
+      }
       lastUpdate = { backEnds };
     } catch (error) {
       if (signal.aborted) return;

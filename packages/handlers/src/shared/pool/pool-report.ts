@@ -2,7 +2,13 @@ import { errorText, type PoolServer, shortList } from '@tserf/agent/experimental
 import { type InventoryNode, isDrained, publishedPorts } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import { groupBy } from '../group-by.js';
-import { addressOf, type BackEnd, type BackEndOptions, backEndOf } from './back-ends.js';
+import {
+  addressOf,
+  type BackEnd,
+  type BackEndOptions,
+  backEndOf,
+  parseAddress,
+} from './back-ends.js';
 
 /** What a load balancer does with one address. */
 export interface ServerUse extends Pick<PoolServer, 'state' | 'reason' | 'requests'> {
@@ -136,10 +142,7 @@ export function serviceProblem(
 export function enabledAddresses({ servers }: RunningPool): Pick<BackEnd, 'host' | 'port'>[] {
   return [...servers]
     .filter(([, { state }]) => state !== 'removed' && state !== 'excluded')
-    .map(([address]) => {
-      const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
-      return { host, port: Number(port) };
-    });
+    .map(([address]) => parseAddress(address));
 }
 
 /** Returns a function that lists the ports of a member to which the balancer may send requests. */
