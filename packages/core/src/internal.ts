@@ -105,8 +105,8 @@ export {
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';
-export type { JoinState } from './serf/healing/first-join.js';
 export { searchDelayMs } from './serf/healing/seeds.js';
+export type { JoinState } from './serf/join-state.js';
 export { handicapOf, type Unfitness, unfitTag } from './serf/member.js';
 export { tagsProblem } from './serf/options-problem.js';
 export { carriedEvent, onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';

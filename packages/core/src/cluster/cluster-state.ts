@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import { withRemedy } from '../common/remedy.js';
 import { abortable } from '../common/timer.js';
-import { type JoinState, mayOwn } from '../serf/healing/first-join.js';
+import { type JoinState, mayOwn } from '../serf/join-state.js';
 import type { SerfMember } from '../serf/member.js';
 import { programPrefix } from '../serf/queries/query-names.js';
 import { Metrics } from '../swim/metrics.js';

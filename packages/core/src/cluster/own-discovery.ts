@@ -1,4 +1,4 @@
-import type { JoinState } from '../serf/healing/first-join.js';
+import type { JoinState } from '../serf/join-state.js';
 
 /** The key of an option of `Cluster.start` that only the agent sets, because it joins by itself. */
 export const ownDiscovery = Symbol.for('tserf.ownDiscovery');

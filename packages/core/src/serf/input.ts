@@ -5,7 +5,7 @@ import type { Endpoint } from '../wire/endpoint.js';
 import type { GossipMessage } from '../wire/messages.js';
 import type { TagChanges } from '../wire/tags.js';
 import type { QueryHandle } from './event.js';
-import type { JoinOutcome } from './healing/first-join.js';
+import type { JoinOutcome } from './join-state.js';
 import type { Tags } from './member.js';
 import type { MemberRecords } from './member-record.js';
 import type { SerfTimer } from './timer.js';

@@ -2,8 +2,8 @@ import type { Report, SwimEffect, SwimReport } from '../swim/output.js';
 import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { SerfEvent } from './event.js';
-import type { JoinState } from './healing/first-join.js';
 import type { KeyringChangeId, RequestId, WatchId } from './input.js';
+import type { JoinState } from './join-state.js';
 import type { MemberEvent, SerfMember } from './member.js';
 import type { SerfTimer } from './timer.js';
 

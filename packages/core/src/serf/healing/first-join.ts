@@ -1,17 +1,5 @@
 import { type Endpoint, formatEndpoint } from '../../wire/endpoint.js';
-
-/**
- * How far a node has come with finding its cluster (protocol/serf §26.6).
- *
- * - `joining`: its first attempt has not ended.
- * - `refused`: it has met nobody, and every seed that answers has another key or label.
- * - `refusedForLong`: the same, for so long that the seeds may be the ones that are wrong.
- * - `settled`: it has met a member, or nobody answers.
- */
-export type JoinState = 'joining' | 'refused' | 'refusedForLong' | 'settled';
-
-/** How an address responded to a join. One that `refused` has another key or label. */
-export type JoinOutcome = 'reached' | 'refused' | 'failed';
+import type { JoinOutcome, JoinState } from '../join-state.js';
 
 /** How long lookups and silent addresses may prolong the first attempt. */
 const attemptLimitMs = 30_000;
@@ -23,11 +11,6 @@ const refusalLifeMs = 90_000;
 
 /** Maximum number of refusals to remember. One is enough to decide, so further ones are ignored. */
 const refusalLimit = 256;
-
-/** Whether a node in this state may own keys. */
-export function mayOwn(state: JoinState): boolean {
-  return state === 'settled' || state === 'refusedForLong';
-}
 
 /** Derives the `JoinState` from what has happened since the node started. */
 export class FirstJoin {

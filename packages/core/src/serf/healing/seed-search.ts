@@ -1,7 +1,8 @@
 import { type Endpoint, formatEndpoint } from '../../wire/endpoint.js';
 import type { SerfContext } from '../context.js';
 import type { SerfInput } from '../input.js';
-import { FirstJoin, type JoinOutcome, type JoinState } from './first-join.js';
+import type { JoinOutcome, JoinState } from '../join-state.js';
+import { FirstJoin } from './first-join.js';
 import { type Presence, Seeds, searchDelayMs } from './seeds.js';
 
 /** The part of the first attempt that contacts the members in the snapshot. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { JoinOutcome } from '../../../src/serf/healing/first-join.js';
+import type { JoinOutcome } from '../../../src/serf/join-state.js';
 import { Network } from '../nodes-under-test.js';
 
 const address = 'seed.example';
