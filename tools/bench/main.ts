@@ -25,6 +25,7 @@ import { serfBinaries } from '../test/components.mjs';
 import { needs, programs } from '../test/needs.mjs';
 import { growth, idle } from './apps.ts';
 import { archive } from './archive.ts';
+import { burst } from './burst.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
 import { crash } from './crash.ts';
@@ -49,6 +50,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   start,
   cluster,
   flood,
+  burst,
   exchange,
   request,
   crash,

@@ -8,6 +8,12 @@ export { withJson } from './cluster/cluster-events.js';
 export { defaultMaxBlockedMs } from './cluster/cluster-options.js';
 export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
 export {
+  type LostEventsNotice,
+  type LostEventsOption,
+  lostEventsText,
+  onLostEvents,
+} from './cluster/lost-events.js';
+export {
   type FollowAddressOption,
   followAddress,
   type OwnAddressNotice,

@@ -3,6 +3,7 @@ import type { ReloadReport } from '@tserf/client';
 import {
   followAddress,
   KeyringFileError,
+  onLostEvents,
   ownDiscovery,
   readKeyringFile,
 } from '@tserf/core/internal';
@@ -25,6 +26,7 @@ import { type Log, type LogRecord, loggerOf, logRecord } from '../system/log/log
 import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
 import { type AgentConfig, defaultConfig, reloadableOf } from './config/agent-config.js';
+import { LostEventsWarning } from './lost-events-warning.js';
 import { type Agent, services } from './services.js';
 import { startCluster } from './start-cluster.js';
 
@@ -60,9 +62,9 @@ export interface StartOptions {
 }
 
 /**
- * Starts an agent, which is a cluster node plus services such as the RPC server. It looks for
- * the seeds in `startJoin` and `retryJoin` in the background, if there are any. Several agents can run in one process. An agent with plugins stays
- * offline until their `setup` has run; see `agent.online`.
+ * Starts an agent, which is a cluster node plus services such as the RPC server. It looks for the
+ * seeds in `startJoin` and `retryJoin` in the background, if there are any. Several agents can run in
+ * one process. An agent with plugins stays offline until their `setup` has run; see `agent.online`.
  *
  * @throws {ConfigError} If an entry of `handlers` is invalid, or its plugin cannot be loaded. Also if
  *   an agent with `handlers` or `operators` would listen on more than loopback without a key, unless
@@ -94,6 +96,7 @@ export async function startAgent(
   };
   const events = new EventLoop();
   let agent: Agent | undefined;
+  const lostEvents = new LostEventsWarning((message) => agent?.warn?.('events', message));
   let addressProblem: string | undefined;
   try {
     const config: AgentConfig = {
@@ -134,6 +137,7 @@ export async function startAgent(
             discovers,
             changed: (state) => agent?.joinStateChanged(state),
           },
+          [onLostEvents]: (notice) => lostEvents.add(notice),
           [followAddress](notice) {
             addressProblem = addressWarning(notice);
             agent?.warn?.('address', addressProblem);
@@ -156,6 +160,7 @@ export async function startAgent(
       cluster,
       rpcListener,
     });
+    void agent.closed.then(() => lostEvents.stop());
     const starting = startServices(agent, starts);
     agent.goOnlineAfterSetup(
       starting.then(

@@ -3,6 +3,7 @@ import {
   errorText,
   type FollowAddressOption,
   joinHostPort,
+  type LostEventsOption,
   type OwnDiscoveryOption,
 } from '@tserf/core/internal';
 import { hasClosedDefaults } from '../auth/closed-defaults.js';
@@ -20,6 +21,7 @@ export async function startCluster(
   config: AgentConfig,
   options: Pick<ClusterOptions, 'onEvent' | 'logger' | 'startOffline'> &
     FollowAddressOption &
+    LostEventsOption &
     OwnDiscoveryOption,
 ): Promise<Cluster> {
   try {

@@ -32,6 +32,11 @@ export type ClusterErrorCode =
    * unique names.
    */
   | 'NAME_CONFLICT'
+  /**
+   * An iterator over the events would have skipped some, because they weren't read in time. Start a
+   * new one, and catch up from your own source of truth.
+   */
+  | 'EVENTS_LOST'
   /** The `Cluster` has been shut down. */
   | 'SHUT_DOWN'
   /**

@@ -74,6 +74,11 @@ export class UserEvent extends Message {
    * seconds.
    */
   readonly coalesce: boolean;
+  /**
+   * Whether it may have been sent before this process met the cluster. If so, an earlier process of
+   * this node may have received it too.
+   */
+  readonly isReplayed: boolean;
   /** The sender's name. Only set on targeted events; cluster-wide events are anonymous. */
   readonly from: string | undefined;
   /** The ID that the sender assigned. Only set on targeted events. */
@@ -86,6 +91,7 @@ export class UserEvent extends Message {
     readonly payload?: Payload;
     readonly ltime?: number;
     readonly coalesce?: boolean;
+    readonly isReplayed?: boolean | undefined;
     readonly from?: string | undefined;
     readonly id?: number | undefined;
     readonly signer?: string | undefined;
@@ -94,6 +100,7 @@ export class UserEvent extends Message {
     this.ltime = fields.ltime ?? 0;
     this.name = fields.name;
     this.coalesce = fields.coalesce ?? false;
+    this.isReplayed = fields.isReplayed ?? false;
     this.from = fields.from;
     this.id = fields.id;
     this.signer = fields.signer;

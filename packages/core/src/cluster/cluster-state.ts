@@ -18,6 +18,7 @@ import {
 import { sameNameText } from './collisions.js';
 import { type ClusterNotice, EngineLink } from './engine-link.js';
 import type { Listeners } from './listeners.js';
+import { type LostEventsNotice, lostEventsText } from './lost-events.js';
 import { logOwnAddress, type OwnAddressNotice } from './own-address.js';
 import { joinWarning } from './own-discovery.js';
 import { Ownership } from './ownership.js';
@@ -65,6 +66,7 @@ export class ClusterState {
   });
   readonly metrics = new Metrics(nodeMetrics);
   onOwnAddress = (notice: OwnAddressNotice): void => logOwnAddress(this.listeners, notice);
+  onLostEvents: ((notice: LostEventsNotice) => void) | undefined;
   onJoinState = (state: JoinState): void => this.#logJoinState(state);
   #meetOthers = (): void => {};
   /** Resolves once the list has another member. */
@@ -198,6 +200,11 @@ export class ClusterState {
         this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
         break;
       }
+      case 'eventsLost':
+        // The engine logs each late event itself.
+        if (notice.cause === 'backlog') this.listeners.lost(lostEventsText(notice));
+        this.onLostEvents?.(notice);
+        break;
       case 'ownAddress':
         this.onOwnAddress(notice);
         break;

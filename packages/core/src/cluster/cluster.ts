@@ -25,6 +25,7 @@ import { startEngine } from './collisions.js';
 import { type Command, unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
 import { Listeners } from './listeners.js';
+import { type LostEventsOption, onLostEvents } from './lost-events.js';
 import { type FollowAddressOption, followAddress } from './own-address.js';
 import { type OwnDiscovery, type OwnDiscoveryOption, ownDiscovery } from './own-discovery.js';
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
@@ -79,7 +80,10 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   #deferredJoin: readonly string[] = [];
   readonly #discovery: Omit<OwnDiscovery, 'changed'>;
 
-  private constructor(name: string, options: ClusterOptions & OwnDiscoveryOption) {
+  private constructor(
+    name: string,
+    options: ClusterOptions & OwnDiscoveryOption & LostEventsOption,
+  ) {
     super();
     const { thread = true, onEvent, logger, serf, [ownDiscovery]: discovery } = options;
     this.name = name;
@@ -88,6 +92,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     const triesSeeds = !serf?.seeds?.length;
     this.#discovery = discovery ?? { firstAttempt: undefined, triesSeeds, discovers: false };
     if (discovery !== undefined) this.#state.onJoinState = discovery.changed;
+    this.#state.onLostEvents = options[onLostEvents];
     if (onEvent !== undefined) this.on('event', (event) => onEvent(event, this));
   }
 
@@ -254,13 +259,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /**
    * Sends a user event to every member, including this one, or to the members that `to` selects.
-   * Resolves once the event is sent, not when it is delivered.
+   * Resolves once the event is sent, not when it is delivered. In a burst, that waits for this node's
+   * earlier events, but never for a receiver.
    *
    * @param payload Objects and numbers are sent as JSON. Name and payload together are limited to
    *   just under 512 bytes (`serf.userEventSizeLimit`). With `to`, the limit is about 850 bytes,
    *   including the patterns.
-   * @throws {ClusterError} With `code` `REFUSED` if the event is too large, or `UNKNOWN_MEMBER` if
-   *   `to` selects no live member.
+   * @throws {ClusterError} With `code` `REFUSED` if the event is too large or 64 MiB of events are
+   *   waiting, or `UNKNOWN_MEMBER` if `to` selects no live member.
    * @example
    * ```ts
    * await cluster.event('invalidate', key, { to: { role: 'cache' } });
@@ -535,9 +541,9 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Returns an async iterator over all future events. A consumer that falls more than 16,384 events
-   * behind loses the oldest ones (see `dropped_deliveries` in `stats`). Iteration ends on shutdown,
-   * and throws if `signal` is aborted or the engine crashes.
+   * Returns an async iterator over all future events. Iteration ends on shutdown, and throws if
+   * `signal` is aborted or the engine crashes. It never skips an event: if the consumer falls more
+   * than 16,384 behind, it throws a ClusterError with `code` `EVENTS_LOST` after those.
    */
   events(options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<ClusterEvent> {
     return this.#state.listeners.stream(options.signal);

@@ -1,8 +1,7 @@
 import { DroppingQueue, type QueueLimits } from '../engine/thread/dropping-queue.js';
+import { ClusterError } from './cluster-error.js';
 
-/**
- * Limits on one consumer's unread events. Beyond them, the oldest events are dropped and counted.
- */
+/** Limits on one consumer's unread events. Beyond them, its stream ends with an error. */
 const unreadLimits: QueueLimits = { items: 16_384, bytes: 64 * 1_024 * 1_024 };
 
 /**
@@ -12,6 +11,7 @@ const unreadLimits: QueueLimits = { items: 16_384, bytes: 64 * 1_024 * 1_024 };
 export class EventStream<T> implements AsyncIterableIterator<T> {
   readonly #onClose: (stream: EventStream<T>) => void;
   readonly #unread: DroppingQueue<T>;
+  #dropped = 0;
   #waiting: {
     resolve: (result: IteratorResult<T>) => void;
     reject: (error: Error) => void;
@@ -32,14 +32,19 @@ export class EventStream<T> implements AsyncIterableIterator<T> {
   }
 
   get dropped(): number {
-    return this.#unread.dropped;
+    return this.#dropped;
   }
 
   push(event: T): void {
     if (this.#end !== undefined) return;
     const reader = this.#waiting.shift();
-    if (reader === undefined) this.#unread.add(event);
-    else reader.resolve({ done: false, value: event });
+    if (reader !== undefined) reader.resolve({ done: false, value: event });
+    else if (this.#unread.hasRoomFor(event)) this.#unread.add(event);
+    else {
+      this.#dropped += 1;
+      const text = `the iterator fell more than ${this.#unread.size} events behind, and has missed the later ones (read faster, or use a listener and a queue of your own)`;
+      this.end(new ClusterError('EVENTS_LOST', text));
+    }
   }
 
   /**

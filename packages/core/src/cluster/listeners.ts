@@ -4,7 +4,7 @@ import { nearestWord } from '../common/nearest-word.js';
 import type { LogLevel } from '../engine/protocol.js';
 import { eventBytes } from '../engine/thread/outbox.js';
 import { badArgument } from './arguments.js';
-import type { ClusterError } from './cluster-error.js';
+import { ClusterError } from './cluster-error.js';
 import type { ClusterEvent, ClusterEvents } from './cluster-events.js';
 import { EventStream } from './event-stream.js';
 
@@ -93,6 +93,12 @@ export class Listeners {
     if (signal?.aborted) abort();
     else if (this.#end !== undefined) stream.end(this.#end.error);
     return stream;
+  }
+
+  /** Reports that events were dropped before they got here, and ends the streams that would skip them. */
+  lost(text: string): void {
+    this.report('WARN', `cluster: ${text}`);
+    for (const stream of this.#streams) stream.end(new ClusterError('EVENTS_LOST', text));
   }
 
   /** Number of events dropped because a consumer was too slow. */

@@ -143,6 +143,8 @@ export type EngineNotice =
       conflictLost: object;
       /** The advertised address is gone from the machine, or this node has an address again. */
       ownAddress: { host: string; isGone: boolean; canMove: boolean };
+      /** Events have piled up for the application and were dropped, or have arrived too late. */
+      eventsLost: { cause: 'backlog' | 'late'; count: number };
       /** Asks whether the application's thread is running. It answers with `pong`. */
       ping: object;
       memberChanged: { member: SerfMember };

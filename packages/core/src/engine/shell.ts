@@ -305,6 +305,8 @@ export class Shell {
         break;
       }
       case 'report':
+        if (output.code === 'tooOld')
+          this.#world.notify({ type: 'eventsLost', cause: 'late', count: 1 });
         // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
         if (output.code === 'streamProbeOnly' && this.#options.isAddressMissing?.()) break;

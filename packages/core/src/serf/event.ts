@@ -12,6 +12,8 @@ export interface IncomingEvent {
    * through push/pull.
    */
   readonly coalesce: boolean;
+  /** Whether it may have been sent before this node met the cluster. */
+  readonly isReplayed?: boolean;
   /**
    * The sender and its ID for the event. Only set on targeted events, whose `ltime` comes from the
    * query clock.

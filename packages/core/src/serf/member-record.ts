@@ -2,6 +2,7 @@ import type { CopyOnWriteMap } from '../swim/copy-on-write-map.js';
 import type { Member } from '../swim/member.js';
 import { decodeTags } from '../wire/tags.js';
 import { sameVersions } from '../wire/versions.js';
+import { hasMarker } from './marker.js';
 import type { MemberStatus, SerfMember, Tags } from './member.js';
 
 /**
@@ -48,6 +49,7 @@ export function describeMember(from: Member, status: MemberStatus): SerfMember {
     tags: decodeTags(from.meta),
     status,
     versions: from.versions,
+    ...(!hasMarker(from.meta) && { looksLikeSerf: true }),
   };
 }
 
@@ -56,6 +58,7 @@ export function isSameMember(one: SerfMember, other: SerfMember): boolean {
   return (
     one.status === other.status &&
     one.port === other.port &&
+    one.looksLikeSerf === other.looksLikeSerf &&
     one.address === other.address &&
     isSameTags(one.tags, other.tags) &&
     sameVersions(one.versions, other.versions)

@@ -16,6 +16,11 @@ export interface SerfMember {
   readonly tags: Tags;
   readonly status: MemberStatus;
   readonly versions: NodeVersions;
+  /**
+   * Set unless the member has announced that it runs tserf, which it can't if its tags are full or
+   * its `protocol` is 2.
+   */
+  readonly looksLikeSerf?: true;
 }
 
 /** A member that has this tag, with any value, ranks last among the candidates for a key. */

@@ -11,6 +11,7 @@ import { Leaves } from './leaves.js';
 import { MemberCoordinates } from './member-coordinates.js';
 import { Members } from './members.js';
 import { MessageRouter } from './message-router.js';
+import { MissedEvents } from './missed-events.js';
 import type { SerfOptions } from './options.js';
 import type { SerfOutput } from './output.js';
 import { OwnTags } from './own-tags.js';
@@ -46,6 +47,7 @@ export class NodeParts {
   readonly members: Members;
   readonly intents: Intents;
   readonly events: UserEvents;
+  readonly missedEvents: MissedEvents;
   readonly receivedQueries: ReceivedQueries;
   readonly sentQueries: SentQueries;
   readonly receivedKeyQueries: ReceivedKeyQueries;
@@ -73,7 +75,7 @@ export class NodeParts {
       broadcasts: (_overheadBytes: number, limitBytes: number, isProbe: boolean) =>
         this.spreader.fill(limitBytes, isProbe),
       oversizedBroadcasts: () => this.spreader.oversized(),
-      localState: () => this.exchange.localState(),
+      localState: (isJoin: boolean) => this.exchange.localState(isJoin),
       ackPayload: () => this.coordinates.payload,
     };
     const observe = (output: SerfOutput) => this.#observe(output);
@@ -104,6 +106,7 @@ export class NodeParts {
     this.members = members;
     this.intents = intents;
     this.events = events;
+    this.missedEvents = new MissedEvents(context, events);
     this.tags = new OwnTags(context);
     this.fitness = new Fitness(context, this.tags);
     this.replies = replies;

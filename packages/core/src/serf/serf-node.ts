@@ -67,10 +67,12 @@ export class SerfNode {
 
   /** Handles one input at `nowMs` (monotonic) and returns what the shell must do. */
   handle(input: SerfInput, nowMs: number): SerfOutput[] {
-    const { context, leaves, spreader } = this.#parts;
+    const { context, events, leaves, missedEvents, spreader } = this.#parts;
     context.nowMs = nowMs;
     this.#handleInput(input);
+    events.release();
     spreader.flush();
+    missedEvents.watch();
     leaves.settle();
     return context.takeOutputs();
   }
@@ -157,7 +159,7 @@ export class SerfNode {
       case 'message':
         if (input.message.type === 'user') this.#receive(input.message.body, input.from);
         else context.feedSwim(input as SwimInput);
-        if (input.message.type === 'ping') this.#parts.returns.pingedBy(input.message);
+        if (input.message.type === 'ping') healing.pingedBy(input.message);
         break;
       case 'watchOpened':
         crashWatch.opened(input.watch);
@@ -263,6 +265,8 @@ export class SerfNode {
         break;
       case 'queueCheckTick':
         measureQueues(this.#parts);
+        this.#parts.events.seen.expire();
+        this.#parts.receivedQueries.seen.expire();
         for (const report of queues.check(members.size)) context.emit(report);
         this.#scheduleTick(timer.type);
         break;
@@ -277,6 +281,9 @@ export class SerfNode {
         break;
       case 'silence':
         this.#parts.spreader.silenceDue();
+        break;
+      case 'missedEvents':
+        this.#parts.missedEvents.due();
         break;
       case 'fitness':
         this.#parts.fitness.reconcile();

@@ -34,7 +34,7 @@ export class StateExchange {
   }
 
   /** Captures this node's current state. Encoding is deferred. */
-  localState(): Steps<Uint8Array> {
+  localState(isJoin: boolean): Steps<Uint8Array> {
     const { members, intents, events, queries } = this.#parts;
     return encodeSerfState({
       type: 'state',
@@ -42,7 +42,7 @@ export class StateExchange {
       statusLTimes: members.statusLTimes(),
       leftMembers: this.#leftMembers(),
       eventLTime: events.seen.clock.time,
-      events: events.groups(),
+      ...events.groups(isJoin),
       queryLTime: queries.seen.clock.time,
     });
   }
@@ -95,14 +95,16 @@ export class StateExchange {
     return undefined;
   }
 
-  *#merge(state: SerfState, { isAnswer, ignoreOld }: Received): Steps<void> {
+  *#merge(state: SerfState, { isAnswer, isJoin, ignoreOld }: Received): Steps<void> {
     const { intents, events, queries } = this.#parts;
+    const isAhead = state.eventLTime > events.seen.clock.time;
     this.#witness(intents.clock, state.ltime, isAnswer);
     this.#witness(events.seen.clock, state.eventLTime, isAnswer);
     this.#witness(queries.seen.clock, state.queryLTime, isAnswer);
+    if (events.met(state.eventLTime, { isJoin, isAhead })) queries.seen.start();
     yield* this.#mergeStatuses(state);
     if (ignoreOld) events.seen.ignoreBefore(state.eventLTime);
-    yield* this.#mergeEvents(state.events);
+    yield* this.#mergeEvents([...(state.recentEvents ?? []), ...state.events]);
   }
 
   /**

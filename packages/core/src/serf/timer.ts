@@ -21,6 +21,8 @@ export type SerfTimer = Tagged<{
   leavePropagated: object;
   burst: object;
   silence: object;
+  /** A gap in the events may need a push/pull. */
+  missedEvents: object;
   /** This node may have become fit again. */
   fitness: object;
   queryDeadline: { query: number };

@@ -1,14 +1,13 @@
 import type { BroadcastQueue } from '../swim/broadcast-queue.js';
 import { encodeSerfMessage } from '../wire/serf-codec.js';
-import type { EventGroup, UserEventMessage } from '../wire/serf-messages.js';
+import type { EventGroup, SerfState, UserEventMessage } from '../wire/serf-messages.js';
 import { utf8Length, wellFormed } from '../wire/utf8.js';
 import type { SerfContext } from './context.js';
 import type { IncomingEvent } from './event.js';
 import type { RequestId } from './input.js';
-import { SeenMessages } from './seen-messages.js';
-
-/** The size of the deduplication window, in Lamport times (protocol/serf §13.2). */
-const bufferSlots = 512;
+import type { WindowSlot } from './lamport-window.js';
+import { SeenMessages, serfSlots } from './seen-messages.js';
+import { burstsAreEnabled } from './spreading/spreader.js';
 
 /** The maximum combined size of an event's name and payload, in bytes (protocol/serf §13.1). */
 export const userEventLimitBytes = 9_216;
@@ -30,7 +29,22 @@ const eventCostBytes = 32;
  */
 const stateLimitBytes = 4 * 1_024 * 1_024;
 
+/** How long, and up to which size, a push/pull also has events that have left Serf's window. */
+const recentMs = 60_000;
+const recentLimitBytes = 8 * 1_024 * 1_024;
+
+/** While this many of this node's events have not been gossiped yet, further ones wait. */
+const unsentLimit = 256;
+
+/** Maximum size of the waiting events, each of which counts as `waitingCostBytes` more. */
+const waitingLimitBytes = 64 * 1_024 * 1_024;
+const waitingCostBytes = 256;
+
 type KeptEvent = EventGroup['events'][number];
+
+interface OwnEvent extends Pick<IncomingEvent, 'name' | 'payload' | 'coalesce'> {
+  readonly request: RequestId;
+}
 
 /**
  * Delivers each user event once, and buffers it for members that join later (protocol/serf §13).
@@ -40,16 +54,26 @@ export class UserEvents {
   readonly #queue: BroadcastQueue;
   readonly seen: SeenMessages<KeptEvent>;
   #delivered = 0;
+  #hasReceived = false;
+  /** The cluster's clock when this node last joined it. Undefined until the first push/pull. */
+  #joinedTime: number | undefined;
+  /** The places in the queue of this node's latest events, as `addedCount` gives them. */
+  #ownPlaces: number[] = [];
+  /** Events that get their Lamport time when it is their turn, with the next one last. */
+  #next: OwnEvent[] = [];
+  /** The events that come after those, in order. */
+  #later: OwnEvent[] = [];
+  #waitingBytes = 0;
 
   constructor(context: SerfContext, queue: BroadcastQueue) {
     this.#context = context;
     this.#queue = queue;
     this.seen = new SeenMessages<KeptEvent>(context, 'userEvent', {
-      slots: bufferSlots,
       slotWeightLimit: slotLimitBytes,
       weightLimit: bufferLimitBytes,
       weigh: (event) => sizeOf(event) + eventCostBytes,
       keyOf,
+      isSame,
     });
   }
 
@@ -58,33 +82,75 @@ export class UserEvents {
     return this.#delivered;
   }
 
-  /** Sends an event to all members, including this node. */
-  send(request: RequestId, event: Pick<IncomingEvent, 'name' | 'payload' | 'coalesce'>): void {
-    const limit = this.#context.options.userEventSizeLimit;
-    const name = wellFormed(event.name);
-    const payload = event.payload?.slice();
-    const { coalesce } = event;
-    const { time: ltime } = this.seen.clock;
-    const message = { type: 'userEvent', ltime, name, payload, coalesce } as const;
-    const error = rawSizeProblem(name, payload, limit) ?? this.#broadcast(message, limit);
-    this.#context.emit({ type: 'done', request, error });
+  /** Sends an event to all members, including this node, as soon as the queue has room. */
+  send(request: RequestId, event: Omit<OwnEvent, 'request'>): void {
+    const own = {
+      request,
+      name: wellFormed(event.name),
+      payload: event.payload?.slice(),
+      coalesce: event.coalesce,
+    };
+    const bytes = this.#waitingBytes + sizeOf(own) + waitingCostBytes;
+    const error =
+      rawSizeProblem(own.name, own.payload, this.#context.options.userEventSizeLimit) ??
+      (bytes > waitingLimitBytes ? 'too many user events are waiting to be sent' : undefined);
+    if (error !== undefined) {
+      this.#context.emit({ type: 'done', request, error });
+      return;
+    }
+    this.#later.push(own);
+    this.#waitingBytes = bytes;
+    this.release();
+  }
+
+  /** Sends the waiting events for which the queue has room. Call this after every input. */
+  release(): void {
+    while (this.#waitingBytes > 0 && this.#hasRoom()) {
+      if (this.#next.length === 0) this.#next = this.#later.splice(0).reverse();
+      const { request, ...event } = this.#next.pop() as OwnEvent;
+      this.#waitingBytes -= sizeOf(event) + waitingCostBytes;
+      const error = this.#broadcast({ type: 'userEvent', ltime: this.seen.clock.time, ...event });
+      this.#context.emit({ type: 'done', request, error });
+    }
+  }
+
+  /**
+   * Only this node's own events count, so that neither a flood from others nor a slow receiver can
+   * hold them up. Unless the queue drains in bursts, they don't wait, as in Serf.
+   */
+  #hasRoom(): boolean {
+    if (this.#ownPlaces.length < unsentLimit) return true;
+    const sentCount = this.#queue.addedCount - this.#queue.unsentCount;
+    const { swim, options } = this.#context;
+    if (swim.aliveCount < 2 || !burstsAreEnabled(options)) this.#ownPlaces = [];
+    else if ((this.#ownPlaces[0] as number) <= sentCount)
+      this.#ownPlaces = this.#ownPlaces.filter((place) => place > sentCount);
+    return this.#ownPlaces.length < unsentLimit;
   }
 
   /** Returns why the event can't be sent, or `undefined` on success. */
-  #broadcast(message: UserEventMessage, limit: number): string | undefined {
+  #broadcast(message: UserEventMessage): string | undefined {
     const encoded = encodeSerfMessage(message);
-    const error = encodedSizeProblem(encoded, limit);
-    if (error === undefined && this.take(message) && !this.#queue.add(encoded)) {
+    const error = encodedSizeProblem(encoded, this.#context.options.userEventSizeLimit);
+    if (error !== undefined || !this.#deliver(message, false)) return error;
+    if (this.#queue.add(encoded)) this.#ownPlaces.push(this.#queue.addedCount);
+    else {
       const { name } = message;
       const bytes = encoded.length;
       const kind = 'userEvent';
       this.#context.emit({ type: 'report', code: 'tooLongToSpread', kind, name, bytes });
     }
-    return error;
+    return undefined;
   }
 
-  /** Delivers an event if it is new, and returns whether it was. */
+  /** Delivers another member's event if it is new, and returns whether it was. */
   take(event: Omit<UserEventMessage, 'type'>): boolean {
+    const isNew = this.#deliver(event, event.ltime < (this.#joinedTime ?? Infinity));
+    this.#hasReceived ||= isNew;
+    return isNew;
+  }
+
+  #deliver(event: Omit<UserEventMessage, 'type'>, isReplayed: boolean): boolean {
     const { ltime, name, payload, coalesce } = event;
     if (!this.seen.witness(ltime)) return false;
     if (sizeOf(event) > userEventLimitBytes) {
@@ -94,27 +160,60 @@ export class UserEvents {
     }
     if (!this.seen.add(ltime, { name, payload }, name)) return false;
     this.#delivered += 1;
-    this.#context.emit({ type: 'event', event: { type: 'user', ltime, name, payload, coalesce } });
+    const delivered = { type: 'user', ltime, name, payload, coalesce } as const;
+    this.#context.emit({
+      type: 'event',
+      event: isReplayed ? { ...delivered, isReplayed } : delivered,
+    });
     return true;
+  }
+
+  /**
+   * Called for each push/pull, once its event clock has been witnessed. Returns whether this node is
+   * new to that cluster. It may first have met another newcomer, which had no events.
+   *
+   * @param isAhead Whether that clock was ahead of this node's.
+   */
+  met(eventTime: number, { isJoin, isAhead }: { isJoin: boolean; isAhead: boolean }): boolean {
+    const isFirst = this.#joinedTime === undefined;
+    const isNew = isFirst || (isJoin && isAhead && !this.#hasReceived);
+    // A node that has only sent events keeps them, for the members that are missing some.
+    const isSender = this.#delivered > 0 && !this.#hasReceived;
+    if (isNew && (isAhead || !isSender)) this.seen.start();
+    const time = Math.min(eventTime, this.seen.clock.time);
+    if (isFirst || isJoin) this.#joinedTime = Math.max(this.#joinedTime ?? 0, time);
+    return isNew;
   }
 
   /**
    * Returns the events for a push/pull, oldest first, so that the receiver delivers them in Lamport
    * order (protocol/serf §16.1, §24, 21). Empty slots are omitted, which every version accepts. So
    * are events whose name wasn't valid UTF-8, because Serf members would mistake the altered name
-   * for a new event.
+   * for a new event. A join has only the events of Serf's window.
    */
-  groups(): EventGroup[] {
-    const groups: EventGroup[] = [];
-    let bytes = 0;
-    for (const { ltime, items } of this.seen.held().reverse()) {
-      const events = items.filter(({ name }) => !name.includes('\ufffd'));
-      bytes += events.reduce((sum, event) => sum + sizeOf(event) + eventCostBytes, 0);
-      if (bytes > stateLimitBytes) break;
-      if (events.length > 0) groups.push({ ltime, events });
-    }
-    return groups.reverse();
+  groups(isJoin: boolean): Pick<SerfState, 'events' | 'recentEvents'> {
+    const serfStart = this.seen.clock.time - serfSlots;
+    const sinceMs = this.#context.nowMs - recentMs;
+    const held = this.seen.held();
+    const inSerfWindow = held.filter(({ ltime }) => ltime >= serfStart);
+    const recent = held.filter(({ ltime, addedMs }) => ltime < serfStart && addedMs >= sinceMs);
+    return {
+      events: newestGroups(inSerfWindow, stateLimitBytes),
+      recentEvents: isJoin ? [] : newestGroups(recent, recentLimitBytes),
+    };
   }
+}
+
+function newestGroups(slots: readonly WindowSlot<KeptEvent>[], limitBytes: number): EventGroup[] {
+  const groups: EventGroup[] = [];
+  let bytes = 0;
+  for (const { ltime, items } of slots.toReversed()) {
+    const events = items.filter(({ name }) => !name.includes('\ufffd'));
+    bytes += events.reduce((sum, event) => sum + sizeOf(event) + eventCostBytes, 0);
+    if (bytes > limitBytes) break;
+    if (events.length > 0) groups.push({ ltime, events });
+  }
+  return groups.reverse();
 }
 
 function rawSizeProblem(
@@ -162,6 +261,16 @@ function keyOf({ name, payload = noBytes }: KeptEvent): string {
     key += Reflect.apply(String.fromCharCode, undefined, characters);
   }
   return key;
+}
+
+function isSame(one: KeptEvent, other: KeptEvent): boolean {
+  const { payload = noBytes } = one;
+  const { payload: theirs = noBytes } = other;
+  if (one.name !== other.name || payload.length !== theirs.length) return false;
+  // An indexed loop is several times as fast as `every`.
+  for (let index = 0; index < payload.length; index += 1)
+    if (payload[index] !== theirs[index]) return false;
+  return true;
 }
 
 const noBytes = new Uint8Array();

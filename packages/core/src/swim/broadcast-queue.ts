@@ -103,6 +103,11 @@ export class BroadcastQueue {
     return true;
   }
 
+  /** Number of messages that were ever queued. */
+  get addedCount(): number {
+    return this.#lastId;
+  }
+
   /** The messages that were never sent, oldest first. */
   unsent(): Broadcast[] {
     return (this.#tiers[0] ?? []).toSorted((one, other) => one.id - other.id);
@@ -206,6 +211,20 @@ export class BroadcastQueue {
     this.#dropped += excess;
     this.#trimTiers();
     return excess;
+  }
+
+  /** Finishes the messages that have been sent, unless they are among the latest `count`. */
+  repeatOnlyLatest(count: number): void {
+    if (this.#length <= count) return;
+    const isStale = ({ id, transmits }: Item) => transmits > 0 && id <= this.#lastId - count;
+    for (const [transmits, tier] of this.#tiers.entries()) {
+      for (const item of tier.filter(isStale)) {
+        this.#forget(item);
+        this.#finish(item, 'sent');
+      }
+      this.#tiers[transmits] = tier.filter((item) => !isStale(item));
+    }
+    this.#trimTiers();
   }
 
   /** Changes the size limit and drops the messages that no longer fit. */

@@ -51,6 +51,7 @@ export type SwimNotice = Tagged<{
     state: Uint8Array;
     /** Whether this is the response to a push/pull that this node initiated. */
     isAnswer: boolean;
+    isJoin: boolean;
     ignoreOld: boolean;
   };
   /** This node was declared dead while its own probes went unanswered. */

@@ -101,7 +101,8 @@ export class PushPull {
     if (userState.length > 0) {
       const isAnswer = input.type === 'pushPullAnswer';
       const ignoreOld = isAnswer && input.ignoreOld === true;
-      this.#state.emit({ type: 'userState', exchange, state: userState, isAnswer, ignoreOld });
+      const notice = { exchange, state: userState, isAnswer, isJoin: join, ignoreOld };
+      this.#state.emit({ type: 'userState', ...notice });
     } else {
       this.#state.emit({ type: 'pushPullMerged', exchange, refusal: undefined });
     }

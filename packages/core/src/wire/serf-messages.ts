@@ -189,6 +189,8 @@ export interface SerfState {
   readonly eventLTime: number;
   /** The latest user events; `undefined` for empty slots. */
   readonly events: readonly (EventGroup | undefined)[];
+  /** Earlier events of the last minute. Only tserf reads them (protocol/serf §13.4). */
+  readonly recentEvents?: readonly (EventGroup | undefined)[];
   readonly queryLTime: number;
 }
 

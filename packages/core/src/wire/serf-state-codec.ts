@@ -10,7 +10,9 @@ import { bytes, type Codec, listOf, lossyText, optional, struct, uint } from './
  * slot, so the number of entries is limited in addition to the stream size (protocol/serf §24, 22).
  */
 
-/** Maximum number of event slots in a state. Serf's own ring has 512. */
+/** The size of Serf's own ring, which every state of a Serf member has. */
+const serfEventSlots = 512;
+/** Maximum number of event slots in a state. */
 const maxEventSlots = 65_536;
 const maxEvents = 65_536;
 /**
@@ -39,7 +41,9 @@ const eventGroup: Codec<EventGroup> = struct({
   events: ['Events', listOf(groupedEvent)],
 });
 
-const eventGroups = listOf(optional(eventGroup));
+const optionalGroup = optional(eventGroup);
+
+const eventGroups = listOf(optionalGroup);
 
 /**
  * Encodes a state, starting with the type byte. The status times needn't be sorted, because these
@@ -47,7 +51,9 @@ const eventGroups = listOf(optional(eventGroup));
  */
 export function* encodeSerfState(state: SerfState): Steps<Uint8Array> {
   const writer = new MsgpackWriter();
-  writer.byte(serfMessageType.state).mapHeader(6).key('EventLTime').uint(state.eventLTime);
+  const { recentEvents = [] } = state;
+  writer.byte(serfMessageType.state).mapHeader(recentEvents.length > 0 ? 7 : 6);
+  writer.key('EventLTime').uint(state.eventLTime);
   eventGroups.write(writer.key('Events'), state.events);
   writer.key('LTime').uint(state.ltime).key('LeftMembers').arrayHeader(state.leftMembers.length);
   for (const [index, name] of state.leftMembers.entries()) {
@@ -55,6 +61,11 @@ export function* encodeSerfState(state: SerfState): Steps<Uint8Array> {
     writer.text(name);
   }
   writer.key('QueryLTime').uint(state.queryLTime);
+  if (recentEvents.length > 0) writer.key('RecentEvents').arrayHeader(recentEvents.length);
+  for (const [index, group] of recentEvents.entries()) {
+    if (isNextStep(index)) yield;
+    optionalGroup.write(writer, group);
+  }
   writer.key('StatusLTimes').mapHeader(state.statusLTimes.size);
   let index = 0;
   for (const [name, ltime] of state.statusLTimes) {
@@ -71,6 +82,7 @@ const fields = new FieldNames(
   'LTime',
   'LeftMembers',
   'QueryLTime',
+  'RecentEvents',
   'StatusLTimes',
 );
 
@@ -82,6 +94,7 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
   let leftMembers: SerfState['leftMembers'] = [];
   let eventLTime = 0;
   let events: SerfState['events'] = [];
+  let recentEvents: SerfState['recentEvents'];
   let queryLTime = 0;
   for (let left = reader.mapHeader(); left > 0; left -= 1) {
     switch (reader.field(fields)) {
@@ -89,7 +102,7 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
         eventLTime = lamportTime.read(reader);
         break;
       case 'Events':
-        events = readEvents(reader);
+        events = yield* readEvents(reader);
         break;
       case 'LTime':
         ltime = lamportTime.read(reader);
@@ -100,6 +113,9 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
       case 'QueryLTime':
         queryLTime = lamportTime.read(reader);
         break;
+      case 'RecentEvents':
+        recentEvents = yield* readEvents(reader);
+        break;
       case 'StatusLTimes':
         statusLTimes = yield* readStatusTimes(reader);
         break;
@@ -107,7 +123,8 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
         reader.skip();
     }
   }
-  return { type: 'state', ltime, statusLTimes, leftMembers, eventLTime, events, queryLTime };
+  const state = { ltime, statusLTimes, leftMembers, eventLTime, events, queryLTime };
+  return { type: 'state', ...state, ...(recentEvents && { recentEvents }) };
 }
 
 /**
@@ -137,10 +154,11 @@ function* readStatusTimes(reader: MsgpackReader): Steps<Map<string, number>> {
   return times;
 }
 
-function readEvents(reader: MsgpackReader): (EventGroup | undefined)[] {
+function* readEvents(reader: MsgpackReader): Steps<(EventGroup | undefined)[]> {
   const groups: (EventGroup | undefined)[] = [];
   let events = 0;
   for (let left = checked(reader.arrayHeader(), maxEventSlots); left > 0; left -= 1) {
+    if (groups.length > serfEventSlots && isNextStep(groups.length)) yield;
     const group = reader.tryNil() ? undefined : eventGroup.read(reader);
     events = checked(events + (group?.events.length ?? 0), maxEvents);
     groups.push(group);

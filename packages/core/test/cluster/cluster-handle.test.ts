@@ -269,7 +269,7 @@ test('for await reads events until the shutdown', async () => {
   expect(names).toEqual(['a', 'deploy', 'b']);
 });
 
-test('stats count the events that a slow stream dropped', async () => {
+test('stats count the event at which a slow stream has ended', async () => {
   const { cluster, host } = await start();
   cluster.events();
   host.notify(...Array.from({ length: 20_000 }, (_, index) => eventNotice(joined(`m${index}`))));
@@ -278,7 +278,7 @@ test('stats count the events that a slow stream dropped', async () => {
   const asking = cluster.stats();
   host.done(host.last.request, { type: 'stats', stats: { members: '1' } });
 
-  expect(await asking).toMatchObject({ members: '1', dropped_deliveries: '3616' });
+  expect(await asking).toMatchObject({ members: '1', dropped_deliveries: '1' });
 });
 
 test('a node that lost its name shuts down and rejects with the reason', async () => {

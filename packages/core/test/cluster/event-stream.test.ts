@@ -15,29 +15,37 @@ test('a reader gets earlier events, then waits for more', async () => {
   expect(await next).toEqual({ done: false, value: 2 });
 });
 
-test('a slow reader loses the oldest events, which are counted', async () => {
+async function readAll<T>(stream: EventStream<T>): Promise<{ read: T[]; error?: unknown }> {
+  const read: T[] = [];
+  try {
+    for await (const value of stream) read.push(value);
+    return { read };
+  } catch (error) {
+    return { read, error };
+  }
+}
+
+test('a slow reader gets the events that fit, and then an error in place of a gap', async () => {
   const stream = new EventStream<number>(unwatched, weightless, { items: 1_000, bytes: 1 });
   for (let value = 0; value < 5_000; value += 1) stream.push(value);
   stream.end();
 
-  const read: number[] = [];
-  for await (const value of stream) read.push(value);
-
-  expect(stream.dropped).toBe(4_000);
-  expect(read).toEqual(Array.from({ length: 1_000 }, (_, index) => index + 4_000));
+  expect(await readAll(stream)).toEqual({
+    read: Array.from({ length: 1_000 }, (_, index) => index),
+    error: expect.objectContaining({ code: 'EVENTS_LOST' }),
+  });
+  expect(stream.dropped).toBe(1);
 });
 
 test('unread events are also limited by size', async () => {
   const stream = new EventStream<string>(unwatched, (text) => text.length, { items: 10, bytes: 5 });
-  for (const text of ['aaa', 'b', 'cc', 'ddd', 'too large']) stream.push(text);
-  stream.push('e');
+  for (const text of ['aaa', 'b', 'cc', 'e']) stream.push(text);
   stream.end();
 
-  const read: string[] = [];
-  for await (const text of stream) read.push(text);
-
-  expect(read).toEqual(['e']);
-  expect(stream.dropped).toBe(5);
+  expect(await readAll(stream)).toMatchObject({
+    read: ['aaa', 'b'],
+    error: { code: 'EVENTS_LOST' },
+  });
 });
 
 test('a reader that stops gets no more events', async () => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { maxLamportTime } from '../../src/serf/lamport-clock.js';
 import { Network, type NodeUnderTest } from './nodes-under-test.js';
 
@@ -86,6 +86,7 @@ test('a node that joins after a forged time and a thousand events can still send
   const forged = { name: 'forged', payload: undefined, coalesce: false };
   for (const node of nodes) node.receive({ type: 'userEvent', ltime: maxLamportTime, ...forged });
   for (let count = 0; count < 1_100; count += 1) send(alpha, `event ${count}`);
+  network.runFor(2_000);
   network.join(beta, alpha);
   const late = network.start('late');
 
@@ -116,4 +117,47 @@ test('an event that is too large for a gossip packet reaches all members by push
 
   expect(alpha.result(1)).toBe('ok');
   expect(beta.userEvents).toMatchObject([{ name: 'large', payload: bytes(payload) }]);
+});
+
+describe('a burst', () => {
+  function sendMany(node: NodeUnderTest, count: number): void {
+    for (let request = 1; request <= count; request += 1)
+      node.feed({ type: 'userEvent', request, name: 'e', payload: undefined, coalesce: false });
+  }
+  const resolved = ({ outputs }: NodeUnderTest) => outputs.filter(({ type }) => type === 'done');
+
+  test("waits for the sender's own queue, and not for a receiver that hangs", () => {
+    const { network, nodes } = clusterOf('alpha', 'beta');
+    const [alpha, beta] = nodes as [NodeUnderTest, NodeUnderTest];
+    beta.isUp = false;
+
+    sendMany(alpha, 1_000);
+    expect(resolved(alpha).length).toBeLessThan(300);
+    network.runFor(100);
+
+    expect(resolved(alpha)).toHaveLength(1_000);
+  });
+
+  test('does not wait on a node that is alone', () => {
+    const [alpha] = clusterOf('alpha').nodes as [NodeUnderTest];
+
+    sendMany(alpha, 1_000);
+
+    expect(resolved(alpha)).toHaveLength(1_000);
+  });
+
+  test('is replayed to a newcomer only as far as Serf would, even by later push/pulls', () => {
+    const { network, nodes } = clusterOf('alpha');
+    const [alpha] = nodes as [NodeUnderTest];
+    sendMany(alpha, 1_000);
+    const [late, other] = [network.start('late'), network.start('other')];
+    network.join(late, other);
+
+    network.join(late, alpha);
+    late.mergeState(alpha.state());
+    network.runFor(5_000);
+
+    expect(alpha.state().recentEvents).toHaveLength(488);
+    expect(late.userEvents).toHaveLength(512);
+  });
 });

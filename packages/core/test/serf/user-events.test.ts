@@ -43,30 +43,68 @@ test('an event without a payload and one with an empty payload are the same; the
     { event: { ltime: 1, payload: undefined } },
     { event: { ltime: 2, payload: bytes('') } },
   ]);
-  expect(known.groups()).toEqual([
+  expect(known.groups(false).events).toEqual([
     { ltime: 1, events: [{ name: 'first', payload: undefined }] },
     { ltime: 2, events: [{ name: 'first', payload: bytes('') }] },
   ]);
 });
 
-test('an event far behind the clock is dropped, reported and counted', () => {
-  const { events: known, outputs, context } = events();
-  known.seen.clock.witness(1_512);
+describe('after a burst', () => {
+  /** Has received the events 1 to 2,000, except for 7. */
+  function afterBurst() {
+    const made = events();
+    const takeAt = (ltime: number) => take(made.events, { ltime, name: 'e', payload: undefined });
+    for (let ltime = 1; ltime <= 2_000; ltime += 1) if (ltime !== 7) takeAt(ltime);
+    made.outputs.length = 0;
+    const wait = (ms: number) => {
+      made.context.nowMs += ms;
+      made.events.seen.expire();
+    };
+    return { ...made, takeAt, wait };
+  }
 
-  expect(take(known, { ltime: 1, name: 'old', payload: undefined })).toBe(false);
-  expect(known.seen.clock.time).toBe(1_513);
-  expect(context.badMessages).toBe(0);
-  expect(outputs).toEqual([
-    {
-      type: 'report',
-      code: 'tooOld',
-      kind: 'userEvent',
-      name: 'old',
-      ltime: 1,
-      clockTime: 1_513,
-    },
-  ]);
-  expect(known.seen.tooOld).toBe(1);
+  test('an event that was overtaken is delivered, and a duplicate is not', () => {
+    const { takeAt } = afterBurst();
+
+    expect([takeAt(7), takeAt(7), takeAt(8)]).toEqual([true, false, false]);
+  });
+
+  test('only an event that never arrived in time counts as lost, and only once', () => {
+    const { events: known, takeAt, outputs, wait } = afterBurst();
+    wait(121_000);
+
+    expect([takeAt(6), takeAt(7), takeAt(7), takeAt(8)]).not.toContain(true);
+
+    expect(outputs).toEqual([
+      { type: 'report', code: 'tooOld', kind: 'userEvent', name: 'e', ltime: 7, clockTime: 2_001 },
+    ]);
+    expect(known.seen.tooOld).toBe(1);
+    expect(known.seen.held()).toHaveLength(512);
+  });
+
+  test("a push/pull has more than Serf's 512 events for a minute, and a join never", () => {
+    const { events: known, wait } = afterBurst();
+    const counts = (isJoin: boolean) =>
+      Object.values(known.groups(isJoin)).map(({ length }) => length);
+
+    expect(counts(false)).toEqual([512, 1_487]);
+    expect(counts(true)).toEqual([512, 0]);
+    wait(61_000);
+    expect(counts(false)).toEqual([512, 0]);
+  });
+});
+
+test('only events from before this node met its cluster are marked as replayed', () => {
+  const { events: known, outputs } = events();
+  const takeAt = (ltime: number) => take(known, { ltime, name: 'e', payload: undefined });
+
+  takeAt(1);
+  known.seen.clock.witness(4);
+  known.met(5, { isJoin: true, isAhead: true });
+  for (const ltime of [4, 5]) takeAt(ltime);
+
+  const marks = outputs.map((output) => Object(output).event.isReplayed);
+  expect(marks).toEqual([true, true, undefined]);
 });
 
 test('an event above the size limit is refused', () => {
@@ -85,7 +123,7 @@ test('the events in a push/pull are in order and limited in size (weakness 22)',
     for (const name of ['a', 'b']) take(known, { ltime, name, payload });
   }
 
-  const groups = known.groups();
+  const groups = known.groups(false).events;
 
   const times = groups.map((group) => group.ltime);
   expect(times).toEqual([...times].sort((a, b) => a - b));

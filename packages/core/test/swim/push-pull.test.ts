@@ -107,7 +107,14 @@ describe('a merge', () => {
 
     expect(outputs).toEqual([
       { type: 'joined', member: engine.swim.member('b') },
-      { type: 'userState', exchange, state: bytes('state'), isAnswer: true, ignoreOld: false },
+      {
+        type: 'userState',
+        exchange,
+        state: bytes('state'),
+        isAnswer: true,
+        isJoin: true,
+        ignoreOld: false,
+      },
     ]);
   });
 

@@ -86,6 +86,13 @@ export class Faults {
           return { type: 'userEvent', request, name, payload: undefined, coalesce: false };
         });
         return undefined;
+      case 'burst':
+        for (let index = 0; index < fault.count; index += 1)
+          this.#stage.host(fault.node).request((request) => {
+            const payload = new Uint8Array(fault.bytes);
+            return { type: 'userEvent', request, name: fault.name, payload, coalesce: false };
+          });
+        return undefined;
       case 'query':
         this.#stage.host(fault.node).request((request) => {
           return { type: 'query', request, query: queryOf(fault) };

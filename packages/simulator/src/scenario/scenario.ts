@@ -110,6 +110,8 @@ export type Fault = Tagged<
      * give each one a unique name.
      */
     event: { node: string; name: string };
+    /** Sends `count` user events at once, each with a payload of `bytes`. */
+    burst: { node: string; name: string; count: number; bytes: number };
     /** Sends a query. Every node immediately responds with its name. */
     query: { node: string; name: string } & Partial<
       Pick<QueryRequest, 'timeoutMs' | 'relayFactor' | 'filterNodes' | 'filterTags' | 'endEarly'>

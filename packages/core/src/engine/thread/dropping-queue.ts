@@ -32,6 +32,11 @@ export class DroppingQueue<T> {
     return this.#dropped;
   }
 
+  /** Whether adding an item would drop none. */
+  hasRoomFor(item: T): boolean {
+    return this.size < this.#limits.items && this.#bytes + this.#weigh(item) <= this.#limits.bytes;
+  }
+
   add(item: T): void {
     this.#items.push(item);
     this.#bytes += this.#weigh(item);

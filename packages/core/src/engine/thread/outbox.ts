@@ -42,6 +42,9 @@ export class Outbox {
   #answers = 0;
   #answerBytes = 0;
   #answersDropped = 0;
+  #lateEvents = 0;
+  /** How many of the dropped events the application has been told of. */
+  #toldDropped = 0;
 
   constructor(limits: Partial<OutboxLimits> = {}) {
     this.#limits = { ...defaultLimits, ...limits };
@@ -66,6 +69,9 @@ export class Outbox {
       case 'event':
       case 'call':
         this.#events.add(notice);
+        break;
+      case 'eventsLost':
+        this.#lateEvents += notice.count;
         break;
       case 'log':
         this.#logs.add(notice);
@@ -101,9 +107,8 @@ export class Outbox {
 
   get isEmpty(): boolean {
     const { size } = this.#members;
-    return (
-      this.#started.length + size + this.#events.size + this.#logs.size + this.#replies.length === 0
-    );
+    const others = this.#started.length + this.#replies.length + this.#lateEvents;
+    return size + this.#events.size + this.#logs.size + others === 0;
   }
 
   get eventsDropped(): number {
@@ -126,6 +131,7 @@ export class Outbox {
     const batch = [
       ...this.#started,
       ...this.#members.values(),
+      ...this.#takeLosses(),
       ...this.#events.take(),
       ...this.#logs.take(),
       ...this.#replies,
@@ -136,6 +142,17 @@ export class Outbox {
     this.#answers = 0;
     this.#answerBytes = 0;
     return batch;
+  }
+
+  /** The dropped events are the oldest, so this comes before the others. */
+  #takeLosses(): EngineNotice[] {
+    const losses = [
+      { type: 'eventsLost', cause: 'backlog', count: this.#events.dropped - this.#toldDropped },
+      { type: 'eventsLost', cause: 'late', count: this.#lateEvents },
+    ] as const;
+    this.#toldDropped = this.#events.dropped;
+    this.#lateEvents = 0;
+    return losses.filter(({ count }) => count > 0);
   }
 }
 

@@ -20,6 +20,12 @@ export interface EnginePort {
 /** Maximum number of unacknowledged batches. Beyond that, notices wait in the bounded outbox. */
 const maxBatchesInFlight = 8;
 
+/**
+ * The application's promises run between two batches. So the queue of a consumer that keeps up never
+ * has to hold much more than this, however many events have piled up here.
+ */
+const noticesPerBatch = 256;
+
 /** Connects an engine to a port, either in a worker thread or in the application's thread. */
 export class EngineServer {
   readonly #port: EnginePort;
@@ -120,9 +126,12 @@ export class EngineServer {
     this.#gathering?.cancel();
     this.#gathering = undefined;
     if (!this.#outbox.isEmpty && this.#inFlight < maxBatchesInFlight) {
-      this.#inFlight += 1;
+      const notices = this.#outbox.take();
       this.#flushedMs = performance.now();
-      this.#port.post(this.#outbox.take());
+      for (let start = 0; start < notices.length; start += noticesPerBatch) {
+        this.#inFlight += 1;
+        this.#port.post(notices.slice(start, start + noticesPerBatch));
+      }
     }
     if (this.#isStopping && this.#outbox.isEmpty) this.#port.close();
   }

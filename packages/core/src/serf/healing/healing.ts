@@ -1,5 +1,6 @@
 import type { SwimNotice } from '../../swim/output.js';
-import { formatEndpoint } from '../../wire/endpoint.js';
+import { endpointOf, formatEndpoint } from '../../wire/endpoint.js';
+import type { Ping } from '../../wire/messages.js';
 import type { SerfContext } from '../context.js';
 import { endpointOfMember } from '../member.js';
 import type { Members } from '../members.js';
@@ -17,6 +18,9 @@ import type { Presence } from './seeds.js';
  */
 const lostPeerLimit = 8_192;
 
+/** Minimum interval between joins of members that this node only knows from their pings. */
+const greetingIntervalMs = 2_000;
+
 /**
  * Heals partitions of any duration, which Serf doesn't do. This node pings failed members and lost
  * peers, and keeps resolving and contacting the seeds for as long as they are missing.
@@ -33,6 +37,7 @@ export class Healing {
   /** Outstanding pings, by token. */
   readonly #pinged = new Map<number, KnownPeer>();
   #lastToken = 0;
+  #greetedMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: SerfContext, members: Members, returns: Returns) {
     this.#context = context;
@@ -103,6 +108,23 @@ export class Healing {
       if (!presence.has(peer.endpoint)) this.#ping(peer, { stream: true });
     }
     this.seeds.lookUpDue();
+  }
+
+  /**
+   * Called for every ping. A node that knows nobody, and is pinged by name, has restarted without the
+   * others noticing. It joins them now, or it would own every key until their next push/pull.
+   */
+  pingedBy(ping: Ping): void {
+    this.#returns.pingedBy(ping);
+    const { self, state, nowMs, emit } = this.#context;
+    const { sourceNode: node, sourceAddress, sourcePort } = ping;
+    if (this.#members.size > 1 || !this.seeds.isSettled || state !== 'alive') return;
+    const to = sourceAddress && endpointOf(sourceAddress, sourcePort);
+    if (ping.node !== self || node === self || to === undefined) return;
+    if (nowMs - this.#greetedMs < greetingIntervalMs) return;
+    this.#greetedMs = nowMs;
+    emit({ type: 'report', code: 'peerFound', node, address: formatEndpoint(to) });
+    emit({ type: 'pushPull', to, node, join: true });
   }
 
   /** Handles the `failedPings` timer. */

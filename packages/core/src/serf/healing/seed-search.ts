@@ -30,6 +30,11 @@ export class SeedSearch {
     this.#seeds = new Seeds(seeds, context.random, healIntervalMs);
   }
 
+  /** Whether the first attempt to join has ended, and no seed is refusing this node. */
+  get isSettled(): boolean {
+    return this.#state === 'settled';
+  }
+
   /** Takes over from the application, whose own attempt to join has ended. */
   begin(input: Extract<SerfInput, { type: 'seekSeeds' }>): void {
     const { nowMs, random, options } = this.#context;

@@ -4,7 +4,7 @@ import type { SerfContext } from '../context.js';
 import type { QueryHandle } from '../event.js';
 import type { RequestId } from '../input.js';
 import type { Tags } from '../member.js';
-import { SeenMessages } from '../seen-messages.js';
+import { SeenMessages, serfSlots } from '../seen-messages.js';
 import { filtersMatch } from './query-filters.js';
 import {
   conflictQuery,
@@ -16,9 +16,6 @@ import {
 import type { ReceivedKeyQueries } from './received-key-queries.js';
 import type { ReceivedQuery, Replies, ReplyTo } from './replies.js';
 import { carriedEvent } from './targeted-event.js';
-
-/** The size of the deduplication window, in Lamport times (protocol/serf §14.4). */
-const bufferSlots = 512;
 
 /** Maximum number of queries with the same Lamport time. */
 const slotLimit = 1_024;
@@ -68,11 +65,11 @@ export class ReceivedQueries {
     this.#context = context;
     this.#parts = parts;
     this.seen = new SeenMessages<number>(context, 'query', {
-      slots: bufferSlots,
       slotWeightLimit: slotLimit,
-      weightLimit: bufferSlots * slotLimit,
+      weightLimit: serfSlots * slotLimit,
       weigh: () => 1,
       keyOf: (id) => id,
+      isSame: (one, other) => one === other,
     });
   }
 

@@ -7,6 +7,8 @@ import type { Endpoint } from '../../wire/endpoint.js';
 import { serfMessageType } from '../../wire/serf-messages.js';
 import type { BroadcastQueues, Share } from '../broadcast-queues.js';
 import type { SerfContext } from '../context.js';
+import type { SerfOptions } from '../options.js';
+import { serfSlots } from '../seen-messages.js';
 import { HeardMessages } from './heard-messages.js';
 import { type Neighbors, Rings, ringCount } from './rings.js';
 
@@ -132,6 +134,8 @@ export class Spreader {
   tick(): void {
     if (!this.#isEnabled) return;
     const { memberCount } = this.#context.swim;
+    // The ticks would take minutes to repeat a long burst, most of which Serf members drop as too old.
+    for (const queue of this.#burstQueues) queue.repeatOnlyLatest(serfSlots);
     const share: Share = (queue) => (this.#burstQueues.includes(queue) ? 'repeats' : 'none');
     // If there is no receiver left, the messages are dropped.
     const repeats = [
@@ -169,8 +173,7 @@ export class Spreader {
   }
 
   get #isEnabled(): boolean {
-    const { disableBursts, swim } = this.#context.options;
-    return !disableBursts && swim.gossipNodes > 0 && swim.gossipIntervalMs > 0;
+    return burstsAreEnabled(this.#context.options);
   }
 
   /** How many times each message is sent. */
@@ -290,6 +293,11 @@ export class Spreader {
     const limit = Math.max(1, this.#rings.isMixed ? transmits : transmits - 1);
     return this.#rings.neighbors(ringCount(transmits), limit);
   }
+}
+
+/** Whether new messages are sent at once, and not only on the gossip ticks. */
+export function burstsAreEnabled({ disableBursts, swim }: SerfOptions): boolean {
+  return !disableBursts && swim.gossipNodes > 0 && swim.gossipIntervalMs > 0;
 }
 
 function messageOf({ message }: Pick<Broadcast, 'message'>): Uint8Array {

@@ -26,6 +26,8 @@ const event = (name: string): EngineNotice => ({
 const log = (text: string): EngineNotice => ({ type: 'log', level: 'INFO', text });
 const done: EngineNotice = { type: 'done', request: 1, result: { type: 'ok' } };
 
+const lost = (count: number): EngineNotice => ({ type: 'eventsLost', cause: 'backlog', count });
+
 test('member changes precede the events about them, and results come last', () => {
   const outbox = new Outbox();
 
@@ -57,6 +59,7 @@ test('the oldest events and log lines are dropped and counted on overflow, but r
   }
 
   expect(outbox.take()).toEqual([
+    lost(7),
     event('m7'),
     event('m8'),
     event('m9'),
@@ -77,12 +80,12 @@ test('the names and payloads of buffered events have their own limit', () => {
 
   for (const notice of [user('a', 4), event('m'), user('b', 4), user('c', 4)]) outbox.add(notice);
 
-  expect(outbox.take()).toEqual([event('m'), user('b', 4), user('c', 4)]);
+  expect(outbox.take()).toEqual([lost(1), event('m'), user('b', 4), user('c', 4)]);
   expect(outbox.eventsDropped).toBe(1);
   outbox.add(user('d', 11));
   expect(outbox.take()).toEqual([user('d', 11)]);
   for (const name of ['first', 'second', 'third']) outbox.add(user(name, 0));
-  expect(outbox.take()).toEqual([user('second', 0), user('third', 0)]);
+  expect(outbox.take()).toEqual([lost(1), user('second', 0), user('third', 0)]);
 });
 
 test("a query's responses precede its completion, and the newest are dropped beyond the limit", () => {

@@ -214,3 +214,14 @@ describe('seeds', () => {
     expect(alpha.outputs.filter(({ type }) => type === 'streamProbe')).toEqual([]);
   });
 });
+
+test('a node that has restarted without seeds joins the members that still ping it', () => {
+  const { network, alpha } = pair();
+  alpha.isUp = false;
+  const again = network.start('alpha', shortMemory, alpha.endpoint.port);
+  again.feed({ type: 'seekSeeds', hasTriedSeeds: true, discovers: false, isRejoining: false });
+
+  network.runFor(1_500);
+
+  expect(again.statuses()).toEqual(['alpha alive', 'beta alive']);
+});

@@ -58,7 +58,7 @@ test('a direct query is not rebroadcast, and does not move the clock', () => {
   expect(asked()).toHaveLength(1);
 });
 
-test('a query far behind the clock is dropped, reported and counted', () => {
+test("a query from before Serf's window is dropped silently if it was sent before this node joined", () => {
   const { known, take, reports, context, asked } = queries();
   known.seen.clock.witness(1_512);
 
@@ -66,17 +66,14 @@ test('a query far behind the clock is dropped, reported and counted', () => {
   expect(take({ ltime: 1_001 })).toBe(true);
   expect(asked().map(({ ltime }) => ltime)).toEqual([1_001]);
   expect(context.badMessages).toBe(0);
-  expect(reports()).toEqual([
-    {
-      type: 'report',
-      code: 'tooOld',
-      kind: 'query',
-      name: 'load',
-      ltime: 1_000,
-      clockTime: 1_513,
-    },
-  ]);
-  expect(known.seen.tooOld).toBe(1);
+  expect(reports()).toEqual([]);
+});
+
+test('a query that a burst has overtaken is still delivered', () => {
+  const { take } = queries();
+  for (const ltime of [1, 10_000]) take({ ltime });
+
+  expect([take({ ltime: 2 }), take({ ltime: 1 })]).toEqual([true, false]);
 });
 
 test('a query whose sender has an invalid name is refused', () => {
