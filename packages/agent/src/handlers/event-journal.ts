@@ -50,9 +50,11 @@ export class EventJournal {
   /**
    * Claims an event. Returns false if it has already been handled or is in progress; otherwise the
    * caller must call `end`.
+   *
+   * @param isNew Whether the event is known to be new, even if an earlier one had the same key.
    */
-  begin(key: string): boolean {
-    if (this.#inProgress.has(key) || this.has(key)) return false;
+  begin(key: string, isNew = false): boolean {
+    if (this.#inProgress.has(key) || (!isNew && this.has(key))) return false;
     this.#inProgress.add(key);
     return true;
   }

@@ -31,11 +31,13 @@ export interface HandlerConfig {
   readonly from: Tags | undefined;
   /** User events and queries must be signed by an operator. */
   readonly signed: boolean;
+  /** Of the user events with one name that arrive together, only the latest may be handled. */
+  readonly coalesce: boolean;
   /** Each user event and query is handled only once, even if it is redelivered after a restart. */
   readonly once: boolean;
   /**
-   * Each event and scheduled run is handled by just one of the live members that match `where`: the
-   * member that owns the handler's name (see `ownersOf`).
+   * Each event and scheduled run is handled by just one of the live members that have the handler and
+   * match `where`: the first of them in `ownersOf` for the handler's name.
    */
   readonly single: boolean;
   /** With `single`, there is no owner while fewer live members than this match `where`. */
@@ -96,6 +98,7 @@ export function handlerConfig(
     where: where ?? {},
     from: settings.from,
     signed: settings.signed ?? false,
+    coalesce: settings.coalesce ?? false,
     once: settings.once ?? false,
     single: settings.single ?? false,
     quorum: settings.quorum ?? 1,

@@ -10,6 +10,7 @@ import {
 import { eventText, type HandlerEvent } from '../node/events/event-pattern.js';
 import { RareLog } from '../system/log/rare-log.js';
 import { reasonOf } from '../system/reason-of.js';
+import { type DropReason, RecentDrops } from './drops.js';
 import type { HandlerConfig } from './handler-config.js';
 
 /** Handles one event. Rejects on failure, and must settle soon after `signal` is aborted. */
@@ -50,6 +51,13 @@ export interface QueueHost {
 
 /** A warning is logged for runs that take longer than this, unless the handler has a timeout. */
 const longRunMs = 30_000;
+
+const dropLines: Record<DropReason, string> = {
+  full: 'Queue is full, dropping events',
+  expired: 'Dropping expired queries from the queue',
+  'not kept': 'Queue is full, not keeping events for a failover',
+  abandoned: 'Dropping events that were handed on too often',
+};
 
 type Result = 'succeeded' | 'failed' | 'timed out';
 
@@ -99,12 +107,14 @@ export class HandlerQueue {
   readonly #rareLog: RareLog;
   readonly #counters = { succeeded: 0, failed: 0, timedOut: 0, retried: 0, dropped: 0 };
   readonly #waiting: Job[] = [];
+  #recentDrops = new RecentDrops();
   /** Start time of each event in progress. */
   readonly #running = new Map<Job, number>();
   #failedRuns: FailedRuns | undefined;
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
+  #successor: HandlerQueue | undefined;
   /** Whether the most recent result came from a declared query that failed. */
   #hasQueryFailed = false;
   #last: Pick<HandlerState, 'lastResult' | 'lastResultAt' | 'lastError' | 'lastErrorAt'> = {
@@ -124,6 +134,11 @@ export class HandlerQueue {
 
   get failedRuns(): FailedRuns | undefined {
     return this.#failedRuns;
+  }
+
+  /** Describes the events that were dropped in the last few minutes, if any. */
+  get dropWarning(): string | undefined {
+    return this.#recentDrops.warning(performance.now());
   }
 
   get state(): HandlerState {
@@ -148,7 +163,7 @@ export class HandlerQueue {
    */
   add(event: HandlerEvent): Promise<boolean> {
     const { concurrency, queueLimit } = this.#options;
-    if (this.#isClosed) return Promise.resolve(false);
+    if (this.#isClosed) return this.#successor?.add(event) ?? Promise.resolve(false);
     if (this.#running.size >= concurrency && this.#waiting.length >= queueLimit) {
       this.drop('full');
       return Promise.resolve(false);
@@ -172,17 +187,11 @@ export class HandlerQueue {
     this.#hasQueryFailed = result !== 'succeeded';
   }
 
-  /**
-   * Counts an event that was dropped because the queue is full, or a query that expired while
-   * queued.
-   */
-  drop(reason: 'full' | 'expired'): void {
+  /** Counts an event or query that the handler will not get. */
+  drop(reason: DropReason): void {
     this.#counters.dropped += 1;
-    const what =
-      reason === 'full'
-        ? 'Queue is full, dropping events'
-        : 'Dropping expired queries from the queue';
-    this.#rareLog.write('WARN', `agent: ${what} for ${this.#label}`);
+    this.#recentDrops.add(reason, performance.now());
+    this.#rareLog.write('WARN', `agent: ${dropLines[reason]} for ${this.#label}`);
   }
 
   /**
@@ -193,7 +202,9 @@ export class HandlerQueue {
     this.#isRemoved = true;
     const waiting = this.#waiting.splice(0);
     if (successor !== undefined) {
+      this.#successor = successor;
       Object.assign(successor.#counters, this.#counters);
+      successor.#recentDrops = this.#recentDrops;
       successor.#last = this.#last;
       successor.#waiting.push(...waiting);
       for (const _ of waiting) successor.#startNext();

@@ -96,6 +96,12 @@ const entry = z.strictObject({
     .describe(
       'Handle user events and queries only if an operator has signed them. Default: false.',
     ),
+  coalesce: z
+    .boolean()
+    .optional()
+    .describe(
+      'Of the user events with one name that follow each other within a second, handle only the first and the latest, if their senders allow it. Default: false.',
+    ),
   once: z
     .boolean()
     .optional()
@@ -106,14 +112,14 @@ const entry = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Handle each event and scheduled run on only one of the members that match `where`. Default: false.',
+      'Handle each event and scheduled run on only one of the members that have this handler and match `where`. Default: false.',
     ),
   quorum: z
     .int()
     .min(1)
     .optional()
     .describe(
-      'With `single`, no member handles an event, and a scheduled run waits, while fewer live members than this match `where`. Default: 1.',
+      'With `single`, user events and scheduled runs wait, and other events are not handled, while fewer live members than this match `where`. Default: 1.',
     ),
   permissions: permissionsSchema
     .optional()
@@ -134,7 +140,9 @@ const entry = z.strictObject({
     .min(0)
     .max(1_000_000)
     .optional()
-    .describe('Maximum number of queued events. Default: 1024.'),
+    .describe(
+      'Maximum number of queued events. With `single`, it also limits what a standby keeps. Default: 1024.',
+    ),
   retry: retry.optional().describe('Retry failed runs with exponential backoff.'),
   output_limit: z
     .int()
@@ -166,6 +174,8 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
   const events = [on ?? (isScheduled && use === undefined ? 'schedule' : [])].flat();
   for (const key of keysWithoutEffect(rest, events))
     problem(key, "applies only to user events and queries, and 'on' includes neither");
+  if (rest.coalesce && events.length > 0 && !events.some((event) => /^(\*$|user\b)/.test(event)))
+    problem('coalesce', "applies only to user events, and 'on' includes none");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
   if (use !== undefined && rest.permissions !== undefined)
     problem('permissions', 'applies only to scripts, because a plugin runs inside the agent');

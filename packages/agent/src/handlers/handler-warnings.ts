@@ -10,6 +10,8 @@ export interface HandlerFacts {
   readonly plugin?: Pick<PluginRunner, 'trouble' | 'problem'> | undefined;
   readonly failedRuns?: FailedRuns | undefined;
   readonly isHung?: boolean;
+  /** What keeps work from being done, such as a full queue or a run that doesn't end. */
+  readonly losses?: readonly (string | undefined)[];
 }
 
 interface Trouble {
@@ -33,7 +35,7 @@ export class HandlerWarnings {
     const before = this.#troubled;
     this.#troubled = new Map();
     return handlers.flatMap((handler) => {
-      const trouble = troubleOf(handler);
+      const trouble = withLosses(troubleOf(handler), handler);
       if (trouble === undefined) return [];
       const name = warningName(handler.name);
       const { sinceMs = nowMs, isRaised: wasRaised } = before.get(name) ?? {};
@@ -57,6 +59,11 @@ function troubleOf({ plugin, failedRuns, isHung }: HandlerFacts): Trouble | unde
     return { message, graceMs: 0 };
   }
   return isHung ? { message: 'it hangs (see "tserf handlers")', graceMs: 300_000 } : undefined;
+}
+
+function withLosses(trouble: Trouble | undefined, { losses = [] }: HandlerFacts) {
+  if (losses.every((loss) => loss === undefined)) return trouble;
+  return { message: [trouble?.message, ...losses].filter(Boolean).join('; '), graceMs: 0 };
 }
 
 /** A script without a `name` goes by its command line, which may contain secrets. */

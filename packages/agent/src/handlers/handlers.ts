@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
-import type { ClusterEvent } from '@tserf/core';
+import type { ClusterEvent, IncomingRequest, UserEvent } from '@tserf/core';
 import { abortable, formatGoDuration, memberMismatch, within } from '@tserf/core/internal';
 import type { Warning } from '../health/protocol.js';
 import {
@@ -10,27 +10,33 @@ import {
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
+import { isCandidate } from '../node/peers.js';
 import type { ReloadFailures } from '../node/service.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
+import type { StateFormat } from '../state/format.js';
+import type { StateFile } from '../state/state-file.js';
 import type { Supervise } from '../system/supervisor.js';
-import { EventGate, type GateHost } from './event-gate.js';
+import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
 import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
 import { HandlerWarnings } from './handler-warnings.js';
-import { OrderedHandlers, waitingLimit } from './ordered-handlers.js';
+import { type Handled, OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { QueryQueue } from './query-queue.js';
 import { RunningPlugins } from './running-plugins.js';
+import type { SavedSchedules } from './schedule/saved-schedules.js';
 import { parseSchedule, type Schedule } from './schedule/schedule.js';
 import { type ScheduledHandler, Schedules } from './schedule/schedules.js';
 import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
+import type { SingleHandler, SingleOptions } from './single/single-handler.js';
+import { SingleHandlers } from './single/single-handlers.js';
 
 /** A queue, and the script or plugin that consumes it. */
 interface Runner {
@@ -46,6 +52,8 @@ interface Runner {
 /** An entry of `handlers:`. */
 interface Handler extends Runner {
   readonly gate: EventGate;
+  /** Set if the entry has `single`. */
+  readonly single: () => SingleHandler | undefined;
   readonly isSigned: boolean;
   readonly patterns: readonly EventPattern[];
   isFor(event: ClusterEvent): boolean;
@@ -70,12 +78,10 @@ const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 /** How long a replaced plugin's service declarations are kept if the new plugin's `setup` hangs. */
 const handoverLimitMs = 60_000;
 
-interface HandlersHost
-  extends HandlerHost,
-    PluginHost,
-    Pick<JournalHost, 'warnUnreadable'>,
-    Pick<GateHost, 'online'> {
+interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnUnreadable'> {
   readonly supervise: Supervise;
+  /** Opens a state file in the node's directory. */
+  openState?<Value>(name: string, format: StateFormat<Value>): Promise<StateFile<Value>>;
   /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
   /**
@@ -99,7 +105,8 @@ export class Handlers {
     () => this.#handlers,
     () => this.#host.localNode().name,
   );
-  readonly schedules: Schedules;
+  readonly #schedules: Schedules;
+  readonly #singles: SingleHandlers;
   readonly #ending = new AbortController();
   readonly #runs = new Set<Promise<void>>();
   /** Resolves once all plugins removed by reloads have stopped. */
@@ -112,13 +119,14 @@ export class Handlers {
   readonly #journals = new Map<string, EventJournal>();
   /** Keyed by the handler's serialized configuration. */
   #runners: ReadonlyMap<string, Runner> = new Map();
-  /** Set once there has been a `single` handler. Other agents need not compute owners. */
-  #stopWatchingOwners: (() => void) | undefined;
+  /** Opened once there has been a schedule. */
+  #savedSchedules: Promise<SavedSchedules | undefined> | undefined;
 
   constructor(host: HandlersHost) {
     this.#host = host;
     this.#scripts = new ScriptRunner(host);
-    this.schedules = new Schedules(host);
+    this.#schedules = new Schedules(host);
+    this.#singles = new SingleHandlers(host);
     // Every run adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
   }
@@ -145,6 +153,9 @@ export class Handlers {
     const loaded = await Promise.all(
       config.handlers.map(({ runs }) => (isPlugin(runs) ? prepare(runs) : undefined)),
     );
+    if (config.handlers.some(({ single }) => single)) await this.#singles.load();
+    if (schedules.some(Boolean)) this.#savedSchedules ??= this.#openSavedSchedules();
+    const saved = await this.#savedSchedules;
     if (this.#ending.signal.aborted) return;
 
     const runners = new Map<string, Runner>();
@@ -168,6 +179,7 @@ export class Handlers {
       return { pattern, script, queue };
     });
     const old = this.#handlers;
+    const singles = new Map<string, SingleOptions>();
     this.#handlers = config.handlers.map((handler, index) => {
       const plugin = loaded[index];
       const runner = reuse(JSON.stringify(handler), () =>
@@ -180,32 +192,40 @@ export class Handlers {
       const patterns = on.flatMap((element) => parseEventPattern(element) ?? []);
       const { where = () => undefined, from } = conditions[index] ?? {};
       const mismatch = () => where(this.#host.localNode());
-      const gate = () => {
-        const { name } = runner.queue.state;
+      const { queue } = runner;
+      const { name } = queue.state;
+      const single = () => (handler.single ? this.#singles.get(name) : undefined);
+      const newGate = () => {
         const journal = handler.once ? this.#journal(name) : undefined;
-        const oneOf = handler.single ? { where, quorum: handler.quorum } : undefined;
-        const options = { name, from, oneOf, journal };
-        return new EventGate(options, (event) => runner.queue.add(event), this.#host);
+        const options = { name, from, coalesce: handler.coalesce, single, journal };
+        return new EventGate(options, (event) => queue.add(event), this.#host);
       };
-      return {
-        ...runner,
-        gate: old.find(({ queue }) => queue === runner.queue)?.gate ?? gate(),
-        isSigned: handler.signed,
-        mismatch,
-        patterns,
-        isFor: (event) =>
-          patterns.some((pattern) => matchesEvent(pattern, event)) &&
-          (!runner.plugin || missingFunction(runner.plugin.shape, event.type) === undefined) &&
-          mismatch() === undefined,
-      };
+      const gate = old.find((each) => each.queue === queue)?.gate ?? newGate();
+      const isFor = (event: ClusterEvent) =>
+        patterns.some((pattern) => matchesEvent(pattern, event)) &&
+        (!runner.plugin || missingFunction(runner.plugin.shape, event.type) === undefined) &&
+        mismatch() === undefined;
+      if (handler.single) {
+        singles.set(name, {
+          where,
+          quorum: handler.quorum,
+          concurrency: handler.concurrency,
+          queueLimit: handler.queueLimit,
+          // An event from another candidate has neither a sender nor a signature.
+          accepts: (event) => !handler.signed && from === undefined && isFor(event),
+          run: (event) => gate.run(event),
+          drop: (reason) => queue.drop(reason),
+        });
+      }
+      return { ...runner, gate, single, isSigned: handler.signed, mismatch, patterns, isFor };
     });
     const unchanged = [...runners].filter(([key]) => this.#runners.has(key));
     this.#runners = runners;
     for (const [, { plugin }] of unchanged) void plugin?.reloaded();
-    if (config.handlers.some(({ single }) => single)) this.#watchOwners();
-    this.schedules.configure(
+    this.#singles.configure(singles);
+    this.#schedules.configure(
       this.#handlers.flatMap((handler, index) =>
-        this.#scheduled(handler, config.handlers[index], schedules[index]),
+        this.#scheduled(handler, config.handlers[index], schedules[index], saved),
       ),
     );
     this.#host.setPrivileged?.(loaded.some((plugin) => plugin?.shape.privileged));
@@ -268,20 +288,25 @@ export class Handlers {
     return { errors, warnings };
   }
 
-  /** Dispatches an event to its handlers without blocking. */
+  /** Dispatches an event, coalesced as in Serf, to its handlers without blocking. */
   take(arrived: ClusterEvent): void {
     const { event, signedCommand } = unwrapEvent(arrived);
     const handled = [this.#ordered.take(event)];
-    const signed: Handler[] = [];
-    for (const handler of this.#handlers) {
-      const { queue, gate, isFor, isSigned } = handler;
-      if (!isFor(event)) continue;
-      if (isSigned && !('members' in event)) signed.push(handler);
-      else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
-    }
-    if (signed.length > 0 && !('members' in event))
-      handled.push(this.#signed.take(event, signedCommand, signed));
-    this.results.add(event, handled);
+    if (event.type === 'member-update') this.#singles.membersChanged();
+    // The entries have had such an event from `takeHeld`.
+    if (event.type === 'user' && event.coalesce) return;
+    this.results.add(event, [...handled, ...this.#dispatch(event, signedCommand)]);
+  }
+
+  /** Gives the entries of `handlers:` a user event that Serf's scripts get later, or never. */
+  takeHeld(arrived: UserEvent): void {
+    const { event, signedCommand } = unwrapEvent(arrived);
+    void Promise.all(this.#dispatch(event, signedCommand));
+  }
+
+  /** Responds to `progressRequest`. */
+  respond(request: IncomingRequest): object | undefined {
+    return this.#singles.respond(request) ?? this.#schedules.respond(request);
   }
 
   /**
@@ -311,13 +336,20 @@ export class Handlers {
   /** The warnings about handlers that don't work, and those that plugins have raised. */
   warnings(): Warning[] {
     const active = this.#handlers.filter(({ mismatch }) => mismatch() === undefined);
-    const entries = active.map(({ queue: { state, failedRuns }, plugin }) => {
+    const entries = active.map(({ queue: { state, failedRuns, dropWarning }, plugin, single }) => {
+      const { name } = state;
       // Once another node has taken over the schedule, no run here could resolve the warning.
       const runsHere =
-        failedRuns && this.schedules.nextRun(state.name)?.member === this.#host.self().name;
-      return { name: state.name, plugin, failedRuns: runsHere ? failedRuns : undefined };
+        failedRuns && this.#schedules.nextRun(name)?.member === this.#host.self().name;
+      const overrun = this.#schedules.schedulerOf(name)?.overrun;
+      const losses = [overrun, single()?.ownerProblem(), dropWarning];
+      return { name, plugin, failedRuns: runsHere ? failedRuns : undefined, losses };
     });
-    const all = [...entries, ...this.#ordered.handlers.map(({ queue }) => queue.state)];
+    const scripts = this.#ordered.handlers.map(({ queue }) => ({
+      ...queue.state,
+      losses: [queue.dropWarning],
+    }));
+    const all = [...entries, ...scripts];
     return [...this.#warnings.update(all, performance.now()), ...this.plugins.warnings()];
   }
 
@@ -326,7 +358,8 @@ export class Handlers {
     return [...this.#runners.values()].map(({ queue, plugin }) => {
       const { isHung, ...state } = queue.state;
       const mismatch = entries.get(queue)?.mismatch();
-      const quorumProblem = mismatch ? undefined : entries.get(queue)?.gate.quorumProblem();
+      const single = mismatch ? undefined : entries.get(queue)?.single();
+      const quorumProblem = single?.quorumProblem();
       const active = quorumProblem === undefined ? 'idle' : 'no quorum';
       const resting = mismatch === undefined ? active : 'inactive';
       // While the plugin's setup is running, its current event counts as waiting.
@@ -335,10 +368,10 @@ export class Handlers {
       return {
         ...state,
         running: state.running - held,
-        waiting: state.waiting + held + this.#ordered.waitingFor(queue),
+        waiting: state.waiting + held + this.#ordered.waitingFor(queue) + (single?.waiting ?? 0),
         state: plugin?.trouble ?? busy,
         mismatch,
-        nextRun: this.schedules.nextRun(state.name),
+        nextRun: this.#schedules.nextRun(state.name),
         lastError: state.lastError?.slice(0, reasonLengthLimit),
         problem: plugin?.problem?.slice(0, reasonLengthLimit) ?? quorumProblem,
         counters: plugin?.resources.counters ?? {},
@@ -349,14 +382,25 @@ export class Handlers {
     });
   }
 
+  /** Resolves once the other candidates of the `single` handlers know what this node has done. */
+  handOver(): Promise<void> {
+    return this.#singles.stop();
+  }
+
   /**
    * Resolves once all plugins have stopped and all scripts with their own process group have
    * exited. Other scripts keep running, as they do when Serf exits.
    */
   async stop(): Promise<void> {
     this.#ending.abort();
-    this.#stopWatchingOwners?.();
-    this.schedules.stop();
+    for (const { gate } of this.#handlers) gate.stop();
+    for (const { queue } of this.#runners.values()) {
+      const { name, kind, waiting } = queue.state;
+      const count = waiting + this.#ordered.waitingFor(queue);
+      const text = `agent: Stopping ${kind} '${name}' and dropping ${count} queued event(s)`;
+      if (count > 0) this.#host.log('WARN', text);
+    }
+    this.#schedules.stop();
     const plugins = [...this.#runners.values()].map(({ plugin }) =>
       plugin?.stop(stopLimits.shutdownMs),
     );
@@ -364,27 +408,51 @@ export class Handlers {
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
   }
 
-  #watchOwners(): void {
-    this.#stopWatchingOwners ??= this.#host.peers.watchOwners({}, () => {
-      for (const { gate } of this.#handlers) gate.takeOver();
-    });
+  #dispatch(event: ClusterEvent, signedCommand: string): Promise<readonly Handled[]>[] {
+    const handled: Promise<readonly Handled[]>[] = [];
+    const signed: Handler[] = [];
+    for (const handler of this.#handlers) {
+      const { queue, gate, isFor, isSigned } = handler;
+      if (!isFor(event)) continue;
+      if (isSigned && !('members' in event)) signed.push(handler);
+      else handled.push(gate.take(event).then((isFinished) => [{ queue, isFinished }]));
+    }
+    if (signed.length > 0 && !('members' in event))
+      handled.push(this.#signed.take(event, signedCommand, signed));
+    return handled;
+  }
+
+  async #openSavedSchedules(): Promise<SavedSchedules | undefined> {
+    const { SavedSchedules, handlerSchedulesFormat } = await import(
+      './schedule/saved-schedules.js'
+    );
+    const file = await this.#host.openState?.('.schedules', handlerSchedulesFormat);
+    return file && new SavedSchedules(file);
   }
 
   #scheduled(
-    { queue, gate, mismatch }: Handler,
+    { queue, single, mismatch }: Handler,
     config: HandlerConfig | undefined,
     schedule: Schedule | undefined,
+    saved: SavedSchedules | undefined,
   ): ScheduledHandler[] {
     if (config?.schedule === undefined || schedule === undefined) return [];
+    const { name: self } = this.#host.self();
+    const mayOwn = () => isCandidate(this.#host.peers, self);
     const scheduled: ScheduledHandler = {
       name: queue.state.name,
       config: config.schedule,
       schedule,
       isSingle: config.single,
-      candidates: () => gate.owners() ?? (mismatch() ? [] : [this.#host.self().name]),
+      candidates: () => single()?.candidates() ?? (mismatch() ? [] : [self]),
       // Without an owner, a run waits, unless this node could not do it anyway.
-      isReady: () => mismatch() !== undefined || gate.owners()?.length !== 0,
+      isReady: () =>
+        !config.single ||
+        mismatch() !== undefined ||
+        (mayOwn() && single()?.candidates().length !== 0),
       run: (event) => queue.add(event),
+      absent: () => single()?.doubt(),
+      options: (key) => saved?.optionsFor(key),
     };
     return [scheduled];
   }

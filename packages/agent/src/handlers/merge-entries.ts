@@ -60,6 +60,7 @@ const selectors = [
   'single',
   'quorum',
   'once',
+  'coalesce',
 ] as const;
 
 /** List items with the same value for one of these keys are duplicates. */

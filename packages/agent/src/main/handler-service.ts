@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import {
   declaredQueryPrefix,
   encodeFailure,
@@ -15,8 +16,8 @@ import { hasMetOthers } from '../discovery/seeds.js';
 import type { DiscoveryConfig } from '../discovery/settings.js';
 import { isPlugin } from '../handlers/handler-config.js';
 import { Handlers } from '../handlers/handlers.js';
-import { progressRequest } from '../handlers/schedule/schedules.js';
 import type { HandlersConfig } from '../handlers/settings.js';
+import { progressRequest } from '../handlers/single/witnesses.js';
 import { NodeServices } from '../health/node-services.js';
 import { Balancers } from '../health/pools/balancers.js';
 import { nodeLeases } from '../leases/node-leases.js';
@@ -89,6 +90,7 @@ export async function startHandlers(
   });
   const handlers = new Handlers({
     warnUnreadable: agent.stateFiles.warn,
+    openState: (name, format) => agent.stateFiles.open(join(dir, name), format),
     supervise: agent.supervise,
     status: () => status.read(),
     inventory: (options) => status.nodes(options),
@@ -105,7 +107,6 @@ export async function startHandlers(
     self: () => agent.local,
     members: () => agent.members(),
     peers: agent.peers,
-    online: () => agent.online,
     event: async (name, payload, { coalesce = false, to }) =>
       agent.event(name, bytesOf(payload), coalesce, to),
     query: async (name, payload, options) => agent.query(name, bytesOf(payload), options),
@@ -118,7 +119,7 @@ export async function startHandlers(
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
-  agent.peers.onRequest(progressRequest, (request) => handlers.schedules.respond(request));
+  agent.peers.onRequest(progressRequest, (request) => handlers.respond(request));
   const startedAtMs = Date.now();
   let own: Promise<ReturnType<typeof agentTarget>> | undefined;
   // Loaded on first use, because its schemas need zod.
@@ -145,7 +146,10 @@ export async function startHandlers(
   agent.onQuery(operatorsQuery, () =>
     agent.config.operators ? signing?.report() : noOperatorsResponse,
   );
-  agent.subscribe((event) => handlers.take(event));
+  agent.subscribe(
+    (event) => handlers.take(event),
+    (event) => handlers.takeHeld(event),
+  );
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
@@ -166,6 +170,7 @@ export async function startHandlers(
       balancers.stop();
       await Promise.all([handlers.stop(), status.stop()]);
     },
+    handOver: () => handlers.handOver(),
     shuttingDown: () => status.shuttingDown(),
     removing: (node) => status.remove(node),
     async prepared(limitMs) {

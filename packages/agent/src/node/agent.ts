@@ -9,7 +9,13 @@ import type {
   Stats,
 } from '@tserf/client';
 import { callBody, declaredInput, requestOutput } from '@tserf/client/protocol';
-import { type Cluster, ClusterError, type ClusterEvent, type TagChanges } from '@tserf/core';
+import {
+  type Cluster,
+  ClusterError,
+  type ClusterEvent,
+  type TagChanges,
+  type UserEvent,
+} from '@tserf/core';
 import { errorText, type JoinState, joinWarning, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
 import type { Action } from '../auth/permissions.js';
@@ -159,8 +165,8 @@ export class Agent<Config = unknown> extends ClusterOperations {
   }
 
   /**
-   * Brings the node online once the plugins' `setup` has finished. Call
-   * it before the plugins start, because events that they send wait for `online`.
+   * Brings the node online once the plugins' `setup` has finished. Call it before the plugins start,
+   * because events that they send wait for `online`.
    *
    * @param haveStarted Resolves to whether all services have been added.
    */
@@ -332,9 +338,14 @@ export class Agent<Config = unknown> extends ClusterOperations {
 
   /**
    * Calls `listener` for every event, coalesced as in Serf, until the returned function is called.
+   *
+   * @param onHeld Called at once for each user event that is held for coalescing.
    */
-  subscribe(listener: (event: ClusterEvent) => void): () => void {
-    return this.#events.subscribe(listener);
+  subscribe(
+    listener: (event: ClusterEvent) => void,
+    onHeld?: (event: UserEvent) => void,
+  ): () => void {
+    return this.#events.subscribe(listener, onHeld);
   }
 
   /** Adds a service that stops with the agent. */
@@ -355,10 +366,11 @@ export class Agent<Config = unknown> extends ClusterOperations {
     this.log('INFO', 'agent: requesting serf shutdown');
     this.#leaving.abort();
     this.#events.stop();
+    const handedOver = Promise.all(this.#services.map((service) => service.handOver?.()));
     await Promise.all([
       ...this.#services.map((service) => service.stop()),
       this.#rpcListener.close(),
-      this.#cluster.shutdown(),
+      handedOver.then(() => this.#cluster.shutdown()),
     ]);
     this.access.revokeIssued();
     this.log('INFO', 'agent: shutdown complete');

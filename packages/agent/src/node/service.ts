@@ -19,6 +19,8 @@ export type ReloadFailures = Pick<ReloadReport, 'errors' | 'warnings'>;
 export interface Service {
   /** Called when the agent shuts down. Must be idempotent. */
   stop(): void | Promise<void>;
+  /** Called before `stop`. The node can still talk to other members until this has resolved. */
+  handOver?(): Promise<void>;
   /**
    * Resolves when the service has set the tags that peers must see from the start, or after
    * `limitMs`.

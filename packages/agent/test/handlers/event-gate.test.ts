@@ -2,14 +2,15 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterEvent, MemberEvent } from '@tserf/core';
-import { type MemberMismatch, Ownership, targetedEvent } from '@tserf/core/internal';
+import type { ClusterEvent, MemberEvent, UserEvent } from '@tserf/core';
+import { type MemberMismatch, targetedEvent } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { EventGate } from '../../src/handlers/event-gate.js';
+import { EventGate, type GateOptions } from '../../src/handlers/event-gate.js';
 import { EventJournal } from '../../src/handlers/event-journal.js';
 import { HandlerQueue, type RunHandler } from '../../src/handlers/handler-queue.js';
 import { testMember } from '../../src/testing/index.js';
 import { incomingQuery, userEvent } from '../events.js';
+import { eventually } from '../running.js';
 import { HandlerCluster } from './handler-cluster.js';
 
 const isWeb: MemberMismatch = ({ tags }) =>
@@ -19,12 +20,8 @@ const change = (type: MemberEvent['type'], ...names: readonly string[]): MemberE
   members: names.map((name) => testMember({ name })),
 });
 
-const noPeers = { ownersOf: () => [] };
-
 describe('from', () => {
   const host = {
-    peers: noPeers,
-    self: () => ({ name: 'self' }),
     members: () => [
       testMember({ name: 'web-1', tags: { role: 'web' } }),
       testMember({ name: 'db-1', tags: { role: 'db' } }),
@@ -53,7 +50,7 @@ describe('from', () => {
   ])('%s', (_what, event, refusal) => {
     const log: string[] = [];
     const next = vi.fn(async () => true);
-    const options = { name: 'x', from: isWeb, oneOf: undefined, journal: undefined };
+    const options = { name: 'x', from: isWeb };
     const gate = new EventGate(options, next, { ...host, log: (_, text) => log.push(text) });
 
     void gate.take(event);
@@ -63,193 +60,37 @@ describe('from', () => {
   });
 });
 
-/**
- * Simulates members that share a handler with `single: true` and `where: { role: web }`. Each
- * member has its own view of the others. For this handler's name, the failover order is a, b, c, d.
- */
-class World {
-  readonly runs: string[] = [];
-  readonly #gates = new Map<string, EventGate>();
-  readonly log: string[] = [];
-  readonly #unfit = new Set<string>();
-  readonly #leaving = new Set<string>();
-  readonly #failed = new Map<string, Set<string>>();
-
-  constructor(names: readonly string[], { others = [] as readonly string[], quorum = 1 } = {}) {
-    for (const self of names) {
-      const failed = new Set<string>();
-      const viewOf = (role: string) => (name: string) =>
-        testMember({
-          name,
-          tags: { role, ...(this.#unfit.has(name) && { unfit: 'blocked' }) },
-          status: failed.has(name) ? 'failed' : this.#leaving.has(name) ? 'leaving' : 'alive',
-        });
-      const members = () => [...others.map(viewOf('db')), ...names.map(viewOf('web'))];
-      const host = {
-        self: () => ({ name: self }),
-        members,
-        peers: new Ownership({ members, excluded: () => undefined, listenerFailed() {} }),
-        log: (_: string, text: string) => void this.log.push(text),
-      };
-      const next = async (event: ClusterEvent) => {
-        this.runs.push(`${self}: ${'members' in event ? event.type : event.name}`);
-        return true;
-      };
-      const options = {
-        name: 'job-50',
-        from: undefined,
-        oneOf: { where: isWeb, quorum },
-        journal: undefined,
-      };
-      this.#gates.set(self, new EventGate(options, next, host));
-      this.#failed.set(self, failed);
-    }
-  }
-
-  /** Delivers an event to these members. */
-  async send(event: ClusterEvent, receivers: Iterable<string> = this.#gates.keys()): Promise<void> {
-    for (const name of receivers) await this.#gates.get(name)?.take(event);
-  }
-
-  /** Tells all members that one has become unfit. */
-  block(name: string): void {
-    this.#unfit.add(name);
-    for (const gate of this.#gates.values()) gate.takeOver();
-  }
-
-  recover(name: string): void {
-    this.#unfit.delete(name);
-    for (const gate of this.#gates.values()) gate.takeOver();
-  }
-
-  /** Tells all members that one is leaving. */
-  leave(name: string): void {
-    this.#leaving.add(name);
-    for (const gate of this.#gates.values()) gate.takeOver();
-  }
-
-  /** Makes the `witnesses` detect that a member has failed. */
-  async fail(name: string, witnesses: readonly string[]): Promise<void> {
-    const event = change('member-failed', name);
-    for (const witness of witnesses) {
-      this.#failed.get(witness)?.add(name);
-      this.#gates.get(witness)?.takeOver();
-    }
-    await this.send(event, witnesses);
-  }
-}
-
-describe('single', () => {
+describe('coalesce', () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  test('the owner among the live members that match `where` handles an event', async () => {
-    const world = new World(['c', 'b', 'd'], { others: ['a'] });
+  async function sendSix(options: Partial<GateOptions>): Promise<string[]> {
+    const handled: string[] = [];
+    const next = async (event: ClusterEvent) => handled.push((event as UserEvent).text) > 0;
+    const gate = new EventGate({ name: 'x', ...options }, next, { members: () => [], log() {} });
+    for (let ltime = 1; ltime <= 6; ltime += 1) {
+      void gate.take(userEvent('purge', { ltime, text: `${ltime}`, coalesce: true }));
+      await vi.advanceTimersByTimeAsync(100);
+    }
+    await vi.advanceTimersByTimeAsync(5_000);
+    return handled;
+  }
 
-    await world.send(userEvent('one'));
-    await world.fail('b', ['c', 'd']);
-    vi.advanceTimersByTime(60_000);
-    await world.send(userEvent('two'), ['c', 'd']);
-
-    expect(world.runs).toEqual(['b: one', 'c: one', 'c: member-failed', 'c: two']);
+  test('is off by default', async () => {
+    expect(await sendSix({})).toEqual(['1', '2', '3', '4', '5', '6']);
   });
 
-  test('an event is not lost while a member that has failed still counts as alive', async () => {
-    const world = new World(['a', 'b', 'c']);
-
-    // The first two members are already dead.
-    await world.send(userEvent('one'), ['c']);
-    vi.advanceTimersByTime(8_000);
-    await world.fail('b', ['c']);
-    expect(world.runs).toEqual([]);
-    vi.advanceTimersByTime(4_000);
-    await world.fail('a', ['c']);
-
-    expect(world.runs).toEqual(['c: one', 'c: member-failed', 'c: member-failed']);
+  test('passes the first and the latest event', async () => {
+    expect(await sendSix({ coalesce: true })).toEqual(['1', '6']);
   });
 
-  test('old events and queries are not handled again on failover', async () => {
-    const world = new World(['a', 'b']);
+  test('tells the other candidates of a `single` handler which events need no run', async () => {
+    const single = { take: vi.fn(async () => true), skip: vi.fn() };
 
-    await world.send(userEvent('old'));
-    vi.advanceTimersByTime(31_000);
-    await world.send(incomingQuery('load'));
-    await world.fail('a', ['b']);
+    await sendSix({ coalesce: true, single: () => single });
 
-    expect(world.runs).toEqual(['a: old', 'a: load', 'b: member-failed']);
-  });
-
-  test('the successor of a member that leaves takes over only the events of its last second', async () => {
-    const world = new World(['a', 'b', 'c']);
-
-    await world.send(userEvent('one'));
-    vi.advanceTimersByTime(2_000);
-    // The owner has begun to leave, but the others don't know it yet.
-    await world.send(userEvent('two'), ['b', 'c']);
-    vi.advanceTimersByTime(200);
-    world.leave('a');
-
-    expect(world.runs).toEqual(['a: one', 'b: two']);
-  });
-
-  test('in a partition, one member on each side handles an event', async () => {
-    const world = new World(['a', 'b', 'c', 'd']);
-    for (const [one, other] of [
-      ['ab', 'cd'],
-      ['cd', 'ab'],
-    ] as const)
-      for (const name of one) await world.fail(name, [...other]);
-    world.runs.length = 0;
-
-    await world.send(userEvent('one'));
-
-    expect(world.runs).toEqual(['a: one', 'c: one']);
-  });
-
-  test('the successor of an unfit member takes over its recent events, and the later ones', async () => {
-    const world = new World(['a', 'b', 'c']);
-
-    await world.send(userEvent('one'), ['b', 'c']);
-    world.block('c');
-    expect(world.runs).toEqual([]);
-    world.block('a');
-    await world.send(userEvent('two'));
-
-    expect(world.runs).toEqual(['b: one', 'b: two']);
-  });
-
-  test('a member that recovers takes over the recent events of one that is still unfit', async () => {
-    const world = new World(['a', 'b']);
-    for (const name of 'ab') world.block(name);
-    await world.send(userEvent('one'), ['b']);
-
-    world.recover('b');
-
-    expect(world.runs).toEqual(['b: one']);
-  });
-
-  test('only the side of a partition that has the quorum handles an event', async () => {
-    const world = new World(['a', 'b', 'c'], { others: ['x', 'y'], quorum: 2 });
-    await world.fail('a', ['b', 'c']);
-    for (const name of 'bc') await world.fail(name, ['a']);
-    world.runs.length = 0;
-
-    await world.send(userEvent('one'));
-
-    expect(world.runs).toEqual(['b: one']);
-    expect(world.log.at(-1)).toBe(
-      "agent: Ignoring user-event: one for 'job-50': it needs 2 live members that match 'where', and has 1",
-    );
-  });
-
-  test('a join is handled by an existing member', async () => {
-    const world = new World(['a', 'b', 'c']);
-
-    await world.send(change('member-join', 'a'), ['b', 'c']);
-    // To a new member, everyone appears to be joining.
-    await world.send(change('member-join', 'a', 'b', 'c'), ['c']);
-
-    expect(world.runs).toEqual(['b: member-join']);
+    expect(single.skip.mock.calls.map(([{ text }]) => text)).toEqual(['2', '3', '4', '5']);
+    expect(single.take).toHaveBeenCalledTimes(2);
   });
 });
 
@@ -275,11 +116,7 @@ describe('once', () => {
       runs.push(run);
       return run;
     };
-    const members = { self: () => ({ name: 'self' }), members: () => [], peers: noPeers };
-    const gate = new EventGate({ name, from: undefined, oneOf: undefined, journal }, next, {
-      ...members,
-      log,
-    });
+    const gate = new EventGate({ name, journal }, next, { members: () => [], log });
     return {
       /**
        * Delivers events and waits for the handler to finish. Resolves to the number of events that
@@ -299,7 +136,13 @@ describe('once', () => {
     expect(await start('retries', fail).take(userEvent('a'), userEvent('a'))).toBe(1);
     expect(fail).toHaveBeenCalledTimes(3);
 
-    expect(await start('retries', fail).take(userEvent('a'))).toBe(0);
+    expect(await start('retries', fail).take(userEvent('a', { isReplayed: true }))).toBe(0);
+  });
+
+  test('handles a new event that looks like one from before the clock started over', async () => {
+    expect(await start('clock', succeed).take(userEvent('a'))).toBe(1);
+
+    expect(await start('clock', succeed).take(userEvent('a'))).toBe(1);
   });
 
   test('handles an event again if shutdown interrupted its run', async () => {
@@ -354,11 +197,10 @@ describe('in a cluster', () => {
     await agents.get('ci').event('deploy', undefined, false);
     await cluster.untilLogged("user-event: deploy for 'deploy': it does not identify its sender");
     await cluster.stop('a');
-    await cluster.untilLines(3);
+    await cluster.untilLines(2);
 
-    // For the key 'deploy', the failover order is a, c, b. The successor repeats any work that the
-    // owner may not have finished.
-    expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
+    // For the key 'deploy', the failover order is a, c, b.
+    expect(cluster.lines()).toEqual(['a user', 'c member-failed']);
   }, 120_000);
 
   test('an event that is sent to an offline agent is handled once it is online', async () => {
@@ -374,6 +216,36 @@ describe('in a cluster', () => {
 
     await cluster.untilLines(1);
     expect(cluster.lines()).toEqual(['early']);
+  }, 60_000);
+
+  test('the same event runs again with `once` after the only agent has restarted', async () => {
+    await using cluster = new HandlerCluster();
+    const script = `echo $SERF_USER_LTIME >>${cluster.dir}/written`;
+    const handlers = [{ name: 'deploy', script, on: 'user', once: true }];
+    for (const count of [1, 2]) {
+      const agent = await cluster.start('a', handlers);
+      await agent.event('deploy', undefined, false);
+      await eventually(() => agent.handlers()[0]?.succeeded === 1);
+      await cluster.stop('a');
+
+      expect(cluster.lines()).toEqual(Array(count).fill('1'));
+    }
+  }, 60_000);
+
+  test('an entry gets every event, while a Serf-style script gets them coalesced', async () => {
+    await using cluster = new HandlerCluster();
+    const agent = await cluster.start('a', [
+      { script: `cat >>${cluster.dir}/written`, on: 'user' },
+    ]);
+    await agent.reload({ ...agent.config, eventHandlers: [`user=cat >>${cluster.dir}/serf`] });
+
+    await Promise.all([...'123456'].map((page) => agent.event('purge', Buffer.from(page), true)));
+
+    await eventually(() =>
+      [cluster.lines(), cluster.lines('serf')].every((all) => all.includes('6')),
+    );
+    expect(cluster.lines()).toEqual([...'123456']);
+    expect(cluster.lines('serf').length).toBeLessThan(6);
   }, 60_000);
 
   test('an event that is replayed after a restart is not handled again with `once`', async () => {

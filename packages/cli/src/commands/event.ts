@@ -25,7 +25,7 @@ const flags = {
     false,
   ),
   coalesce: bool(
-    'If several events with this name arrive within a second of each other, let handlers skip all but the newest. Default: true, or false with -to, -wait or -sign.',
+    'If several events with this name arrive within a second of each other, let Serf-style scripts and handlers with "coalesce" skip all but the newest. Default: true, or false with -to, -wait or -sign.',
     true,
   ),
   ...signFlags,

@@ -31,7 +31,7 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
 
 /** Returns the columns of a handler's one-line summary. */
 export function handlerLine(handler: HandlerRecord, nowMs: number): string[] {
-  const { name, problem, waiting, succeeded, failed, timedOut } = handler;
+  const { name, problem, waiting, succeeded, failed, timedOut, dropped } = handler;
   const shown = showValue(name);
   const trouble = problem === undefined ? errorText(handler, nowMs) : showValue(problem);
   return [
@@ -41,6 +41,7 @@ export function handlerLine(handler: HandlerRecord, nowMs: number): string[] {
     `succeeded ${succeeded}`,
     `failed ${failed}`,
     `timed out ${timedOut}`,
+    `dropped ${dropped}`,
     ...(trouble ? [trouble] : []),
   ];
 }

@@ -123,6 +123,7 @@ export class ScheduledTasks {
     this.#schedules = new Schedules(
       {
         self: () => context.self,
+        members: () => context.members(),
         peers: context,
         log: (_level, text) => context.log.warn(text),
         supervise: context.supervise,
@@ -219,7 +220,7 @@ export class ScheduledTasks {
         task.nodes().length > 0 &&
         (task.isReady?.() ?? true),
       run: (event) => this.#run(task, event),
-      options: {
+      options: () => ({
         label: `the scheduled task '${name}'`,
         absence: 'does not have it with this schedule',
         witnesses,
@@ -229,7 +230,11 @@ export class ScheduledTasks {
           const isOutdated = ownRun !== undefined && ownRun.scheduledAt < progress.finishedMs;
           this.#update(entry, { progress, ownRun: isOutdated ? undefined : ownRun });
         },
-      },
+        overrunChanged: () => {
+          const current = this.#entries.get(name);
+          if (current !== undefined) this.#warn(current);
+        },
+      }),
     };
   }
 
@@ -262,7 +267,8 @@ export class ScheduledTasks {
     const problem =
       typeof schedule === 'string' ? `its schedule is invalid: ${schedule}` : undefined;
     const failure = record.isPaused ? undefined : record.ownRun?.problem;
-    this.#context.services.warn(record.name, problem ?? failure);
+    const overrun = this.#schedules.schedulerOf(record.name)?.overrun;
+    this.#context.services.warn(record.name, problem ?? overrun ?? failure);
   }
 
   /** Tasks keep running on a full disk. */

@@ -1,5 +1,5 @@
 /*
- * Runs one handler on its schedule. See docs/guides/handlers.md, "On one member", for guarantees.
+ * Runs one handler on its schedule. See docs/guides/leader.md for the guarantees.
  *
  * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor
  * (`Progress`) and now. The cursor moves only when a run has finished, here or on another member.
@@ -12,12 +12,13 @@
  *     |<------------------ exchange (while a run seems overdue) -----|   the standby catches up, or a restarted owner learns what is due
  */
 
-import { pause, printable } from '@tserf/core/internal';
+import { after, pause, printable } from '@tserf/core/internal';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import type { Supervise } from '../../system/supervisor.js';
 import { TserfError } from '../../system/tserf-error.js';
+import { witnessCount, witnessesAmong } from '../single/witnesses.js';
 import type { Schedule } from './schedule.js';
 
 /** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
@@ -56,6 +57,12 @@ export interface SchedulerOptions {
   readonly saved?: Cursor;
   /** Called whenever the cursor may have moved. */
   save?(cursor: Cursor): void;
+  /** A run that this node had started, but not finished, before it restarted. */
+  readonly interrupted?: { readonly scheduledAt: number; readonly isRepeat: boolean };
+  /** Awaited before each run. */
+  starting?(scheduledAt: number): Promise<void>;
+  /** Called when `overrun` has changed. */
+  overrunChanged?(): void;
 }
 
 export interface SchedulerHost extends SchedulerOptions {
@@ -68,6 +75,8 @@ export interface SchedulerHost extends SchedulerOptions {
    * local node.
    */
   candidates(): readonly string[];
+  /** The members that have moved to the end of the order, because they are unfit. */
+  unfit(): ReadonlySet<string>;
   /** While this is false, a due run waits, and this node keeps its place among the candidates. */
   isReady(): boolean;
   /**
@@ -95,10 +104,13 @@ const tickMs = 1_000;
  */
 const standbyMs = 5_000;
 
-const defaultWitnesses = 3;
+const defaultAbsence = 'does not have this handler with this schedule';
 
-const defaultAbsence =
-  "does not have this handler (configure the handler on every member that matches 'where')";
+/**
+ * A run that is still going when the next one has been due for a whole period is a warning. These
+ * are the limits of that delay.
+ */
+const overrunMs = { least: 10_000, most: 600_000 };
 
 /**
  * Finish times that are further in the future than this are ignored. They come from a skewed clock,
@@ -113,7 +125,10 @@ export class Scheduler {
   readonly #stopping = new AbortController();
   #sinceMs: number;
   #finishedMs: number;
+  /** The time of an interrupted run that has to be made up for, or 0. */
+  #interruptedMs = 0;
   #isRunning = false;
+  #overrun: string | undefined;
   /** When this node, as a standby, last polled the members ahead of it. */
   #askedMs = 0;
   /**
@@ -128,6 +143,11 @@ export class Scheduler {
     this.#rareLog = new RareLog(host.log);
     this.#sinceMs = host.saved?.sinceMs ?? Date.now();
     this.#finishedMs = host.saved?.finishedMs ?? 0;
+    const { scheduledAt = 0, isRepeat } = host.interrupted ?? {};
+    // It may be the run itself that ends the agent.
+    if (isRepeat)
+      this.#warn(`skips its run for ${timeText(scheduledAt)}, which was interrupted twice`);
+    else if (scheduledAt <= Date.now()) this.#interruptedMs = scheduledAt;
   }
 
   /** The next scheduled time after now; `Infinity` if there is none. */
@@ -137,6 +157,11 @@ export class Scheduler {
 
   get isRunning(): boolean {
     return this.#isRunning;
+  }
+
+  /** Says so if a run is still going long after the next one was due. */
+  get overrun(): string | undefined {
+    return this.#overrun;
   }
 
   /** Resolves after `stop`, once any run in progress has finished. */
@@ -197,6 +222,10 @@ export class Scheduler {
 
   /** The earliest scheduled time that still needs a run. */
   get #dueMs(): number {
+    return this.#interruptedMs > this.#finishedMs ? this.#interruptedMs : this.#regularDueMs;
+  }
+
+  get #regularDueMs(): number {
     const cursorMs = Math.max(this.#sinceMs, this.#finishedMs);
     if (this.#due?.cursorMs !== cursorMs)
       this.#due = { cursorMs, atMs: this.#schedule.next(cursorMs) };
@@ -222,6 +251,7 @@ export class Scheduler {
       // Advance the cursor, so that missed runs don't accumulate while `where` doesn't match this
       // node.
       this.#sinceMs = nowMs;
+      this.#interruptedMs = 0;
       this.#save();
       return false;
     }
@@ -262,13 +292,35 @@ export class Scheduler {
 
   async #run(): Promise<boolean> {
     const dueMs = this.#dueMs;
-    const scheduledAt = Math.max(dueMs, this.#schedule.latest(Date.now()));
+    const isRegular = Date.now() >= this.#regularDueMs;
+    const scheduledAt = isRegular ? Math.max(dueMs, this.#schedule.latest(Date.now())) : dueMs;
     if (scheduledAt > dueMs) this.#warn('is behind schedule; missed runs are combined into one');
     this.#isRunning = true;
+    const timer = after(this.#overrunDelayMs(), () =>
+      this.#setOverrun(
+        `its run for ${timeText(scheduledAt)} is still going, and holds up the later ones (set a timeout to limit it)`,
+      ),
+    );
+    await this.#host.starting?.(scheduledAt);
     const isFinished = await this.#host.run({ type: 'schedule', scheduledAt });
+    timer.cancel();
+    this.#setOverrun(undefined);
     this.#isRunning = false;
     if (isFinished) await this.#finish(scheduledAt);
     return isFinished;
+  }
+
+  #overrunDelayMs(): number {
+    const { nextMs } = this;
+    if (nextMs === Infinity) return Infinity;
+    const periodMs = this.#schedule.next(nextMs) - nextMs;
+    return nextMs - Date.now() + Math.min(overrunMs.most, Math.max(overrunMs.least, periodMs));
+  }
+
+  #setOverrun(overrun: string | undefined): void {
+    if (overrun === this.#overrun) return;
+    this.#overrun = overrun;
+    this.#host.overrunChanged?.();
   }
 
   async #finish(scheduledAt: number): Promise<void> {
@@ -287,8 +339,9 @@ export class Scheduler {
   }
 
   #exchangeWith(members: readonly string[]): Promise<PeerReply[]> {
-    const { witnesses = defaultWitnesses } = this.#host;
-    return Promise.all(members.slice(0, witnesses).map((member) => this.#exchange(member)));
+    const { witnesses = witnessCount } = this.#host;
+    const asked = witnessesAmong(members, witnesses, this.#host.unfit());
+    return Promise.all(asked.map((member) => this.#exchange(member)));
   }
 
   async #exchange(member: string): Promise<PeerReply> {
@@ -301,4 +354,8 @@ export class Scheduler {
     const { name, label = `agent: Scheduled handler '${name}'` } = this.#host;
     this.#rareLog.write('WARN', printable(`${label} ${text}`));
   }
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString();
 }

@@ -1,17 +1,11 @@
-import { type Cluster, ClusterError, type IncomingRequest } from '@tserf/core';
+import type { Cluster, IncomingRequest, SerfMember } from '@tserf/core';
+import { handicapOf } from '@tserf/core/internal';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
 import type { Supervise } from '../../system/supervisor.js';
+import { askWitness, progressRequest } from '../single/witnesses.js';
 import type { Schedule, ScheduleConfig } from './schedule.js';
 import { type PeerReply, type Progress, Scheduler, type SchedulerOptions } from './scheduler.js';
-
-/**
- * The request that agents use to exchange progress. The payload is `{ key, progress }`, and the
- * response is a `Progress` or empty.
- */
-export const progressRequest = '_tserf_schedule';
-
-const exchangeTimeoutMs = 2_000;
 
 /** An entry of `handlers:` that has a schedule, or a plugin's scheduled task. */
 export interface ScheduledHandler {
@@ -23,12 +17,15 @@ export interface ScheduledHandler {
   candidates(): readonly string[];
   isReady?(): boolean;
   run(event: ScheduleEvent): Promise<boolean>;
-  /** Read once, when the schedule starts. */
-  readonly options?: SchedulerOptions;
+  /** Called when a candidate has turned out to lack the schedule. */
+  absent?(): void;
+  /** Called once, when the schedule starts. The key identifies the handler and its schedule. */
+  options?(key: string): SchedulerOptions | undefined;
 }
 
 interface SchedulesHost {
   self(): { readonly name: string };
+  members(): readonly Pick<SerfMember, 'name' | 'tags'>[];
   readonly peers: Pick<Cluster, 'request'>;
   readonly log: Log;
   readonly supervise: Supervise;
@@ -97,7 +94,7 @@ export class Schedules {
     return all.find(({ handler }) => handler.name === name)?.scheduler;
   }
 
-  /** Handles `progressRequest`. */
+  /** Responds to `{ key, progress }`, with nothing if this node lacks that schedule. */
   respond(request: IncomingRequest): Progress | undefined {
     const { key, progress } = Object(request.json());
     const active = this.#byKey.get(key);
@@ -112,12 +109,17 @@ export class Schedules {
 
   #start(key: string, handler: ScheduledHandler): Active {
     const scheduler: Scheduler = new Scheduler(handler.schedule, {
-      ...handler.options,
+      ...handler.options?.(key),
       name: handler.name,
       self: () => this.#host.self().name,
       candidates: () => active.handler.candidates(),
+      unfit: () => this.#unfit(),
       isReady: () => active.handler.isReady?.() ?? true,
-      exchange: (member, progress) => this.#exchange(member, key, progress),
+      exchange: async (member, progress) => {
+        const reply = await this.#exchange(member, key, progress);
+        if (reply === 'absent') active.handler.absent?.();
+        return reply;
+      },
       run: (event) => active.handler.run(event),
       log: this.#host.log,
       supervise: this.#host.supervise,
@@ -136,18 +138,14 @@ export class Schedules {
   }
 
   async #exchange(member: string, key: string, progress: Progress): Promise<PeerReply> {
-    const { peers } = this.#host;
-    const options = { timeoutMs: exchangeTimeoutMs };
-    try {
-      const response = await peers.request(member, this.#request, { key, progress }, options);
-      if (response.payload === undefined) return 'absent';
-      const theirs = response.json();
-      return isProgress(theirs) ? theirs : 'silent';
-    } catch (error) {
-      // An application that embeds the library has no responder for this request, so treat it as
-      // not having the handler.
-      return error instanceof ClusterError && error.code === 'NO_RESPONDER' ? 'absent' : 'silent';
-    }
+    const reply = await askWitness(this.#host.peers, member, this.#request, { key, progress });
+    if (reply.type === 'answered') return isProgress(reply.answer) ? reply.answer : 'silent';
+    return reply.type === 'silent' ? 'silent' : 'absent';
+  }
+
+  #unfit(): ReadonlySet<string> {
+    const unfit = this.#host.members().filter((member) => handicapOf(member) > 0);
+    return new Set(unfit.map(({ name }) => name));
   }
 }
 

@@ -50,6 +50,7 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     ...(handler.permissions === undefined ? {} : { permissions: handler.permissions }),
     ...(isPlugin(runs) && runs.threads > 0 && { thread: true }),
     ...(handler.signed && { signed: true }),
+    ...(handler.coalesce && { coalesce: true }),
     once: handler.once,
     single: handler.single,
     ...(handler.single && { quorum: handler.quorum }),

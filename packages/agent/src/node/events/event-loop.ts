@@ -1,15 +1,20 @@
-import type { ClusterEvent } from '@tserf/core';
+import type { ClusterEvent, UserEvent } from '@tserf/core';
 import { after, type Timer } from '@tserf/core/internal';
 import { type CoalescePeriods, MemberCoalescer } from './member-coalescer.js';
 import { UserCoalescer } from './user-coalescer.js';
 
 export type EventListener = (event: ClusterEvent) => void;
 
+interface Subscriber {
+  readonly listener: EventListener;
+  readonly onHeld: ((event: UserEvent) => void) | undefined;
+}
+
 /**
  * Serf's coalescing periods (protocol/serf §18.1). They ensure that when a whole rack restarts,
  * handlers see a few events instead of hundreds.
  */
-const agentPeriods: CoalescePeriods = { quietMs: 1_000, periodMs: 3_000 };
+const periods: CoalescePeriods = { quietMs: 1_000, periodMs: 3_000 };
 
 /**
  * Delivers cluster events to all subscribers (protocol/agent §14). Member events, and user events
@@ -17,20 +22,22 @@ const agentPeriods: CoalescePeriods = { quietMs: 1_000, periodMs: 3_000 };
  * they may overtake coalesced ones. Subscribers must not block, and should queue any slow work.
  */
 export class EventLoop {
-  readonly #members: MemberCoalescer;
+  readonly #members = new MemberCoalescer(periods);
   readonly #users: UserCoalescer;
-  readonly #listeners = new Set<EventListener>();
+  readonly #subscribers = new Set<Subscriber>();
   #flush: Timer | undefined;
   #flushMs = Infinity;
 
-  constructor(periods: CoalescePeriods = agentPeriods) {
-    this.#members = new MemberCoalescer(periods);
-    this.#users = new UserCoalescer(periods);
+  /** `superseded` is called for each user event that a later one has replaced. */
+  constructor({ superseded }: { readonly superseded?: (event: UserEvent) => void } = {}) {
+    this.#users = new UserCoalescer(periods, { ...(superseded && { superseded }) });
   }
 
-  subscribe(listener: EventListener): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+  /** `onHeld` is called at once for each user event that `listener` gets later, or never. */
+  subscribe(listener: EventListener, onHeld?: (event: UserEvent) => void): () => void {
+    const subscriber = { listener, onHeld };
+    this.#subscribers.add(subscriber);
+    return () => void this.#subscribers.delete(subscriber);
   }
 
   take(event: ClusterEvent): void {
@@ -39,6 +46,7 @@ export class EventLoop {
       this.#members.add(event, nowMs);
       this.#flushAt(this.#members.dueMs);
     } else if (event.type === 'user' && event.coalesce) {
+      for (const { onHeld } of this.#subscribers) onHeld?.(event);
       this.#flushAt(this.#users.add(event, nowMs));
     } else {
       this.#deliver(event);
@@ -48,11 +56,11 @@ export class EventLoop {
   /** Drops pending events, as Serf does on shutdown. */
   stop(): void {
     this.#flush?.cancel();
-    this.#listeners.clear();
+    this.#subscribers.clear();
   }
 
   #deliver(event: ClusterEvent): void {
-    for (const listener of this.#listeners) listener(event);
+    for (const { listener } of this.#subscribers) listener(event);
   }
 
   #flushAt(dueMs: number): void {

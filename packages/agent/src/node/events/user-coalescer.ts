@@ -39,12 +39,18 @@ interface Burst {
 export class UserCoalescer {
   readonly #periods: CoalescePeriods;
   readonly #limitBytes: number;
+  readonly #superseded: (event: UserEvent) => void;
   readonly #bursts = new Map<string, Burst>();
   #heldBytes = 0;
 
-  constructor(periods: CoalescePeriods, limitBytes = heldLimitBytes) {
+  /** `superseded` is called for each event that will not be delivered. */
+  constructor(
+    periods: CoalescePeriods,
+    { limitBytes = heldLimitBytes, superseded = (_event: UserEvent): void => {} } = {},
+  ) {
     this.#periods = periods;
     this.#limitBytes = limitBytes;
+    this.#superseded = superseded;
   }
 
   /** Returns when `flush` must be called for this event. */
@@ -57,8 +63,13 @@ export class UserCoalescer {
       dueMs: nowMs + firstMs,
       isFirst: true,
     };
-    if (ltime < burst.ltime) return burst.dueMs;
-    if (ltime > burst.ltime) this.#heldBytes -= sizeOf(burst.events.splice(0));
+    if (ltime < burst.ltime) {
+      this.#superseded(event);
+      return burst.dueMs;
+    }
+    const replaced = ltime > burst.ltime ? burst.events.splice(0) : [];
+    this.#heldBytes -= sizeOf(replaced);
+    for (const earlier of replaced) this.#superseded(earlier);
     burst.events.push(event);
     burst.ltime = ltime;
     if (!burst.isFirst) {

@@ -58,6 +58,24 @@ test('a run waits for the quorum, and the list of handlers says so', async () =>
   expect(first.handlers()[0]?.problem).toBeUndefined();
 }, 120_000);
 
+test('a run that a restart of the only agent has interrupted is made up for', async () => {
+  await using cluster = new HandlerCluster();
+  await parseSchedule({ type: 'cron', expression: '@daily', timezone: 'UTC' });
+  await cluster.start('a');
+  const at = new Date(Math.ceil(Date.now() / 1_000 + 2) * 1_000);
+  const cron = [at.getUTCSeconds(), at.getUTCMinutes(), at.getUTCHours(), '* * *'].join(' ');
+  const script = `echo $TSERF_SCHEDULED_AT >>${cluster.dir}/written; sleep 600`;
+  const handlers = [{ name: 'backup', script, cron, single: true }];
+  await cluster.reload('a', handlers);
+  await cluster.untilLines(1);
+
+  await cluster.stop('a');
+  await cluster.start('a', handlers);
+
+  await cluster.untilLines(2);
+  expect(cluster.lines()).toEqual([at.toISOString(), at.toISOString()]);
+}, 60_000);
+
 test("a plugin's task makes up for a missed run, although its agent owns nothing at first", async () => {
   await using cluster = new HandlerCluster();
   const plugin = `

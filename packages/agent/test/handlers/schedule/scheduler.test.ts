@@ -2,6 +2,7 @@ import { IncomingRequest, QueryResponse, RequestError } from '@tserf/core';
 import { pause } from '@tserf/core/internal';
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { SavedSchedules } from '../../../src/handlers/schedule/saved-schedules.js';
 import { parseSchedule } from '../../../src/handlers/schedule/schedule.js';
 import { Schedules } from '../../../src/handlers/schedule/schedules.js';
 import { supervise } from '../../system/strict-supervise.js';
@@ -32,10 +33,15 @@ class World {
    * failed yet.
    */
   readonly listed = new Set<string>();
+  /** The listed members that have moved to the end of the order. */
+  readonly unfit = new Set<string>();
   runSeconds = 2;
   canReach = (_from: string, _to: string) => true;
   sees = (_from: string, _to: string) => true;
   readonly #running = new Map<string, Schedules>();
+  readonly #saved = new Map<string, SavedSchedules>();
+  /** The state files of the members that have one. */
+  readonly disks = new Map<string, unknown>();
 
   static async of(...names: string[]): Promise<World> {
     const world = new World();
@@ -54,10 +60,16 @@ class World {
     const schedules = new Schedules({
       supervise,
       self: () => ({ name: member }),
+      members: () => [...this.unfit].map((name) => ({ name, tags: { unfit: 'blocked' } })),
       log: (_, text) => this.log.push(`${member}: ${text}`),
       peers: { request: (to, name, payload) => this.#request(member, to, name, payload) },
     });
     this.#running.set(member, schedules);
+    const save = async (value: unknown) => {
+      if (this.#running.get(member) === schedules) this.disks.set(member, value);
+    };
+    const file = { value: this.disks.get(member), save };
+    if (this.disks.has(member)) this.#saved.set(member, new SavedSchedules(file as never));
     this.listed.add(member);
     await this.configure(member, entry);
   }
@@ -73,7 +85,9 @@ class World {
       candidates: () =>
         [...this.listed]
           .filter((other) => other === member || (isSingle && this.sees(member, other)))
-          .sort(),
+          .sort()
+          .sort((one, other) => Number(this.unfit.has(one)) - Number(this.unfit.has(other))),
+      options: (key: string) => this.#saved.get(member)?.optionsFor(key),
       run: async ({ scheduledAt }: { scheduledAt: number }) => {
         const run: Run = { member, scheduled: (scheduledAt - startMs) / 1_000, started: second() };
         this.runs.push(run);
@@ -89,6 +103,10 @@ class World {
   crash(member: string): void {
     this.#running.get(member)?.stop();
     this.#running.delete(member);
+  }
+
+  overrunOf(member: string): string | undefined {
+    return this.#running.get(member)?.schedulerOf('job')?.overrun;
   }
 
   /** Sends a payload to a member and returns its reply. */
@@ -182,7 +200,92 @@ describe('a scheduled handler', () => {
   });
 });
 
+test('a run that is still going long after the next one was due is reported until it ends', async () => {
+  const world = await World.of('a');
+  world.runSeconds = 200;
+
+  await until(170);
+  expect(world.overrunOf('a')).toBeUndefined();
+  await until(190);
+  expect(world.overrunOf('a')).toContain('its run for 2030-01-01T00:01:00.000Z is still going');
+  await until(261);
+  expect(world.overrunOf('a')).toBeUndefined();
+  expect(world.runs[0]?.finished).toBeDefined();
+});
+
+describe.for([false, true])('after a restart (single: %s)', (isSingle) => {
+  async function withDisk(...names: string[]): Promise<World> {
+    const world = new World();
+    for (const name of names) {
+      world.disks.set(name, []);
+      await world.start(name, { isSingle });
+    }
+    return world;
+  }
+  async function restart(world: World, stopAt: number, startAt: number): Promise<void> {
+    await until(stopAt);
+    world.crash('a');
+    await until(startAt);
+    await world.start('a', { isSingle });
+  }
+
+  test('an interrupted run is made up for, but not the times while the agent was off', async () => {
+    const world = await withDisk('a');
+
+    await restart(world, 61, 200);
+    await until(250);
+
+    expect(world.summary).toEqual(['a for 60 at 60', 'a for 60 at 201', 'a for 240 at 240']);
+  });
+
+  test('a finished run is not repeated', async () => {
+    const world = await withDisk('a');
+
+    await restart(world, 63, 130);
+    await until(170);
+
+    expect(world.summary).toEqual(['a for 60 at 60']);
+  });
+
+  test('a run that is interrupted again is given up, with a warning', async () => {
+    const world = await withDisk('a');
+
+    await restart(world, 61, 70);
+    await restart(world, 72, 80);
+    await until(125);
+
+    expect(world.summary).toEqual(['a for 60 at 60', 'a for 60 at 71', 'a for 120 at 120']);
+    expect(world.log).toEqual([expect.stringContaining('which was interrupted twice')]);
+  });
+});
+
 describe('with `single`', () => {
+  test('an interrupted run is not made up for if another member has done that', async () => {
+    const world = new World();
+    world.disks.set('a', []);
+    for (const name of 'ab') await world.start(name);
+    await until(61);
+    world.crash('a');
+    world.listed.delete('a');
+    await until(80);
+
+    await world.start('a');
+    await until(110);
+
+    expect(world.summary).toEqual(['a for 60 at 60', expect.stringMatching('b for 60 at')]);
+  });
+
+  test('the run of an owner that has become unfit is not repeated, among many candidates', async () => {
+    const world = await World.of(...'abcdefg');
+    world.runSeconds = 30;
+    await until(65);
+
+    world.unfit.add('a');
+    await until(110);
+
+    expect(world.summary).toEqual(['a for 60 at 60']);
+  });
+
   test('only the owner runs, on time', async () => {
     const world = await World.of('a', 'b', 'c', 'd', 'e', 'f');
 

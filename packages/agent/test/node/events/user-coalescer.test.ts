@@ -52,7 +52,7 @@ test('the first event of a name is due immediately, and later ones after a quiet
 });
 
 test('all events are due when the limit is exceeded, and none is lost', () => {
-  const coalescer = new UserCoalescer(periods, 6_500);
+  const coalescer = new UserCoalescer(periods, { limitBytes: 6_500 });
   for (const text of ['a@1:', 'b@1:', 'a@2:']) expect(coalescer.add(event(text), 0)).toBe(20);
 
   expect(coalescer.add(event(`c@1:${'x'.repeat(1_000)}`), 0)).toBe(-Infinity);
