@@ -117,6 +117,9 @@ const otherReadings: readonly Reading[] = [
         ${untilUp}; tserf event deploy; sleep 5; cat b.log`,
       'slow, execution': 'cat b.log',
     },
+  },
+  {
+    page: 'docs/reference/handler-rules.md',
     skip: { 'web-1\t10.0.0.5': 'input of a script; tested in test/serf/handlers.test.ts' },
   },
   {

@@ -86,9 +86,9 @@ export const nodeMetrics = {
    * port.
    */
   bad_messages: 'counter',
-  /** Events that arrived too late to be checked for duplicates. */
+  /** Events that were lost, because they arrived too late. Duplicates are not counted. */
   old_events: 'counter',
-  /** Queries that arrived too late to be checked for duplicates. */
+  /** Queries that were lost, because they arrived too late. Duplicates are not counted. */
   old_queries: 'counter',
   /** Join and leave intents for unknown members that were dropped because the buffer was full. */
   refused_intents: 'counter',
@@ -179,7 +179,7 @@ export const nodeMetrics = {
   dropped_log_lines: 'counter',
   /** Responses dropped because the main thread was too busy to receive them. */
   dropped_query_answers: 'counter',
-  /** Events dropped because a reader of `cluster.events()` was too slow. */
+  /** Iterators of `cluster.events()` that ended, and query responses that were dropped, because their reader was too slow. */
   dropped_deliveries: 'counter',
   /** Queries left unanswered because too many were already in progress. */
   unanswered_queries: 'counter',
