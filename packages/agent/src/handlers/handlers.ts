@@ -295,13 +295,13 @@ export class Handlers {
     if (event.type === 'member-update') this.#singles.membersChanged();
     // The entries have had such an event from `takeHeld`.
     if (event.type === 'user' && event.coalesce) return;
-    this.results.add(event, [...handled, ...this.#dispatch(event, signedCommand)]);
+    this.results.add(event, this.#dispatch(event, signedCommand, handled));
   }
 
   /** Gives the entries of `handlers:` a user event that Serf's scripts get later, or never. */
   takeHeld(arrived: UserEvent): void {
     const { event, signedCommand } = unwrapEvent(arrived);
-    void Promise.all(this.#dispatch(event, signedCommand));
+    void Promise.all(this.#dispatch(event, signedCommand, []));
   }
 
   /** Responds to `progressRequest`. */
@@ -408,8 +408,8 @@ export class Handlers {
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
   }
 
-  #dispatch(event: ClusterEvent, signedCommand: string): Promise<readonly Handled[]>[] {
-    const handled: Promise<readonly Handled[]>[] = [];
+  /** Gives an event to the entries of `handlers:`, and adds their outcomes to `handled`. */
+  #dispatch(event: ClusterEvent, signedCommand: string, handled: Promise<readonly Handled[]>[]) {
     const signed: Handler[] = [];
     for (const handler of this.#handlers) {
       const { queue, gate, isFor, isSigned } = handler;

@@ -1,38 +1,40 @@
 import type { SerfContext } from './context.js';
 import { type Gap, Gaps } from './gaps.js';
 import { LamportClock } from './lamport-clock.js';
-import { LamportWindow, type WindowRules, type WindowSlot } from './lamport-window.js';
+import { LamportRing, type RingRules, type RingSlot, type RingVerdict } from './lamport-ring.js';
+import { WideWindow } from './wide-window.js';
 
 const names = { userEvent: 'user events', query: 'queries' } as const;
 
 /** The size of Serf's window, in Lamport times (protocol/serf §13.2, §14.4). */
 export const serfSlots = 512;
 
-/** The size to which this node's window grows during a burst (protocol/serf §13.4). */
-const wideSlots = 32_768;
+export interface SeenRules<Item> extends Omit<RingRules<Item>, 'slots'> {
+  /** A 32-bit hash of what `keyOf` returns. */
+  digestOf(item: Item): number;
+}
 
-/** How long a message that has left Serf's window stays in this node's. */
-const wideMs = 120_000;
-
-/** Deduplicates events or queries within a window of recent Lamport times. */
+/**
+ * Deduplicates events or queries. Within Serf's window, it keeps and compares the messages themselves.
+ * For a burst, it has a much wider window of hashes.
+ */
 export class SeenMessages<Item> {
   readonly clock = new LamportClock();
   readonly #context: SerfContext;
   readonly #kind: keyof typeof names;
-  readonly #window: LamportWindow<Item>;
+  readonly #ring: LamportRing<Item>;
+  readonly #window = new WideWindow();
+  readonly #digestOf: SeenRules<Item>['digestOf'];
   readonly #gaps = new Gaps();
   #hasStarted = false;
   #minimum = 0;
   #tooOld = 0;
 
-  constructor(
-    context: SerfContext,
-    kind: keyof typeof names,
-    rules: Omit<WindowRules<Item>, 'slots'>,
-  ) {
+  constructor(context: SerfContext, kind: keyof typeof names, rules: SeenRules<Item>) {
     this.#context = context;
     this.#kind = kind;
-    this.#window = new LamportWindow({ ...rules, slots: wideSlots });
+    this.#ring = new LamportRing({ ...rules, slots: serfSlots });
+    this.#digestOf = rules.digestOf;
   }
 
   /** Number of messages that were lost, because they first arrived when they were too old. */
@@ -50,9 +52,9 @@ export class SeenMessages<Item> {
     return this.#gaps.all.at(-1)?.foundMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** The items that are still held, oldest Lamport time first. */
-  held(): WindowSlot<Item>[] {
-    return this.#window.filled();
+  /** The items of Serf's window, oldest Lamport time first. */
+  held(): RingSlot<Item>[] {
+    return this.#ring.filled();
   }
 
   /**
@@ -87,7 +89,7 @@ export class SeenMessages<Item> {
     if (!this.#hasStarted) this.start();
     const { nowMs } = this.#context;
     const clockTime = this.clock.time;
-    const verdict = this.#window.add(ltime, item, clockTime, nowMs);
+    const verdict = this.#add(ltime, item);
     if (verdict === 'known') return false;
     if (verdict === 'full') {
       this.#context.refuse(`too many ${names[this.#kind]} at Lamport time ${ltime}`);
@@ -101,14 +103,13 @@ export class SeenMessages<Item> {
     return verdict === 'new';
   }
 
-  /** Shrinks the window back to Serf's, some time after a burst. */
-  expire(): void {
-    const serfStart = this.clock.time - serfSlots;
-    const expiredMs = this.#context.nowMs - wideMs;
-    if (this.#window.start >= serfStart) return;
-    const last = this.held().findLast(
-      ({ ltime, addedMs }) => ltime < serfStart && addedMs < expiredMs,
-    );
-    if (last !== undefined) this.#window.forgetBefore(last.ltime + 1);
+  #add(ltime: number, item: Item): RingVerdict {
+    const verdict = this.#ring.add(ltime, item, this.clock.time);
+    if (verdict === 'known' || verdict === 'full') return verdict;
+    const wide = this.#window.add(ltime, this.#digestOf(item));
+    if (verdict === 'old') return wide;
+    // Without its hash, the message would be new again once it has left the ring.
+    if (wide === 'full') this.#window.forgetBefore(ltime + 1);
+    return verdict;
   }
 }

@@ -265,8 +265,7 @@ export class SerfNode {
         break;
       case 'queueCheckTick':
         measureQueues(this.#parts);
-        this.#parts.events.seen.expire();
-        this.#parts.receivedQueries.seen.expire();
+        this.#parts.events.recent.expire(context.nowMs);
         for (const report of queues.check(members.size)) context.emit(report);
         this.#scheduleTick(timer.type);
         break;

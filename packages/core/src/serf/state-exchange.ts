@@ -97,11 +97,10 @@ export class StateExchange {
 
   *#merge(state: SerfState, { isAnswer, isJoin, ignoreOld }: Received): Steps<void> {
     const { intents, events, queries } = this.#parts;
-    const isAhead = state.eventLTime > events.seen.clock.time;
     this.#witness(intents.clock, state.ltime, isAnswer);
     this.#witness(events.seen.clock, state.eventLTime, isAnswer);
     this.#witness(queries.seen.clock, state.queryLTime, isAnswer);
-    if (events.met(state.eventLTime, { isJoin, isAhead })) queries.seen.start();
+    if (events.met(state.eventLTime, isJoin)) queries.seen.start();
     yield* this.#mergeStatuses(state);
     if (ignoreOld) events.seen.ignoreBefore(state.eventLTime);
     yield* this.#mergeEvents([...(state.recentEvents ?? []), ...state.events]);

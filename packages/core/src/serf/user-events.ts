@@ -4,8 +4,9 @@ import type { EventGroup, SerfState, UserEventMessage } from '../wire/serf-messa
 import { utf8Length, wellFormed } from '../wire/utf8.js';
 import type { SerfContext } from './context.js';
 import type { IncomingEvent } from './event.js';
+import { hashBytes, mix } from './hash-bytes.js';
 import type { RequestId } from './input.js';
-import type { WindowSlot } from './lamport-window.js';
+import { RecentEvents } from './recent-events.js';
 import { SeenMessages, serfSlots } from './seen-messages.js';
 import { burstsAreEnabled } from './spreading/spreader.js';
 
@@ -29,10 +30,6 @@ const eventCostBytes = 32;
  */
 const stateLimitBytes = 4 * 1_024 * 1_024;
 
-/** How long, and up to which size, a push/pull also has events that have left Serf's window. */
-const recentMs = 60_000;
-const recentLimitBytes = 8 * 1_024 * 1_024;
-
 /** While this many of this node's events have not been gossiped yet, further ones wait. */
 const unsentLimit = 256;
 
@@ -53,6 +50,7 @@ export class UserEvents {
   readonly #context: SerfContext;
   readonly #queue: BroadcastQueue;
   readonly seen: SeenMessages<KeptEvent>;
+  readonly recent = new RecentEvents();
   #delivered = 0;
   #hasReceived = false;
   /** The cluster's clock when this node last joined it. Undefined until the first push/pull. */
@@ -73,7 +71,7 @@ export class UserEvents {
       weightLimit: bufferLimitBytes,
       weigh: (event) => sizeOf(event) + eventCostBytes,
       keyOf,
-      isSame,
+      digestOf,
     });
   }
 
@@ -160,10 +158,10 @@ export class UserEvents {
     }
     if (!this.seen.add(ltime, { name, payload }, name)) return false;
     this.#delivered += 1;
-    const delivered = { type: 'user', ltime, name, payload, coalesce } as const;
+    if (isIntact(event)) this.recent.add(event, this.#context.nowMs);
     this.#context.emit({
       type: 'event',
-      event: isReplayed ? { ...delivered, isReplayed } : delivered,
+      event: { type: 'user', ltime, name, payload, coalesce, isReplayed },
     });
     return true;
   }
@@ -171,15 +169,11 @@ export class UserEvents {
   /**
    * Called for each push/pull, once its event clock has been witnessed. Returns whether this node is
    * new to that cluster. It may first have met another newcomer, which had no events.
-   *
-   * @param isAhead Whether that clock was ahead of this node's.
    */
-  met(eventTime: number, { isJoin, isAhead }: { isJoin: boolean; isAhead: boolean }): boolean {
+  met(eventTime: number, isJoin: boolean): boolean {
     const isFirst = this.#joinedTime === undefined;
-    const isNew = isFirst || (isJoin && isAhead && !this.#hasReceived);
-    // A node that has only sent events keeps them, for the members that are missing some.
-    const isSender = this.#delivered > 0 && !this.#hasReceived;
-    if (isNew && (isAhead || !isSender)) this.seen.start();
+    const isNew = isFirst || (isJoin && !this.#hasReceived);
+    if (isNew) this.seen.start();
     const time = Math.min(eventTime, this.seen.clock.time);
     if (isFirst || isJoin) this.#joinedTime = Math.max(this.#joinedTime ?? 0, time);
     return isNew;
@@ -187,33 +181,30 @@ export class UserEvents {
 
   /**
    * Returns the events for a push/pull, oldest first, so that the receiver delivers them in Lamport
-   * order (protocol/serf §16.1, §24, 21). Empty slots are omitted, which every version accepts. So
-   * are events whose name wasn't valid UTF-8, because Serf members would mistake the altered name
-   * for a new event. A join has only the events of Serf's window.
+   * order (protocol/serf §16.1, §24, 21). Empty slots are omitted, which every version accepts. A
+   * join has only the events of Serf's window.
    */
   groups(isJoin: boolean): Pick<SerfState, 'events' | 'recentEvents'> {
+    const groups: EventGroup[] = [];
+    let bytes = 0;
+    for (const { ltime, items } of this.seen.held().reverse()) {
+      const events = items.filter(isIntact);
+      bytes += events.reduce((sum, event) => sum + sizeOf(event) + eventCostBytes, 0);
+      if (bytes > stateLimitBytes) break;
+      if (events.length > 0) groups.push({ ltime, events });
+    }
     const serfStart = this.seen.clock.time - serfSlots;
-    const sinceMs = this.#context.nowMs - recentMs;
-    const held = this.seen.held();
-    const inSerfWindow = held.filter(({ ltime }) => ltime >= serfStart);
-    const recent = held.filter(({ ltime, addedMs }) => ltime < serfStart && addedMs >= sinceMs);
-    return {
-      events: newestGroups(inSerfWindow, stateLimitBytes),
-      recentEvents: isJoin ? [] : newestGroups(recent, recentLimitBytes),
-    };
+    const recentEvents = isJoin ? [] : this.recent.before(serfStart, this.#context.nowMs);
+    return { events: groups.reverse(), recentEvents };
   }
 }
 
-function newestGroups(slots: readonly WindowSlot<KeptEvent>[], limitBytes: number): EventGroup[] {
-  const groups: EventGroup[] = [];
-  let bytes = 0;
-  for (const { ltime, items } of slots.toReversed()) {
-    const events = items.filter(({ name }) => !name.includes('\ufffd'));
-    bytes += events.reduce((sum, event) => sum + sizeOf(event) + eventCostBytes, 0);
-    if (bytes > limitBytes) break;
-    if (events.length > 0) groups.push({ ltime, events });
-  }
-  return groups.reverse();
+/**
+ * Whether an event's name was valid UTF-8. Any other stays out of push/pulls, because Serf members
+ * would mistake the altered name for a new event.
+ */
+function isIntact({ name }: KeptEvent): boolean {
+  return !name.includes('\ufffd');
 }
 
 function rawSizeProblem(
@@ -263,14 +254,11 @@ function keyOf({ name, payload = noBytes }: KeptEvent): string {
   return key;
 }
 
-function isSame(one: KeptEvent, other: KeptEvent): boolean {
-  const { payload = noBytes } = one;
-  const { payload: theirs = noBytes } = other;
-  if (one.name !== other.name || payload.length !== theirs.length) return false;
-  // An indexed loop is several times as fast as `every`.
-  for (let index = 0; index < payload.length; index += 1)
-    if (payload[index] !== theirs[index]) return false;
-  return true;
+/** A collision needs the same Lamport time too, and matters only beyond Serf's window. */
+function digestOf({ name, payload = noBytes }: KeptEvent): number {
+  let hash = name.length;
+  for (let index = 0; index < name.length; index += 1) hash = mix(hash, name.charCodeAt(index));
+  return hashBytes(payload, hash);
 }
 
 const noBytes = new Uint8Array();

@@ -216,8 +216,9 @@ export class BroadcastQueue {
   /** Finishes the messages that have been sent, unless they are among the latest `count`. */
   repeatOnlyLatest(count: number): void {
     if (this.#length <= count) return;
-    const isStale = ({ id, transmits }: Item) => transmits > 0 && id <= this.#lastId - count;
+    const isStale = ({ id }: Item) => id <= this.#lastId - count;
     for (const [transmits, tier] of this.#tiers.entries()) {
+      if (transmits === 0) continue;
       for (const item of tier.filter(isStale)) {
         this.#forget(item);
         this.#finish(item, 'sent');

@@ -150,7 +150,8 @@ describe('a burst', () => {
     const { network, nodes } = clusterOf('alpha');
     const [alpha] = nodes as [NodeUnderTest];
     sendMany(alpha, 1_000);
-    const [late, other] = [network.start('late'), network.start('other')];
+    const late = network.start('late');
+    const other = network.start('other');
     network.join(late, other);
 
     network.join(late, alpha);

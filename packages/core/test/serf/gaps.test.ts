@@ -2,8 +2,8 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Gaps } from '../../src/serf/gaps.js';
 
-test('the gaps are exactly the times that are missing before the latest one', () => {
-  fc.assert(
+test('the gaps are exactly the times that are missing before the latest one', async () => {
+  await fc.assert(
     fc.property(fc.nat(10), fc.array(fc.nat(40)), (start, times) => {
       const gaps = new Gaps();
       gaps.skipTo(start);

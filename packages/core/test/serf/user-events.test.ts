@@ -58,7 +58,7 @@ describe('after a burst', () => {
     made.outputs.length = 0;
     const wait = (ms: number) => {
       made.context.nowMs += ms;
-      made.events.seen.expire();
+      made.events.recent.expire(made.context.nowMs);
     };
     return { ...made, takeAt, wait };
   }
@@ -70,16 +70,16 @@ describe('after a burst', () => {
   });
 
   test('only an event that never arrived in time counts as lost, and only once', () => {
-    const { events: known, takeAt, outputs, wait } = afterBurst();
-    wait(121_000);
+    const { events: known, takeAt, outputs } = afterBurst();
+    takeAt(33_000);
+    outputs.length = 0;
 
     expect([takeAt(6), takeAt(7), takeAt(7), takeAt(8)]).not.toContain(true);
 
     expect(outputs).toEqual([
-      { type: 'report', code: 'tooOld', kind: 'userEvent', name: 'e', ltime: 7, clockTime: 2_001 },
+      { type: 'report', code: 'tooOld', kind: 'userEvent', name: 'e', ltime: 7, clockTime: 33_001 },
     ]);
     expect(known.seen.tooOld).toBe(1);
-    expect(known.seen.held()).toHaveLength(512);
   });
 
   test("a push/pull has more than Serf's 512 events for a minute, and a join never", () => {
@@ -100,11 +100,11 @@ test('only events from before this node met its cluster are marked as replayed',
 
   takeAt(1);
   known.seen.clock.witness(4);
-  known.met(5, { isJoin: true, isAhead: true });
+  known.met(5, true);
   for (const ltime of [4, 5]) takeAt(ltime);
 
   const marks = outputs.map((output) => Object(output).event.isReplayed);
-  expect(marks).toEqual([true, true, undefined]);
+  expect(marks).toEqual([true, true, false]);
 });
 
 test('an event above the size limit is refused', () => {

@@ -24,7 +24,7 @@ const maxBatchesInFlight = 8;
  * The application's promises run between two batches. So the queue of a consumer that keeps up never
  * has to hold much more than this, however many events have piled up here.
  */
-const noticesPerBatch = 256;
+const noticesPerBatch = 512;
 
 /** Connects an engine to a port, either in a worker thread or in the application's thread. */
 export class EngineServer {

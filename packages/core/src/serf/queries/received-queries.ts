@@ -69,7 +69,7 @@ export class ReceivedQueries {
       weightLimit: serfSlots * slotLimit,
       weigh: () => 1,
       keyOf: (id) => id,
-      isSame: (one, other) => one === other,
+      digestOf: (id) => id,
     });
   }
 

@@ -1,4 +1,5 @@
 import type { Endpoint } from '../../wire/endpoint.js';
+import { hashBytes } from '../hash-bytes.js';
 
 /**
  * How long senders are remembered. Repairs happen 25 ms after a burst, so this leaves plenty of
@@ -56,9 +57,5 @@ function includes(senders: readonly Endpoint[], { host, port }: Endpoint): boole
  * a repair is skipped.
  */
 function keyOf(message: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  // An indexed loop is three times as fast as an iterator.
-  for (let index = 0; index < message.length; index += 1)
-    hash = Math.imul(hash ^ (message[index] as number), 0x01000193);
-  return (hash ^ (hash >>> 15)) & 0x3fff_ffff;
+  return hashBytes(message) & 0x3fff_ffff;
 }
