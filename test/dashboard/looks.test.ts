@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/chromium
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import axe from 'axe-core';

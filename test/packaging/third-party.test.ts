@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // Tests the example plugin package as users would install it: from a tarball, next to a globally
 // installed tserf.
 import {

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag needs/debian-servers
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
