@@ -1,8 +1,10 @@
 // @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { Client } from '@tserf/client';
+import { Cluster } from '@tserf/core';
 import { expect, test } from 'vitest';
-import { recentOutput } from '../harness/agents.ts';
+import { call, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { line, SingleCluster } from '../harness/single-cluster.ts';
 
@@ -60,3 +62,31 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
   expect(cluster.runs.length - 1_000).toBeLessThanOrEqual(2 * 4);
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
 }, 180_000);
+
+test('a fast plugin with `single` gets a whole burst, and `event -wait` gives up on a library member', async () => {
+  await using cluster = new SingleCluster();
+  const use = fileURLToPath(new URL('fixtures/idle-plugin.mjs', import.meta.url));
+  for (const node of [owner, second]) {
+    cluster.configure(node, { script: undefined, use });
+    await cluster.start(node);
+  }
+  await cluster.untilAllAreAlive();
+  const { rpc, gossip } = cluster.get(owner);
+  await using library = await Cluster.start({
+    node: 'library',
+    bind: '127.0.0.1:0',
+    join: [gossip],
+  });
+  await using client = await Client.connect({ address: rpc });
+
+  await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
+
+  await eventually(
+    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_000, dropped: 0 }]),
+    { withinMs: 60_000 },
+  );
+  const { code, stdout } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
+  expect(stdout).toContain(`${owner}: job succeeded`);
+  expect(stdout).toContain('library: no result, it is not an agent');
+  expect(code).toBe(0);
+}, 120_000);

@@ -1,5 +1,3 @@
-import { plural } from '@tserf/core/internal';
-
 /** Why a handler has dropped an event. */
 export type DropReason =
   | 'full'
@@ -14,30 +12,24 @@ export type DropReason =
 export const dropWarningMs = 600_000;
 
 const warningTexts = {
-  full: (events) =>
-    `it has dropped ${events}, because its queue was full (raise 'queue' or 'concurrency')`,
-  'not kept': (events) =>
-    `it had no room to keep ${events} in case the owner misses them (raise 'queue')`,
-  abandoned: (events) =>
-    `it has given up on ${events} during which three members in a row were lost (see the log)`,
-} satisfies Record<Exclude<DropReason, 'expired'>, (events: string) => string>;
+  full: "it has dropped events, because its queue was full (raise 'queue' or 'concurrency')",
+  'not kept': "it had no room to keep some events in case the owner misses them (raise 'queue')",
+  abandoned: 'it has given up on an event that was handed on too often (see the log)',
+} satisfies Record<Exclude<DropReason, 'expired'>, string>;
 
-/** Counts the events that a handler has dropped since its last ten minutes without a drop. */
+/** Remembers why a handler has dropped events in the last ten minutes. */
 export class RecentDrops {
-  readonly #counts = new Map<keyof typeof warningTexts, number>();
-  #lastMs = Number.NEGATIVE_INFINITY;
+  readonly #lastMs = new Map<keyof typeof warningTexts, number>();
 
-  add(reason: DropReason, nowMs: number): void {
-    if (reason === 'expired') return;
-    if (nowMs - this.#lastMs >= dropWarningMs) this.#counts.clear();
-    this.#lastMs = nowMs;
-    this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + 1);
+  /** Returns whether the drop is a warning. */
+  add(reason: DropReason, nowMs: number): boolean {
+    if (reason !== 'expired') this.#lastMs.set(reason, nowMs);
+    return reason !== 'expired';
   }
 
+  /** It has no count, because other members get a changed warning only after a while. */
   warning(nowMs: number): string | undefined {
-    if (nowMs - this.#lastMs >= dropWarningMs) return undefined;
-    return [...this.#counts]
-      .map(([reason, count]) => warningTexts[reason](plural(count, 'event')))
-      .join('; ');
+    const recent = [...this.#lastMs].filter(([, lastMs]) => nowMs - lastMs < dropWarningMs);
+    return recent.map(([reason]) => warningTexts[reason]).join('; ') || undefined;
   }
 }

@@ -47,6 +47,8 @@ export interface QueueHost {
   log(level: LogLevel, text: string): void;
   /** Aborted when the agent shuts down, which cancels all runs and prevents new ones. */
   readonly ending: AbortSignal;
+  /** Called after a drop that is a warning. */
+  readonly troubled?: (() => void) | undefined;
 }
 
 /** A warning is logged for runs that take longer than this, unless the handler has a timeout. */
@@ -161,9 +163,9 @@ export class HandlerQueue {
    * and to false if the event is dropped or the agent shuts down. While a run is hung, the promises
    * of the events behind it resolve early, but those events stay in the queue.
    */
-  add(event: HandlerEvent): Promise<boolean> {
-    const { concurrency, queueLimit } = this.#options;
-    if (this.#isClosed) return this.#successor?.add(event) ?? Promise.resolve(false);
+  add(event: HandlerEvent, queueLimit = this.#options.queueLimit): Promise<boolean> {
+    const { concurrency } = this.#options;
+    if (this.#isClosed) return this.#successor?.add(event, queueLimit) ?? Promise.resolve(false);
     if (this.#running.size >= concurrency && this.#waiting.length >= queueLimit) {
       this.drop('full');
       return Promise.resolve(false);
@@ -190,7 +192,7 @@ export class HandlerQueue {
   /** Counts an event or query that the handler will not get. */
   drop(reason: DropReason): void {
     this.#counters.dropped += 1;
-    this.#recentDrops.add(reason, performance.now());
+    if (this.#recentDrops.add(reason, performance.now())) this.#host.troubled?.();
     this.#rareLog.write('WARN', `agent: ${dropLines[reason]} for ${this.#label}`);
   }
 

@@ -82,6 +82,8 @@ interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnU
   readonly supervise: Supervise;
   /** Opens a state file in the node's directory. */
   openState?<Value>(name: string, format: StateFormat<Value>): Promise<StateFile<Value>>;
+  /** Called when an entry has a warning about lost work, which the other members should see. */
+  troubled?(): void;
   /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
   /**
@@ -198,7 +200,10 @@ export class Handlers {
       const newGate = () => {
         const journal = handler.once ? this.#journal(name) : undefined;
         const options = { name, from, coalesce: handler.coalesce, single, journal };
-        return new EventGate(options, (event) => queue.add(event), this.#host);
+        // The user events of a `single` handler have done their waiting, within the same limit.
+        const add = (event: ClusterEvent) =>
+          queue.add(event, handler.single && event.type === 'user' ? Infinity : undefined);
+        return new EventGate(options, add, this.#host);
       };
       const gate = old.find((each) => each.queue === queue)?.gate ?? newGate();
       const isFor = (event: ClusterEvent) =>
@@ -222,7 +227,10 @@ export class Handlers {
     const unchanged = [...runners].filter(([key]) => this.#runners.has(key));
     this.#runners = runners;
     for (const [, { plugin }] of unchanged) void plugin?.reloaded();
-    this.#singles.configure(singles);
+    this.#singles.configure(
+      singles,
+      (name) => this.#handlers.find(({ queue }) => queue.state.name === name)?.gate,
+    );
     this.#schedules.configure(
       this.#handlers.flatMap((handler, index) =>
         this.#scheduled(handler, config.handlers[index], schedules[index], saved),
@@ -349,7 +357,10 @@ export class Handlers {
       ...queue.state,
       losses: [queue.dropWarning],
     }));
-    const all = [...entries, ...scripts];
+    const inactive = this.#handlers
+      .filter((handler) => !active.includes(handler))
+      .map(({ queue, single }) => ({ name: queue.state.name, losses: [single()?.ownerProblem()] }));
+    const all = [...entries, ...inactive, ...scripts];
     return [...this.#warnings.update(all, performance.now()), ...this.plugins.warnings()];
   }
 
@@ -358,8 +369,8 @@ export class Handlers {
     return [...this.#runners.values()].map(({ queue, plugin }) => {
       const { isHung, ...state } = queue.state;
       const mismatch = entries.get(queue)?.mismatch();
-      const single = mismatch ? undefined : entries.get(queue)?.single();
-      const quorumProblem = single?.quorumProblem();
+      const single = entries.get(queue)?.single();
+      const quorumProblem = mismatch ? undefined : single?.quorumProblem();
       const active = quorumProblem === undefined ? 'idle' : 'no quorum';
       const resting = mismatch === undefined ? active : 'inactive';
       // While the plugin's setup is running, its current event counts as waiting.
@@ -452,7 +463,10 @@ export class Handlers {
         (mayOwn() && single()?.candidates().length !== 0),
       run: (event) => queue.add(event),
       absent: () => single()?.doubt(),
-      options: (key) => saved?.optionsFor(key),
+      options: (key) => ({
+        ...saved?.optionsFor(key),
+        overrunChanged: () => this.#host.troubled?.(),
+      }),
     };
     return [scheduled];
   }
@@ -539,6 +553,8 @@ export class Handlers {
     return new HandlerQueue(options, measured, {
       log: this.#host.log,
       ending: this.#ending.signal,
+      // A configuration that Serf could run causes no more traffic than Serf.
+      troubled: options.hungMs === undefined ? this.#host.troubled : undefined,
     });
   }
 }

@@ -92,6 +92,7 @@ export async function startHandlers(
     warnUnreadable: agent.stateFiles.warn,
     openState: (name, format) => agent.stateFiles.open(join(dir, name), format),
     supervise: agent.supervise,
+    troubled: () => void status.inventory(),
     status: () => status.read(),
     inventory: (options) => status.nodes(options),
     hasJoined,

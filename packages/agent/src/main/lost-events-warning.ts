@@ -4,7 +4,7 @@ import { dropWarningMs } from '../handlers/drops.js';
 /** Warns for a while when the gossip engine has dropped events before any handler could get them. */
 export class LostEventsWarning {
   readonly #warn: (message: string | undefined) => void;
-  readonly #counts = new Map<LostEventsNotice['cause'], number>();
+  readonly #causes = new Set<LostEventsNotice['cause']>();
   #expiry: Timer | undefined;
 
   constructor(warn: (message: string | undefined) => void) {
@@ -12,12 +12,11 @@ export class LostEventsWarning {
   }
 
   add(notice: LostEventsNotice): void {
-    this.#counts.set(notice.cause, (this.#counts.get(notice.cause) ?? 0) + notice.count);
-    const texts = [...this.#counts].map(([cause, count]) => lostEventsText({ cause, count }));
-    this.#warn(texts.join('; '));
+    this.#causes.add(notice.cause);
+    this.#warn([...this.#causes].map(lostEventsText).join('; '));
     this.stop();
     this.#expiry = after(dropWarningMs, () => {
-      this.#counts.clear();
+      this.#causes.clear();
       this.#warn(undefined);
     });
   }

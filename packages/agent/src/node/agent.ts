@@ -159,9 +159,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
 
   joinStateChanged(state: JoinState): void {
     this.#joinState = state;
-    const warning = joinWarning(state);
-    if (warning !== undefined) this.log('WARN', `agent: ${warning}`);
-    this.warn?.('join', warning);
+    this.warn?.('join', joinWarning(state));
   }
 
   /**

@@ -56,7 +56,7 @@ test('an agent whose seed has another key owns nothing, and its status says why'
 
   await vi.waitFor(async () => {
     const status = await agent.call(statusProtocol.requests.status, {});
-    expect(JSON.stringify(status.nodes)).toContain('owns no keys for up to ten minutes');
+    expect(JSON.stringify(status.nodes)).toContain("takes no share of the cluster's work");
   }, soon);
   expect(mayOwn()).toBe(false);
 });

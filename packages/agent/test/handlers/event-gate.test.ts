@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { EventGate, type GateOptions } from '../../src/handlers/event-gate.js';
 import { EventJournal } from '../../src/handlers/event-journal.js';
 import { HandlerQueue, type RunHandler } from '../../src/handlers/handler-queue.js';
+import { statusProtocol } from '../../src/status/protocol.js';
 import { testMember } from '../../src/testing/index.js';
 import { incomingQuery, userEvent } from '../events.js';
 import { eventually } from '../running.js';
@@ -216,6 +217,36 @@ describe('in a cluster', () => {
 
     await cluster.untilLines(1);
     expect(cluster.lines()).toEqual(['early']);
+  }, 60_000);
+
+  test('a reload that removes `single` keeps the queued events', async () => {
+    await using cluster = new HandlerCluster();
+    const entry = { name: 'job', script: `cat >>${cluster.dir}/written; sleep 0.3`, on: 'user' };
+    const agent = await cluster.start('a', [{ ...entry, single: true }]);
+    for (const text of '123') await agent.event('job', Buffer.from(text), false);
+
+    await cluster.reload('a', [entry]);
+
+    await cluster.untilLines(3);
+    expect(cluster.lines().sort()).toEqual([...'123']);
+  }, 60_000);
+
+  test("an agent's status shows that another has dropped events, even without plugins", async () => {
+    await using cluster = new HandlerCluster();
+    await cluster.start('a', [{ name: 'slow', script: 'sleep 600', on: 'user', queue: 0 }]);
+    const other = await cluster.start('b');
+
+    for (const text of '12') await other.event('job', Buffer.from(text), false);
+
+    await vi.waitFor(
+      async () => {
+        const { nodes } = await other.call(statusProtocol.requests.status, {});
+        expect(nodes.find(({ name }) => name === 'a')?.warnings).toMatchObject([
+          { name: 'handler.slow' },
+        ]);
+      },
+      { timeout: 30_000, interval: 250 },
+    );
   }, 60_000);
 
   test('the same event runs again with `once` after the only agent has restarted', async () => {

@@ -14,6 +14,7 @@ import {
 } from '@tserf/command';
 import { printFailure, printResult } from '@tserf/command/experimental';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
+import { type Absence, watchAwaited } from './event-wait.js';
 import { mayExceedPacket, payloadFlag, readPayload } from './payload.js';
 import { streamUpdates } from './query-updates.js';
 import { isSigned, signFlags, signPayload } from './sign-payload.js';
@@ -139,6 +140,11 @@ const noResponseReason = 'it runs Serf or did not respond';
 const readyMs = 2_000;
 const maxWaitMs = 600_000;
 
+const absenceReasons: Record<Absence, string> = {
+  gone: 'it has left or failed',
+  'no agent': 'it is not an agent',
+};
+
 /**
  * Subscribes to the handler results for the next event with this name, sends the event, and prints
  * the results.
@@ -186,20 +192,35 @@ async function sendAndWait(
     printText(context, `Event '${name}' dispatched`);
     if (busy.size === 0) await reports.stop();
   };
-  await Promise.all([read(), send()]);
+  const absent = new Map<string, Absence>();
+  const ended = new AbortController();
+  const watch = () =>
+    watchAwaited(client, busy, ended.signal, (node, absence) => {
+      absent.set(node, absence);
+      busy.delete(node);
+      if (busy.size === 0) void reports.stop();
+    });
+  await Promise.all([read().finally(() => ended.abort()), send().then(watch)]);
 
   for (const node of missing)
     printText(context, `${showValue(node)}: no result, ${noResponseReason}`);
+  for (const [node, absence] of absent)
+    printText(context, `${showValue(node)}: no result, ${absenceReasons[absence]}`);
   for (const node of busy) printText(context, `${showValue(node)}: no result after ten minutes`);
   const all = [...results.values()].flat();
   const json = [...results].map(([node, handlers]) => ({
     node,
     handlers: handlers.map(resultJson),
   }));
-  printResult(context, undefined, { name, results: json, missing: [...missing, ...busy] });
+  printResult(context, undefined, {
+    name,
+    results: json,
+    missing: [...missing, ...absent.keys(), ...busy],
+  });
   if (all.every(({ outcome }) => outcome === 'unhandled'))
     return printFailure(context.io, 'Error', `no member handled '${name}'`);
-  return busy.size === 0 && all.every(({ outcome }) => outcome !== 'failed') ? 0 : 1;
+  const isComplete = busy.size === 0 && ![...absent.values()].includes('gone');
+  return isComplete && all.every(({ outcome }) => outcome !== 'failed') ? 0 : 1;
 }
 
 function resultText(results: readonly EventResult[]): string {

@@ -137,8 +137,8 @@ test('-all prints a line for each handler, and names the members whose handlers 
   const { code, stdout } = await run(['handlers', '-all'], { connect: cluster().connect });
 
   expect(code).toBe(0);
-  expect(stdout).toBe(`web-1  deploy  idle  waiting 0  succeeded 0  failed 0  timed out 0
-web-1  x       idle  waiting 0  succeeded 0  failed 0  timed out 2  no nginx
+  expect(stdout).toBe(`web-1  deploy  idle  waiting 0  succeeded 0  failed 0  timed out 0  dropped 0
+web-1  x       idle  waiting 0  succeeded 0  failed 0  timed out 2  dropped 0  no nginx
 odd: sent a list that this version of tserf cannot read
 serf-1: did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent
 silent: did not respond

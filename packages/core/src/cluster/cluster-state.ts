@@ -202,7 +202,8 @@ export class ClusterState {
       }
       case 'eventsLost':
         // The engine logs each late event itself.
-        if (notice.cause === 'backlog') this.listeners.lost(lostEventsText(notice));
+        if (notice.cause === 'backlog')
+          this.listeners.lost(`${notice.count} ${lostEventsText('backlog')}`);
         this.onLostEvents?.(notice);
         break;
       case 'ownAddress':

@@ -9,10 +9,10 @@ export interface LostEventsOption {
   readonly [onLostEvents]?: (notice: LostEventsNotice) => void;
 }
 
-export function lostEventsText({ cause, count }: Omit<LostEventsNotice, 'type'>): string {
+export function lostEventsText(cause: LostEventsNotice['cause']): string {
   const reason =
     cause === 'backlog'
       ? 'piled up while the main thread was busy'
       : 'arrived too late to be told from duplicates';
-  return `${count} event(s) or queries were dropped, because they ${reason}`;
+  return `events or queries were dropped, because they ${reason}`;
 }

@@ -25,7 +25,7 @@ export function joinWarning(state: JoinState): string | undefined {
   const cause = 'every seed that answers has another gossip key or cluster label';
   const remedy = 'give all members the same key and label';
   if (state === 'refused')
-    return `This node owns no keys for up to ten minutes, because ${cause} (${remedy})`;
+    return `This node takes no share of the cluster's work for up to ten minutes, because ${cause} (${remedy})`;
   if (state === 'refusedForLong')
     return `This node acts as a cluster of its own, because ${cause} (${remedy})`;
   return undefined;

@@ -1,4 +1,4 @@
-import type { EventGroup, UserEventMessage } from '../wire/serf-messages.js';
+import type { RecentGroup, UserEventMessage } from '../wire/serf-messages.js';
 import { utf8Bytes, utf8Text } from '../wire/utf8.js';
 
 /** How long, and up to which size, events are kept. */
@@ -35,20 +35,20 @@ export class RecentEvents {
     bytes: new Uint8Array(),
   };
 
-  add({ ltime, name, payload }: Omit<UserEventMessage, 'type'>, nowMs: number): void {
+  add({ ltime, name, payload }: Omit<UserEventMessage, 'type'>, arrivedMs: number): void {
     if (name !== this.#name.text) this.#name = { text: name, bytes: utf8Bytes(name) };
     const nameBytes = this.#name.bytes;
     const size = headerBytes + nameBytes.length + (payload?.length ?? 0);
     const chunk = this.#chunkFor(size);
     const { bytes, view, length: start } = chunk;
-    view.setFloat64(start, nowMs);
+    view.setFloat64(start, arrivedMs);
     view.setFloat64(start + 8, ltime);
     view.setInt32(start + 16, nameBytes.length);
     view.setInt32(start + 20, payload?.length ?? -1);
     bytes.set(nameBytes, start + headerBytes);
     if (payload !== undefined) bytes.set(payload, start + headerBytes + nameBytes.length);
     chunk.length += size;
-    chunk.lastMs = nowMs;
+    chunk.lastMs = Math.max(chunk.lastMs, arrivedMs);
     chunk.earliestTime = Math.min(chunk.earliestTime, ltime);
   }
 
@@ -59,21 +59,21 @@ export class RecentEvents {
   }
 
   /** Returns the events with Lamport times before `ltime`, in the order of their arrival. */
-  before(ltime: number, nowMs: number): EventGroup[] {
-    const groups: EventGroup[] = [];
+  before(ltime: number, nowMs: number): RecentGroup[] {
+    const groups: RecentGroup[] = [];
     for (const { bytes, view, length, earliestTime } of this.#chunks) {
       for (let start = 0; earliestTime < ltime && start < length;) {
         const time = view.getFloat64(start + 8);
-        const isWanted = time < ltime && nowMs - view.getFloat64(start) <= recentMs;
+        const ageMs = Math.ceil(nowMs - view.getFloat64(start));
         const nameStart = start + headerBytes;
         const payloadStart = nameStart + view.getInt32(start + 16);
         const payloadLength = view.getInt32(start + 20);
         start = payloadStart + Math.max(0, payloadLength);
-        if (!isWanted) continue;
+        if (time >= ltime || ageMs > recentMs) continue;
         const name = utf8Text(bytes.subarray(nameStart, payloadStart));
         // The buffer may be reused while the push/pull is being encoded.
         const payload = payloadLength < 0 ? undefined : bytes.slice(payloadStart, start);
-        groups.push({ ltime: time, events: [{ name, payload }] });
+        groups.push({ ltime: time, ageMs, events: [{ name, payload }] });
       }
     }
     return groups.slice(-countLimit);

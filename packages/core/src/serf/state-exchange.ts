@@ -143,14 +143,14 @@ export class StateExchange {
   }
 
   /** Delivers the events in Lamport order. A push/pull doesn't include their coalesce flag. */
-  *#mergeEvents(groups: readonly (EventGroup | undefined)[]): Steps<void> {
+  *#mergeEvents(groups: readonly ((EventGroup & { ageMs?: number }) | undefined)[]): Steps<void> {
     const filled = groups.filter((group) => group !== undefined);
     let index = 0;
-    for (const { ltime, events } of filled.sort((a, b) => a.ltime - b.ltime)) {
+    for (const { ltime, events, ageMs } of filled.sort((a, b) => a.ltime - b.ltime)) {
       for (const event of events) {
         if (isNextStep(index)) yield;
         index += 1;
-        this.#parts.events.take({ ltime, ...event, coalesce: false });
+        this.#parts.events.take({ ltime, ...event, coalesce: false }, ageMs);
       }
     }
   }

@@ -55,6 +55,8 @@ export class UserEvents {
   #hasReceived = false;
   /** The cluster's clock when this node last joined it. Undefined until the first push/pull. */
   #joinedTime: number | undefined;
+  /** When that first push/pull was. */
+  #metMs = Number.POSITIVE_INFINITY;
   /** The places in the queue of this node's latest events, as `addedCount` gives them. */
   #ownPlaces: number[] = [];
   /** Events that get their Lamport time when it is their turn, with the next one last. */
@@ -130,7 +132,7 @@ export class UserEvents {
   #broadcast(message: UserEventMessage): string | undefined {
     const encoded = encodeSerfMessage(message);
     const error = encodedSizeProblem(encoded, this.#context.options.userEventSizeLimit);
-    if (error !== undefined || !this.#deliver(message, false)) return error;
+    if (error !== undefined || !this.#deliver(message, false, this.#context.nowMs)) return error;
     if (this.#queue.add(encoded)) this.#ownPlaces.push(this.#queue.addedCount);
     else {
       const { name } = message;
@@ -141,14 +143,21 @@ export class UserEvents {
     return undefined;
   }
 
-  /** Delivers another member's event if it is new, and returns whether it was. */
-  take(event: Omit<UserEventMessage, 'type'>): boolean {
-    const isNew = this.#deliver(event, event.ltime < (this.#joinedTime ?? Infinity));
+  /**
+   * Delivers another member's event if it is new, and returns whether it was.
+   *
+   * @param ageMs Set for an event from beyond Serf's window. If it is older than this node's first
+   *   push/pull, an earlier process of this node may have delivered it.
+   */
+  take(event: Omit<UserEventMessage, 'type'>, ageMs?: number): boolean {
+    const arrivedMs = this.#context.nowMs - (ageMs ?? 0);
+    if (ageMs !== undefined && arrivedMs < this.#metMs) return false;
+    const isNew = this.#deliver(event, event.ltime < (this.#joinedTime ?? Infinity), arrivedMs);
     this.#hasReceived ||= isNew;
     return isNew;
   }
 
-  #deliver(event: Omit<UserEventMessage, 'type'>, isReplayed: boolean): boolean {
+  #deliver(event: Omit<UserEventMessage, 'type'>, isReplayed: boolean, arrivedMs: number): boolean {
     const { ltime, name, payload, coalesce } = event;
     if (!this.seen.witness(ltime)) return false;
     if (sizeOf(event) > userEventLimitBytes) {
@@ -158,7 +167,7 @@ export class UserEvents {
     }
     if (!this.seen.add(ltime, { name, payload }, name)) return false;
     this.#delivered += 1;
-    if (isIntact(event)) this.recent.add(event, this.#context.nowMs);
+    if (isIntact(event)) this.recent.add(event, arrivedMs);
     this.#context.emit({
       type: 'event',
       event: { type: 'user', ltime, name, payload, coalesce, isReplayed },
@@ -173,6 +182,7 @@ export class UserEvents {
   met(eventTime: number, isJoin: boolean): boolean {
     const isFirst = this.#joinedTime === undefined;
     const isNew = isFirst || (isJoin && !this.#hasReceived);
+    if (isFirst) this.#metMs = this.#context.nowMs;
     if (isNew) this.seen.start();
     const time = Math.min(eventTime, this.seen.clock.time);
     if (isFirst || isJoin) this.#joinedTime = Math.max(this.#joinedTime ?? 0, time);

@@ -190,8 +190,13 @@ export interface SerfState {
   /** The latest user events; `undefined` for empty slots. */
   readonly events: readonly (EventGroup | undefined)[];
   /** Earlier events of the last minute. Only tserf reads them (protocol/serf §13.4). */
-  readonly recentEvents?: readonly (EventGroup | undefined)[];
+  readonly recentEvents?: readonly RecentGroup[];
   readonly queryLTime: number;
+}
+
+export interface RecentGroup extends EventGroup {
+  /** How long ago the events were first received. */
+  readonly ageMs: number;
 }
 
 /** A message that the receiver must forward to `node` unchanged. `inner` includes its type byte. */

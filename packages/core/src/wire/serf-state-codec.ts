@@ -1,7 +1,12 @@
 import { DecodeError } from './decode-error.js';
 import { FieldNames, MsgpackReader } from './msgpack-reader.js';
 import { MsgpackWriter } from './msgpack-writer.js';
-import { type EventGroup, type SerfState, serfMessageType } from './serf-messages.js';
+import {
+  type EventGroup,
+  type RecentGroup,
+  type SerfState,
+  serfMessageType,
+} from './serf-messages.js';
 import { isNextStep, type Steps } from './steps.js';
 import { bytes, type Codec, listOf, lossyText, optional, struct, uint } from './struct-codec.js';
 
@@ -41,9 +46,13 @@ const eventGroup: Codec<EventGroup> = struct({
   events: ['Events', listOf(groupedEvent)],
 });
 
-const optionalGroup = optional(eventGroup);
+const eventGroups = listOf(optional(eventGroup));
 
-const eventGroups = listOf(optionalGroup);
+const recentGroup: Codec<RecentGroup> = struct({
+  ageMs: ['AgeMs', uint(2 ** 32 - 1)],
+  ltime: ['LTime', lamportTime],
+  events: ['Events', listOf(groupedEvent)],
+});
 
 /**
  * Encodes a state, starting with the type byte. The status times needn't be sorted, because these
@@ -64,7 +73,7 @@ export function* encodeSerfState(state: SerfState): Steps<Uint8Array> {
   if (recentEvents.length > 0) writer.key('RecentEvents').arrayHeader(recentEvents.length);
   for (const [index, group] of recentEvents.entries()) {
     if (isNextStep(index)) yield;
-    optionalGroup.write(writer, group);
+    recentGroup.write(writer, group);
   }
   writer.key('StatusLTimes').mapHeader(state.statusLTimes.size);
   let index = 0;
@@ -102,7 +111,7 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
         eventLTime = lamportTime.read(reader);
         break;
       case 'Events':
-        events = yield* readEvents(reader);
+        events = yield* readEvents(reader, eventGroup);
         break;
       case 'LTime':
         ltime = lamportTime.read(reader);
@@ -114,7 +123,9 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
         queryLTime = lamportTime.read(reader);
         break;
       case 'RecentEvents':
-        recentEvents = yield* readEvents(reader);
+        recentEvents = (yield* readEvents(reader, recentGroup)).filter(
+          (group) => group !== undefined,
+        );
         break;
       case 'StatusLTimes':
         statusLTimes = yield* readStatusTimes(reader);
@@ -154,12 +165,15 @@ function* readStatusTimes(reader: MsgpackReader): Steps<Map<string, number>> {
   return times;
 }
 
-function* readEvents(reader: MsgpackReader): Steps<(EventGroup | undefined)[]> {
-  const groups: (EventGroup | undefined)[] = [];
+function* readEvents<Group extends EventGroup>(
+  reader: MsgpackReader,
+  codec: Codec<Group>,
+): Steps<(Group | undefined)[]> {
+  const groups: (Group | undefined)[] = [];
   let events = 0;
   for (let left = checked(reader.arrayHeader(), maxEventSlots); left > 0; left -= 1) {
     if (groups.length > serfEventSlots && isNextStep(groups.length)) yield;
-    const group = reader.tryNil() ? undefined : eventGroup.read(reader);
+    const group = reader.tryNil() ? undefined : codec.read(reader);
     events = checked(events + (group?.events.length ?? 0), maxEvents);
     groups.push(group);
   }

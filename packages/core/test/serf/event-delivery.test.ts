@@ -146,6 +146,27 @@ describe('a burst', () => {
     expect(resolved(alpha)).toHaveLength(1_000);
   });
 
+  test('is not repeated by members that have restarted, and first meet each other', () => {
+    const { network, nodes } = clusterOf('alpha');
+    const [alpha] = nodes as [NodeUnderTest];
+    sendMany(alpha, 1_000);
+    network.runFor(1_000);
+    const late = network.start('late');
+    network.join(late, network.start('other'));
+    late.receive({
+      type: 'userEvent',
+      ltime: 1_000,
+      name: 'e',
+      payload: undefined,
+      coalesce: false,
+    });
+
+    late.mergeState(alpha.state());
+    network.runFor(5_000);
+
+    expect(late.userEvents).toHaveLength(512);
+  });
+
   test('is replayed to a newcomer only as far as Serf would, even by later push/pulls', () => {
     const { network, nodes } = clusterOf('alpha');
     const [alpha] = nodes as [NodeUnderTest];

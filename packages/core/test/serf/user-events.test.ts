@@ -123,7 +123,7 @@ test('the events in a push/pull are in order and limited in size (weakness 22)',
     for (const name of ['a', 'b']) take(known, { ltime, name, payload });
   }
 
-  const groups = known.groups(false).events;
+  const groups = known.groups(false).events.filter((group) => group !== undefined);
 
   const times = groups.map((group) => group.ltime);
   expect(times).toEqual([...times].sort((a, b) => a - b));
@@ -191,7 +191,14 @@ describe('sending', () => {
 
     expect(done).toEqual({ type: 'done', request: 7, error: undefined });
     expect(delivered).toEqual([
-      { type: 'user', ltime: 1, name: 'deploy', payload: bytes('v1'), coalesce: true },
+      {
+        type: 'user',
+        ltime: 1,
+        name: 'deploy',
+        payload: bytes('v1'),
+        coalesce: true,
+        isReplayed: false,
+      },
     ]);
     expect(Buffer.from(queued[0] ?? []).toString('hex')).toBe(
       '0384a24343c3a54c54696d6501a44e616d65a66465706c6f79a75061796c6f6164a27631',

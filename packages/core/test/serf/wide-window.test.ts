@@ -46,6 +46,7 @@ test('the recent events come back as they were, and only the latest 8 MiB of the
   expect([...groups.slice(0, 2), ...groups.slice(-2)]).toEqual(
     [3_990 - groups.length, 3_991 - groups.length, 3_988, 3_989].map((ltime) => ({
       ltime,
+      ageMs: 0,
       events: [eventAt(ltime)],
     })),
   );

@@ -294,11 +294,13 @@ export class Scheduler {
     const dueMs = this.#dueMs;
     const isRegular = Date.now() >= this.#regularDueMs;
     const scheduledAt = isRegular ? Math.max(dueMs, this.#schedule.latest(Date.now())) : dueMs;
+    if (scheduledAt === this.#interruptedMs)
+      this.#warn(`repeats its run for ${timeText(scheduledAt)}, which a restart has interrupted`);
     if (scheduledAt > dueMs) this.#warn('is behind schedule; missed runs are combined into one');
     this.#isRunning = true;
     const timer = after(this.#overrunDelayMs(), () =>
       this.#setOverrun(
-        `its run for ${timeText(scheduledAt)} is still going, and holds up the later ones (set a timeout to limit it)`,
+        `its run for ${timeText(scheduledAt)} is still going, and holds up the later ones (end its process, and set a timeout for the future)`,
       ),
     );
     await this.#host.starting?.(scheduledAt);

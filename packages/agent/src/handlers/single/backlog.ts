@@ -24,14 +24,18 @@ export interface Kept<Event> {
   readonly firstMember: string | undefined;
   /** How often a member that had taken it over has started it. */
   handOns: number;
-  /** Whether another member may have been responsible for it. */
-  isInherited: boolean;
+  /** `inherited` if another member may have been responsible for it, and `own` once it has run here. */
+  origin: 'new' | 'inherited' | 'own';
   /** What the other candidates have said about it. `wants` is followed by the event itself. */
   holders: Map<Peer, 'has' | 'wants' | 'lacks'> | undefined;
 }
 
 /** An event is offered to the other candidates once gossip should long have brought it. */
 export const offerAfterMs = 500;
+
+/** A standby hears within this time that the owner has finished an event, however far back it is. */
+const overflowGraceMs = 7_000;
+const overflowLimit = 65_536;
 
 /** The events of one handler that this node keeps, and those that it knows to be finished. */
 export class Backlog<Event> {
@@ -42,6 +46,8 @@ export class Backlog<Event> {
   readonly lacked = new Set<Kept<Event>>();
   readonly #rules: EventRules<Event>;
   #kept = new Map<string, Kept<Event>>();
+  /** When each event was turned away that is not known to be finished. */
+  readonly #overflow = new Map<string, number>();
   #lastSerial = 0;
 
   constructor(rules: EventRules<Event>) {
@@ -69,6 +75,7 @@ export class Backlog<Event> {
   add(key: string, event: Event, firstMember: string | undefined, nowMs: number): Answer {
     const answer = this.#answerFor(key);
     if (answer !== 'lacks') return answer;
+    this.#overflow.delete(key);
     this.#lastSerial += 1;
     this.#kept.set(key, {
       key,
@@ -77,7 +84,7 @@ export class Backlog<Event> {
       serial: this.#lastSerial,
       firstMember,
       handOns: 0,
-      isInherited: false,
+      origin: 'new',
       holders: undefined,
     });
     return answer;
@@ -86,6 +93,7 @@ export class Backlog<Event> {
   /** @param source The instance that has reported it, if any. */
   finish(key: string, where: 'here' | 'elsewhere', source?: string): void {
     this.log.add(key, source);
+    this.#overflow.delete(key);
     const kept = this.#kept.get(key);
     if (kept === undefined) return;
     this.#kept.delete(key);
@@ -93,11 +101,32 @@ export class Backlog<Event> {
     this.#rules.finished(kept.event, where);
   }
 
+  get hasOverflow(): boolean {
+    return this.#overflow.size > 0;
+  }
+
+  /** Remembers an event that didn't fit, since another candidate may have it. Returns false if it can't. */
+  turnAway(key: string, nowMs: number): boolean {
+    if (this.#overflow.size >= overflowLimit) return false;
+    this.#overflow.set(key, nowMs);
+    return true;
+  }
+
+  /** Forgets the events that were turned away, and haven't turned up since. Returns their number. */
+  takeOverflow(nowMs: number): number {
+    const before = this.#overflow.size;
+    for (const [key, atMs] of this.#overflow) {
+      if (nowMs - atMs < overflowGraceMs) break;
+      this.#overflow.delete(key);
+    }
+    return before - this.#overflow.size;
+  }
+
   /** Marks all events as inherited, and puts those from other candidates in their places. */
   inherit(): void {
     const { ltimeOf } = this.#rules;
     const sorted = [...this.#kept.values()].sort((a, b) => ltimeOf(a.event) - ltimeOf(b.event));
-    for (const kept of sorted) kept.isInherited = true;
+    for (const kept of sorted) if (kept.origin === 'new') kept.origin = 'inherited';
     this.#kept = new Map(sorted.map((kept) => [kept.key, kept]));
   }
 
@@ -128,7 +157,7 @@ export class Backlog<Event> {
     const kept = this.#kept.get(key);
     if (kept === undefined) return this.#answerFor(key);
     kept.handOns = Math.max(kept.handOns, handOns);
-    kept.isInherited ||= shared !== undefined || handOns > 0;
+    if (kept.origin === 'new' && (shared !== undefined || handOns > 0)) kept.origin = 'inherited';
     this.#note(kept, peer, 'has');
     return 'has';
   }

@@ -31,11 +31,14 @@ interface Link {
   confirmed: number;
   /** The same, but without taking itself for the owner or having more events to give. */
   yielded: number;
+  /** Whether this node has stopped waiting for it, although it still takes itself for the owner. */
+  isRival: boolean;
   /** Since when this node has been waiting for it to yield. */
   awaited: { readonly change: number; readonly sinceMs: number } | undefined;
 }
 
 interface Asking {
+  readonly sentMs: number;
   readonly change: number;
   /** The peer's latest report, and the latest kept event, when the request was sent. */
   readonly peerSerial: number;
@@ -65,6 +68,8 @@ export class Exchanges<Event> {
   readonly #links = new WeakMap<Peer, Link>();
   #serial = 0;
   #change = 1;
+  /** When the latest request was sent that a candidate has answered in full. */
+  freshMs = Number.NEGATIVE_INFINITY;
 
   constructor(instance: string, line: Line, backlog: Backlog<Event>, nowMs: number) {
     this.#instance = instance;
@@ -94,6 +99,7 @@ export class Exchanges<Event> {
       if (link.awaited?.change !== change) link.awaited = { change, sinceMs: nowMs };
       if (nowMs - link.awaited.sinceMs < patienceMs) return false;
       link.yielded = change;
+      link.isRival = true;
     }
     link.awaited = undefined;
     return true;
@@ -124,6 +130,7 @@ export class Exchanges<Event> {
     const report = this.report(peer, own, nowMs);
     link.askedMs = nowMs;
     link.asking = {
+      sentMs: nowMs,
       change: this.#change,
       peerSerial: peer.serial,
       keptSerial: this.#backlog.lastSerial,
@@ -186,6 +193,8 @@ export class Exchanges<Event> {
     if (report.serial < peer.serial) return peer;
     peer.serial = report.serial;
     peer.heardMs = nowMs;
+    link.isRival &&= report.isOwner;
+    if (report.isOwner && !link.isRival) link.yielded = 0;
     peer.startedMs = nowMs - report.ageMs;
     peer.running = new Map(
       report.running.map(([key, handOns, started]) => [key, { handOns, isStarted: started === 1 }]),
@@ -215,6 +224,7 @@ export class Exchanges<Event> {
     link.hasMore = !isComplete || asking.hasMore || peer !== asked;
     if (!isComplete) return;
     link.confirmed = asking.change;
+    this.freshMs = Math.max(this.freshMs, asking.sentMs);
     if (!report.isOwner && report.offers.length === 0) link.yielded = asking.change;
     if (report.isOwner && link.awaited !== undefined) link.notBeforeMs = nowMs + retryMs;
   }
@@ -266,6 +276,7 @@ function newLink(): Link {
     hasMore: false,
     confirmed: 0,
     yielded: 0,
+    isRival: false,
     awaited: undefined,
   };
 }

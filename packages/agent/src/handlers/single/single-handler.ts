@@ -28,6 +28,8 @@ export interface SingleHost {
   members(): readonly SerfMember[];
   readonly peers: Pick<Peers, 'request' | 'ownersOf' | 'watchOwners'>;
   readonly log: Log;
+  /** Called while there is an `ownerProblem`. */
+  troubled?(): void;
 }
 
 /** What has come of giving an event to a handler. `skipped` means that it needed no run. */
@@ -47,7 +49,7 @@ export interface SingleOptions extends Limits {
 const tickMs = 100;
 
 /** Runs that follow each other without a pause let the event loop turn after this long. */
-const sliceMs = 10;
+const sliceMs = 250;
 
 /** How long the last reports may delay a stop. */
 const closeLimitMs = 500;
@@ -82,6 +84,7 @@ export class SingleHandler {
         self: host.self().name,
         instance: randomUUID(),
         abandoned: (event) => this.#abandoned(event),
+        overflowed: () => this.#options.drop(this.#succession.isOwner ? 'full' : 'not kept'),
         rules: {
           ltimeOf: ({ ltime }) => ltime,
           share: shared,
@@ -156,10 +159,10 @@ export class SingleHandler {
     this.#reconcile();
   }
 
-  /** Number of events that wait for this node to run them. */
+  /** Number of events that wait here, and not for another member. */
   get waiting(): number {
-    const { isOwner, line, waiting } = this.#succession;
-    return isOwner || !line.view.hasQuorum ? waiting : 0;
+    const { isOwner, isStranded, line, waiting } = this.#succession;
+    return isOwner || isStranded || (line.view.isSelected && !line.view.hasQuorum) ? waiting : 0;
   }
 
   /** Describes the members that the handler lacks for its quorum, if any. */
@@ -171,24 +174,31 @@ export class SingleHandler {
     return `it needs ${quorum} live members that match 'where', and has ${ranked.length}`;
   }
 
-  /** Says so if events are left to an owner that is alive, but has long been silent. */
+  /** Says so if events wait for a member that can't run them. */
   ownerProblem(): string | undefined {
-    const { line, waiting } = this.#succession;
+    const { line, waiting, isStranded } = this.#succession;
+    if (isStranded)
+      return "it has queued events that no other member can run, but 'where' no longer selects this node";
     const { name = '', silentSinceMs = Infinity } = line.find(line.names[0] ?? '') ?? {};
     if (waiting === 0 || performance.now() - silentSinceMs < 3 * patienceMs) return undefined;
     return `its events are waiting for '${printable(name)}', which is alive, but doesn't answer on its gossip port over TCP`;
   }
 
+  /** Returns the events that wait for this node as the owner, which no other member will then run. */
+  release(): UserEvent[] {
+    return this.#succession.release();
+  }
+
   /** Starts no more runs, and resolves once the other candidates know what this node has done. */
   async close(end: 'stopping' | 'removed'): Promise<void> {
-    const { line, waiting } = this.#succession;
+    const { hasOtherCandidates, isOwner, waiting } = this.#succession;
+    const events = `${waiting} queued event(s) of '${this.#name}'`;
+    if (waiting > 0 && !hasOtherCandidates)
+      this.#host.log('WARN', `agent: Dropping ${events}, which no other member can take over`);
+    else if (waiting > 0 && isOwner)
+      this.#host.log('INFO', `agent: Leaving ${events} to the other members that have it`);
     this.#succession.end(end);
     this.#stopWatching();
-    if (waiting > 0 && !line.witnesses.some((name) => line.standingOf(name) === 'candidate'))
-      this.#host.log(
-        'WARN',
-        `agent: Dropping ${waiting} queued event(s) of '${this.#name}', which no other member can take over`,
-      );
     const told = async () => {
       this.#reconcile();
       while (this.#exchanges.size > 0) await Promise.all(this.#exchanges);
@@ -200,10 +210,9 @@ export class SingleHandler {
   }
 
   #keep(event: UserEvent, nowMs: number): Promise<boolean> {
-    const result = this.#succession.take(keyOf(event), event, event.isReplayed, nowMs);
-    if (result === 'kept') return new Promise((done) => this.#takers.set(event, done));
-    if (result === 'full') this.#options.drop(this.waiting > 0 ? 'full' : 'not kept');
-    return Promise.resolve(false);
+    if (!this.#succession.take(keyOf(event), event, event.isReplayed, nowMs))
+      return Promise.resolve(false);
+    return new Promise((done) => this.#takers.set(event, done));
   }
 
   #settle(event: UserEvent, isFinished: boolean): void {
@@ -266,7 +275,7 @@ export class SingleHandler {
 
   async #run({ key, event }: Kept<UserEvent>): Promise<void> {
     const outcome = await this.#options.run(event);
-    // The handler's queue is full of queries, or a reload or the agent's stop has ended the run.
+    // A reload or the agent's stop has ended the run.
     if (outcome === 'unfinished') await new Promise<void>((go) => after(tickMs, go));
     if (outcome === 'skipped') this.#settle(event, false);
     this.#succession.ran(key, outcome !== 'unfinished');
@@ -289,6 +298,7 @@ export class SingleHandler {
       this.#exchanges.add(exchange);
     }
     if (isWaiting) this.#reconcileIn(tickMs);
+    if (this.ownerProblem() !== undefined) this.#host.troubled?.();
   }
 
   async #ask({ peer: { name }, report }: Request): Promise<Reply> {

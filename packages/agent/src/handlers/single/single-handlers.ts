@@ -1,4 +1,4 @@
-import type { IncomingRequest } from '@tserf/core';
+import type { IncomingRequest, UserEvent } from '@tserf/core';
 import type { SingleHandler, SingleHost, SingleOptions } from './single-handler.js';
 
 /**
@@ -23,10 +23,19 @@ export class SingleHandlers {
     return this.#byName.get(name);
   }
 
-  configure(entries: ReadonlyMap<string, SingleOptions>): void {
+  /** @param heirOf Returns the entry of this name if it is no longer `single`. */
+  configure(
+    entries: ReadonlyMap<string, SingleOptions>,
+    heirOf?: (name: string) => { take(event: UserEvent): unknown } | undefined,
+  ): void {
     const before = this.#byName;
     this.#byName = new Map();
-    for (const [name, handler] of before) if (!entries.has(name)) void handler.close('removed');
+    for (const [name, handler] of before) {
+      if (entries.has(name)) continue;
+      const heir = heirOf?.(name);
+      if (heir !== undefined) for (const event of handler.release()) heir.take(event);
+      void handler.close('removed');
+    }
     for (const [name, options] of entries) {
       if (this.#create === undefined) throw new Error('the single handlers were not loaded');
       const handler = before.get(name) ?? new this.#create(name, options, this.#host);

@@ -22,6 +22,12 @@ export const handOnLimit = 2;
 /** A standby asks less often the further back it is, so that the owner's load stays bounded. */
 const pollDelayMs = { perRank: 250, most: 5_000 };
 
+/**
+ * An owner that hasn't heard from a witness for `staleMs` may have been paused, and replaced in the
+ * meantime. It asks before it runs an event, but waits no longer than `waitMs` for the answer.
+ */
+const recheck = { staleMs: 2_000, waitMs: 500 };
+
 export interface SuccessionOptions<Event> {
   readonly self: string;
   /** Unique to this object. */
@@ -29,6 +35,8 @@ export interface SuccessionOptions<Event> {
   readonly rules: EventRules<Event>;
   /** Called for an event that has been handed on too often. It then counts as finished. */
   abandoned(event: Event): void;
+  /** Called for an event for which there was no room. */
+  overflowed(): void;
 }
 
 export interface Limits {
@@ -57,6 +65,7 @@ export class Succession<Event> {
   #concurrency = 1;
   /** While this node is the owner, the change with which it became that. */
   #term: { readonly change: number; isSettled: boolean } | undefined;
+  #recheck: { readonly change: number; readonly sinceMs: number } | undefined;
   #end: 'stopping' | 'removed' | undefined;
   /** When this node last had a reason to ask the owner, other than a kept event. */
   #doubtedMs = Number.NEGATIVE_INFINITY;
@@ -94,16 +103,38 @@ export class Succession<Event> {
     return Math.max(0, this.#backlog.size - started.length);
   }
 
+  /** Whether another member has the handler. */
+  get hasOtherCandidates(): boolean {
+    return this.line.witnesses.some((name) => this.line.standingOf(name) === 'candidate');
+  }
+
+  /** Whether this node keeps events that it may not run, and that no other member can. */
+  get isStranded(): boolean {
+    const { size, lacked } = this.#backlog;
+    if (this.line.view.isSelected || size === this.#runs.size) return false;
+    return this.line.names.length === 0 || [...lacked].some((kept) => !this.#firstHolder(kept));
+  }
+
   /**
-   * Keeps an event that has arrived.
+   * Keeps an event that has arrived, and returns false if it is known or doesn't fit.
    *
    * @param isReplayed Whether it may have been sent before this node started.
    */
-  take(key: string, event: Event, isReplayed: boolean, nowMs: number): 'kept' | 'known' | 'full' {
+  take(key: string, event: Event, isReplayed: boolean, nowMs: number): boolean {
     if (isReplayed) this.#addressedMs ??= nowMs;
     const answer = this.#backlog.add(key, event, this.line.view.ranked[0], nowMs);
-    if (answer === 'lacks') return 'kept';
-    return answer === 'later' ? 'full' : 'known';
+    if (answer === 'later' && !(this.hasOtherCandidates && this.#backlog.turnAway(key, nowMs)))
+      this.#options.overflowed();
+    return answer === 'lacks';
+  }
+
+  /** Returns the events that wait for this node, and records that nobody else has to run them. */
+  release(): Event[] {
+    if (!this.isOwner) return [];
+    const isStarted = ({ key }: Kept<Event>) => this.#runs.get(key)?.state === 'started';
+    const waiting = [...this.#backlog.values()].filter((kept) => !isStarted(kept));
+    for (const { key } of waiting) this.skip(key);
+    return waiting.map(({ event }) => event);
   }
 
   /** Records that nobody has to run an event. */
@@ -145,6 +176,8 @@ export class Succession<Event> {
   /** Returns the events to start now. */
   dueRuns(nowMs: number): Kept<Event>[] {
     this.#followTerm();
+    for (let count = this.#backlog.takeOverflow(nowMs); count > 0; count -= 1)
+      this.#options.overflowed();
     for (const peer of this.line.peers) {
       if (peer.standing === 'absent' || this.line.isUnreachable(peer, nowMs)) this.#takeFrom(peer);
     }
@@ -159,6 +192,7 @@ export class Succession<Event> {
       if (run.state !== 'claimed' || !this.#isConfirmed(run.change, nowMs)) continue;
       const { kept, handOns } = run;
       kept.handOns = handOns;
+      kept.origin = 'own';
       this.#runs.set(kept.key, { state: 'started', kept, handOns });
       starts.push(kept);
     }
@@ -168,9 +202,11 @@ export class Succession<Event> {
   /** Returns the requests to send now. `isWaiting` says whether to call this again soon. */
   dueRequests(nowMs: number): { readonly requests: Request[]; readonly isWaiting: boolean } {
     const requests: Request[] = [];
-    let isWaiting = this.#backlog.size > 0 && this.#end === undefined;
     this.#followTerm();
-    for (const peer of this.#contacts(nowMs)) {
+    const contacts = this.#contacts(nowMs);
+    const needsOthers = contacts.length > 0 || this.#expectsOthers(nowMs);
+    let isWaiting = (this.#backlog.size > 0 && needsOthers) || this.#backlog.hasOverflow;
+    for (const peer of contacts) {
       if (this.#exchanges.isAsking(peer)) continue;
       const dueMs = this.#askAtMs(peer, nowMs);
       if (dueMs <= nowMs && this.#exchanges.mayAsk(peer, nowMs))
@@ -192,7 +228,7 @@ export class Succession<Event> {
       const kept = this.#backlog.get(key);
       if (kept === undefined) continue;
       kept.handOns = Math.max(kept.handOns, handOns);
-      kept.isInherited = true;
+      kept.origin = 'inherited';
     }
     peer.running = new Map();
   }
@@ -206,16 +242,19 @@ export class Succession<Event> {
     // The owner also counts what its predecessor is still running, to keep the order of events.
     const elsewhere = isOwner ? busy.reduce((sum, { running }) => sum + running.size, 0) : 0;
     for (const kept of isOwner ? this.#backlog.values() : this.#backlog.lacked) {
-      const { key, handOns } = kept;
-      if (this.#runs.size + elsewhere >= this.#concurrency) break;
+      const { key, origin } = kept;
+      if (this.#runs.size + elsewhere >= this.#concurrency || this.#isRunningAlone) break;
       if (this.#runs.has(key) || busy.some(({ running }) => running.has(key))) continue;
       if (this.#firstHolder(kept) !== this.#options.self) continue;
-      if (isOwner && !kept.isInherited) {
-        this.#runs.set(key, { state: 'started', kept, handOns });
+      const handOns = kept.handOns + (origin === 'own' ? 0 : 1);
+      if (isOwner && origin === 'new') {
+        if (!this.#isStillOwner(nowMs)) break;
+        this.#runs.set(key, { state: 'started', kept, handOns: 0 });
         starts.push(kept);
-      } else if (handOns < handOnLimit) {
+      } else if (handOns <= handOnLimit) {
+        if (handOns === handOnLimit && this.#runs.size > 0) break;
         const change = this.#exchanges.changed();
-        this.#runs.set(key, { state: 'claimed', kept, handOns: handOns + 1, change });
+        this.#runs.set(key, { state: 'claimed', kept, handOns, change });
       } else {
         this.#options.abandoned(kept.event);
         this.#backlog.finish(key, 'elsewhere');
@@ -225,6 +264,38 @@ export class Succession<Event> {
     return starts;
   }
 
+  /** An event has its last chance alone, so that one that kills its agent takes no other with it. */
+  get #isRunningAlone(): boolean {
+    const [first] = this.#runs.values();
+    return first?.handOns === handOnLimit;
+  }
+
+  #isStillOwner(nowMs: number): boolean {
+    const exchanges = this.#exchanges;
+    const successor = this.line.witnesses
+      .map((name) => this.line.peer(name, nowMs))
+      .find(
+        ({ standing, silentSinceMs }) => standing === 'candidate' && silentSinceMs === undefined,
+      );
+    if (successor === undefined) return true;
+    if (this.#recheck === undefined && nowMs - exchanges.freshMs < recheck.staleMs) return true;
+    // This node may also have been paused in the middle of a check.
+    if (this.#recheck === undefined || nowMs - this.#recheck.sinceMs >= recheck.staleMs)
+      this.#recheck = { change: exchanges.changed(), sinceMs: nowMs };
+    const { change, sinceMs } = this.#recheck;
+    if (!exchanges.hasConfirmed(successor, change) && nowMs - sinceMs < recheck.waitMs)
+      return false;
+    this.#recheck = undefined;
+    exchanges.freshMs = nowMs;
+    return true;
+  }
+
+  /** Members that haven't noticed its restart talk to this node, so it is about to meet them. */
+  #expectsOthers(nowMs: number): boolean {
+    const sinceMs = this.#addressedMs ?? Number.NEGATIVE_INFINITY;
+    return this.line.view.isAlone && nowMs - sinceMs < patienceMs;
+  }
+
   get #mayRun(): boolean {
     return this.#end === undefined && this.line.view.hasQuorum && this.line.rank !== -1;
   }
@@ -232,9 +303,7 @@ export class Succession<Event> {
   /** Whether the owner has learned from its witnesses what they have finished and kept. */
   #hasTakenOver(nowMs: number): boolean {
     const term = this.#term;
-    // Members that haven't noticed its restart talk to this node, so it is about to meet them.
-    const expectsOthers = nowMs - (this.#addressedMs ?? Number.NEGATIVE_INFINITY) < patienceMs;
-    if (term === undefined || (this.line.view.isAlone && expectsOthers)) return false;
+    if (term === undefined || this.#expectsOthers(nowMs)) return false;
     const peers = this.line.witnesses.map((name) => this.line.peer(name, nowMs));
     if (peers.filter((peer) => this.#isAwaited(peer, nowMs)).length > 0) return false;
     if (!term.isSettled) this.#backlog.inherit();

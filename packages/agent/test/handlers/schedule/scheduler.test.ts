@@ -255,7 +255,7 @@ describe.for([false, true])('after a restart (single: %s)', (isSingle) => {
     await until(125);
 
     expect(world.summary).toEqual(['a for 60 at 60', 'a for 60 at 71', 'a for 120 at 120']);
-    expect(world.log).toEqual([expect.stringContaining('which was interrupted twice')]);
+    expect(world.log.at(-1)).toContain('which was interrupted twice');
   });
 });
 

@@ -287,11 +287,83 @@ describe('an event', () => {
     world.get(a).crash();
 
     for (const name of numbers(5)) world.send(name);
+    await run(8_000);
     world.announce(a, { status: 'failed' });
     await run(1_000);
 
     expect(world.summary).toEqual([`${b}: 1`, `${b}: 2`, `${b}: 3`]);
     expect(world.drops).toEqual(Array(2).fill({ member: b, reason: 'not kept' }));
+  });
+
+  test('is not reported if a standby had no room for it, but the owner has finished it', async () => {
+    const world = new World();
+    world.options = { queueLimit: 0 };
+    await world.add([a, b, c, d, e]);
+
+    for (const name of numbers(6)) {
+      world.send(name);
+      await run(100);
+    }
+    await run(20_000);
+
+    expect(world.runs).toHaveLength(6);
+    expect(world.drops).toEqual([]);
+  });
+
+  test('that kills its agents takes no other with it', async () => {
+    const world = new World();
+    world.options = { concurrency: 10 };
+    await world.add([a, b, c, d]);
+    world.runMs = (what, process) => {
+      if (what === 'poison') setTimeout(() => process.crash(), 300);
+      return 1_500;
+    };
+    for (const name of ['poison', ...numbers(12)]) world.send(name);
+
+    for (const name of [a, b, c]) {
+      await run(3_000);
+      world.announce(name, { status: 'failed' });
+    }
+    await run(30_000);
+
+    const finished = world.runs.filter(({ finishedMs }) => finishedMs !== undefined);
+    expect(finished.map(({ what }) => what)).toEqual(numbers(12));
+  });
+
+  test('that reloads interrupt on its new owner is not handed on by that', async () => {
+    const world = await withQueue([a, b]);
+    world.isInterrupted = () => world.runs.length < 6;
+    world.get(a).crash();
+    world.announce(a, { status: 'failed' });
+
+    await run(60_000);
+
+    expect(world.summary.slice(1)).toEqual([...'1111123'].map((name) => `${b}: ${name}`));
+  });
+
+  test('is not repeated by an owner that was paused, and does not know that it was replaced', async () => {
+    const world = await World.of([a, b]);
+    world.get(a).block(15_000);
+    for (const name of numbers(20)) world.send(name);
+    await run(6_000);
+    world.announce(a, { status: 'failed' });
+    await run(9_500);
+
+    world.announce(a, { status: 'alive' });
+    await run(5_000);
+
+    expect(world.summary).toEqual(numbers(20).map((name) => `${b}: ${name}`));
+  });
+
+  test('is reported, and sets no timer, if `where` stops selecting the only candidate', async () => {
+    const world = await withQueue([a]);
+
+    world.get(a).see(testMember({ name: a, tags: { role: 'db' } }));
+    await run(10_000);
+
+    expect(world.get(a).handler?.ownerProblem()).toContain("'where' no longer selects");
+    expect(world.get(a).handler?.waiting).toBe(2);
+    expect(vi.getTimerCount()).toBe(0);
   });
 
   test('waits for the quorum, and is not repeated if the other side has handled it', async () => {

@@ -14,7 +14,7 @@ import type { RunOutcome, SingleOptions } from '../../../src/handlers/single/sin
 import { SingleHandlers } from '../../../src/handlers/single/single-handlers.js';
 import { testMember } from '../../../src/testing/index.js';
 
-export const handlerName = 'job';
+const handlerName = 'job';
 
 /** Member names in the handler's failover order. */
 export const [a = '', b = '', c = '', d = '', e = '', f = '', g = ''] = new Owners(
@@ -47,6 +47,8 @@ export class World {
   /** How long a request or its response takes. */
   latencyMs = () => 1;
   canReach = (_from: string, _to: string) => true;
+  /** Whether a run ends without being finished. */
+  isInterrupted = () => false;
   requests = 0;
   #ltime = 0;
 
@@ -244,7 +246,7 @@ export class Process {
     this.#world.runs.push(run);
     await pause(this.#world.runMs(what, this));
     await this.unblocked;
-    if (!this.isUp || this.#isStopping) return 'unfinished';
+    if (!this.isUp || this.#isStopping || this.#world.isInterrupted()) return 'unfinished';
     run.finishedMs = performance.now();
     return 'finished';
   }
