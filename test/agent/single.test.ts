@@ -63,7 +63,7 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
 }, 180_000);
 
-test('a fast plugin with `single` gets a whole burst, and `event -wait` gives up on a library member', async () => {
+test('`event -wait` gives up on a library member, and a fast plugin with `single` gets its whole burst', async () => {
   await using cluster = new SingleCluster();
   const use = fileURLToPath(new URL('fixtures/idle-plugin.mjs', import.meta.url));
   for (const node of [owner, second]) {
@@ -79,14 +79,15 @@ test('a fast plugin with `single` gets a whole burst, and `event -wait` gives up
   });
   await using client = await Client.connect({ address: rpc });
 
-  await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
-
-  await eventually(
-    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_000, dropped: 0 }]),
-    { withinMs: 60_000 },
-  );
   const { code, stdout } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
   expect(stdout).toContain(`${owner}: job succeeded`);
   expect(stdout).toContain('library: no result, it is not an agent');
   expect(code).toBe(0);
+
+  await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
+
+  await eventually(
+    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_001, dropped: 0 }]),
+    { withinMs: 30_000 },
+  );
 }, 120_000);

@@ -270,6 +270,11 @@ export class Succession<Event> {
     return first?.handOns === handOnLimit;
   }
 
+  /** An owner then stops waiting for others: running an event twice is better than dropping one. */
+  get #isPressed(): boolean {
+    return this.#backlog.size >= this.#backlog.limit / 2;
+  }
+
   #isStillOwner(nowMs: number): boolean {
     const exchanges = this.#exchanges;
     const successor = this.line.witnesses
@@ -283,8 +288,8 @@ export class Succession<Event> {
     if (this.#recheck === undefined || nowMs - this.#recheck.sinceMs >= recheck.staleMs)
       this.#recheck = { change: exchanges.changed(), sinceMs: nowMs };
     const { change, sinceMs } = this.#recheck;
-    if (!exchanges.hasConfirmed(successor, change) && nowMs - sinceMs < recheck.waitMs)
-      return false;
+    const mayWait = nowMs - sinceMs < recheck.waitMs && !this.#isPressed;
+    if (mayWait && !exchanges.hasConfirmed(successor, change)) return false;
     this.#recheck = undefined;
     exchanges.freshMs = nowMs;
     return true;
@@ -304,6 +309,7 @@ export class Succession<Event> {
   #hasTakenOver(nowMs: number): boolean {
     const term = this.#term;
     if (term === undefined || this.#expectsOthers(nowMs)) return false;
+    if (term.isSettled && this.#isPressed) return true;
     const peers = this.line.witnesses.map((name) => this.line.peer(name, nowMs));
     if (peers.filter((peer) => this.#isAwaited(peer, nowMs)).length > 0) return false;
     if (!term.isSettled) this.#backlog.inherit();

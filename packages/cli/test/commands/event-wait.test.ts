@@ -1,0 +1,24 @@
+import { fakeAgent, fakeMember } from '@tserf/command/testing';
+import { expect, test } from 'vitest';
+import { type Absence, watchAwaited } from '../../src/commands/event-wait.js';
+
+test('a member that has failed or is forgotten is given up, and one that is leaving is not', async () => {
+  const members = [
+    fakeMember({ name: 'failed', status: 'failed' }),
+    fakeMember({ name: 'leaving', status: 'leaving' }),
+  ];
+  const ended = new AbortController();
+  const absent: Record<string, Absence> = {};
+
+  await watchAwaited(
+    await fakeAgent({ members }).connect(),
+    new Set(['failed', 'leaving', 'forgotten']),
+    ended.signal,
+    (member, absence) => {
+      absent[member] = absence;
+      ended.abort();
+    },
+  );
+
+  expect(absent).toEqual({ failed: 'gone', forgotten: 'gone' });
+});
