@@ -11,7 +11,12 @@ test('a member that has failed or is forgotten is given up, and one that is leav
   const absent: Record<string, Absence> = {};
 
   await watchAwaited(
-    await fakeAgent({ members }).connect(),
+    await fakeAgent({ members }).connect({
+      address: undefined,
+      authKey: '',
+      timeoutMs: 0,
+      replyTimeoutMs: 0,
+    }),
     new Set(['failed', 'leaving', 'forgotten']),
     ended.signal,
     (member, absence) => {
