@@ -63,26 +63,28 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
 }, 180_000);
 
-test('`event -wait` gives up on a library member, and a fast plugin with `single` gets its whole burst', async () => {
+test('`event -wait` gives up on a library member', async () => {
   await using cluster = new SingleCluster();
-  const use = fileURLToPath(new URL('fixtures/idle-plugin.mjs', import.meta.url));
-  for (const node of [owner, second]) {
-    cluster.configure(node, { script: undefined, use });
-    await cluster.start(node);
-  }
-  await cluster.untilAllAreAlive();
-  const { rpc, gossip } = cluster.get(owner);
-  await using library = await Cluster.start({
-    node: 'library',
-    bind: '127.0.0.1:0',
-    join: [gossip],
-  });
-  await using client = await Client.connect({ address: rpc });
+  await using _library = await startWithLibrary(cluster);
+  const { rpc } = cluster.get(owner);
 
   const { code, stdout } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
+
   expect(stdout).toContain(`${owner}: job succeeded`);
   expect(stdout).toContain('library: no result, it is not an agent');
   expect(code).toBe(0);
+}, 120_000);
+
+// The owner has to keep up with the sender, which it may not on a busy machine.
+test('a fast plugin with `single` gets a whole burst', {
+  tags: ['nightly'],
+  timeout: 120_000,
+}, async () => {
+  await using cluster = new SingleCluster();
+  await using library = await startWithLibrary(cluster);
+  const { rpc } = cluster.get(owner);
+  await using client = await Client.connect({ address: rpc });
+  await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
 
   await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
 
@@ -90,4 +92,15 @@ test('`event -wait` gives up on a library member, and a fast plugin with `single
     async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_001, dropped: 0 }]),
     { withinMs: 30_000 },
   );
-}, 120_000);
+});
+
+/** Starts two candidates with a plugin that does nothing, and returns a library member beside them. */
+async function startWithLibrary(cluster: SingleCluster): Promise<Cluster> {
+  const use = fileURLToPath(new URL('fixtures/idle-plugin.mjs', import.meta.url));
+  for (const node of [owner, second]) {
+    cluster.configure(node, { script: undefined, use });
+    await cluster.start(node);
+  }
+  await cluster.untilAllAreAlive();
+  return Cluster.start({ node: 'library', bind: '127.0.0.1:0', join: [cluster.get(owner).gossip] });
+}

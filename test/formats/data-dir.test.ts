@@ -96,7 +96,9 @@ describe.for(samples)('a cluster that %s has left', (sample) => {
     const output = await tserf(`history -verify -operators=./web-1/etc/operators ./${log}`);
 
     expect(Number(/audit\.jsonl +(\d+)/.exec(output)?.[1])).toBeGreaterThan(80);
-    expect(read(log).trim().split('\n').at(-1)).toContain('"refused"');
+    // The node may catch up on an app at any time.
+    const isAskedFor = (entry: string) => !entry.includes('"result":"accepted","reason":"reconci');
+    expect(read(log).trim().split('\n').findLast(isAskedFor)).toContain('"refused"');
   });
 
   test('has its timeline', async () => {
