@@ -553,7 +553,7 @@ export class Handlers {
     return new HandlerQueue(options, measured, {
       log: this.#host.log,
       ending: this.#ending.signal,
-      // A configuration that Serf could run causes no more traffic than Serf.
+      // Only Serf's `event_handlers` have `hungMs`. They must cause no more traffic than in Serf.
       troubled: options.hungMs === undefined ? this.#host.troubled : undefined,
     });
   }

@@ -300,7 +300,7 @@ export class Scheduler {
     this.#isRunning = true;
     const timer = after(this.#overrunDelayMs(), () =>
       this.#setOverrun(
-        `its run for ${timeText(scheduledAt)} is still going, and holds up the later ones (end its process, and set a timeout for the future)`,
+        `its run for ${timeText(scheduledAt)} is still going, and holds up the later ones (end it, and set a timeout to limit later runs)`,
       ),
     );
     await this.#host.starting?.(scheduledAt);
