@@ -3,8 +3,9 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { RecentDrops } from '../../src/handlers/drops.js';
 import { LostEventsWarning } from '../../src/main/lost-events-warning.js';
 import { userEvent } from '../events.js';
-import { dir, start, until } from './started-handlers.js';
+import { cleanUpHandlers, dir, start, until } from './started-handlers.js';
 
+cleanUpHandlers();
 afterEach(() => void vi.useRealTimers());
 
 async function withFullQueue() {

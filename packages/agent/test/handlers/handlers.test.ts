@@ -4,7 +4,9 @@ import { describe, expect, test } from 'vitest';
 import { incomingQuery, userEvent } from '../events.js';
 import { member } from '../rpc/fake-host.js';
 import { eventually, isRunning } from '../running.js';
-import { config, dir, type Started, start, until } from './started-handlers.js';
+import { cleanUpHandlers, config, dir, type Started, start, until } from './started-handlers.js';
+
+cleanUpHandlers();
 
 describe('a script', () => {
   test('gets the event, and the log shows its output', async () => {

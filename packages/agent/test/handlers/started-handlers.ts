@@ -16,15 +16,18 @@ import { eventually } from '../running.js';
 import { supervise } from '../system/strict-supervise.js';
 
 export let dir: string;
-beforeAll(() => {
-  dir = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
-});
-afterAll(() => rmSync(dir, { recursive: true }));
-
 const started: Started[] = [];
-afterEach(async () => {
-  await Promise.all(started.splice(0).map(({ handlers }) => handlers.stop()));
-});
+
+/** Each test file must call this, because files share a worker, which loads this module only once. */
+export function cleanUpHandlers(): void {
+  beforeAll(() => {
+    dir = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
+  });
+  afterAll(() => rmSync(dir, { recursive: true }));
+  afterEach(async () => {
+    await Promise.all(started.splice(0).map(({ handlers }) => handlers.stop()));
+  });
+}
 
 type Settings = Omit<Partial<HandlersConfig>, 'handlers'> & {
   readonly handlers?: readonly unknown[];
