@@ -142,7 +142,7 @@ const maxWaitMs = 600_000;
 
 const absenceReasons: Record<Absence, string> = {
   gone: 'it has left or failed',
-  'no agent': 'it is not an agent',
+  silent: 'it is not an agent, or does not respond',
 };
 
 /**
@@ -219,7 +219,7 @@ async function sendAndWait(
   });
   if (all.every(({ outcome }) => outcome === 'unhandled'))
     return printFailure(context.io, 'Error', `no member handled '${name}'`);
-  const isComplete = busy.size === 0 && ![...absent.values()].includes('gone');
+  const isComplete = busy.size === 0 && absent.size === 0;
   return isComplete && all.every(({ outcome }) => outcome !== 'failed') ? 0 : 1;
 }
 

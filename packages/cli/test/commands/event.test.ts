@@ -262,6 +262,19 @@ describe('-wait', () => {
     });
   });
 
+  test('fails when a member has failed before its result', async () => {
+    const agent = fakeAgent({ members: [fakeMember({ name: 'web-1' })] });
+    const done = fakePayload(JSON.stringify([{ handler: 'x', outcome: 'succeeded' }]));
+    agent.updates.push({ type: 'ack', from: 'web-2' }, { type: 'ack', from: 'web-1' });
+    agent.updates.push({ type: 'response', from: 'web-1', ...done });
+
+    const { code, stdout } = await run(['event', '-wait', 'deploy'], agent);
+
+    expect(stdout).toContain('web-1: x succeeded\n');
+    expect(stdout).toContain('web-2: no result, it has left or failed\n');
+    expect(code).toBe(1);
+  });
+
   test('rejects a malformed report', async () => {
     const { code, stdout } = await sendAndWait({ 'web-1': [{ handler: 5 }] });
 
