@@ -193,6 +193,31 @@ test('with the configuration of the HAProxy guide, a reload of HAProxy loses no 
   expect(traffic.failures).toEqual([]);
 });
 
+test('a node that has not found its cluster leaves the servers of others in HAProxy', async () => {
+  const dir = mkdtempSync(join(baseDir, 'unjoined-'));
+  const config = haproxyConfig().replaceAll(baseDir, dir);
+  writeFileSync(join(dir, 'cfg'), config.replace(`:${ports.haproxy}`, `:${await freePort()}`));
+  const own = new Running('haproxy', ['-db', '-f', join(dir, 'cfg')]);
+  onTestFinished(() => own.kill());
+  const tags = { role: 'web' };
+  const haproxy = { socket: join(dir, 'haproxy.sock'), backend: 'web' };
+  const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const options = { select: tags, port: (server.address() as AddressInfo).port, haproxy };
+  async function serversAfter(given: object): Promise<number> {
+    const plugin = await TestHandler.start(loadBalancer, { options, ...given });
+    await eventually(() => expect(plugin.log.join()).toMatch(/haproxy: \d server/), generous);
+    await plugin.stop();
+    return Number(/haproxy: (\d) server/.exec(plugin.log.join())?.[1]);
+  }
+  const members = [testMember({ name: 'other', address: '127.0.0.2', tags })];
+
+  expect(await serversAfter({ members })).toBe(1);
+  expect(await serversAfter({ tags, hasJoined: () => false })).toBe(2);
+  expect(await serversAfter({ tags })).toBe(1);
+});
+
 test('nginx is not reloaded for every weight change, but immediately for a drain', async () => {
   const port = await freePort();
   const dir = mkdtempSync(join(baseDir, 'weights-'));

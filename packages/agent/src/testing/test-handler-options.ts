@@ -24,6 +24,8 @@ export interface TestHandlerOptions<Input> {
   readonly tags?: Tags;
   /** The other members. */
   readonly members?: readonly SerfMember[];
+  /** Returns the result of `context.hasJoined()`. Default: true. */
+  readonly hasJoined?: () => boolean;
   /**
    * Returns the nodes that differ from the default in `context.inventory()` and `context.status()`.
    * By default, every member that hasn't left runs the plugin, and only this node has services and
@@ -64,6 +66,7 @@ export async function checkTestOptions(
     'node',
     'tags',
     'members',
+    'hasJoined',
     'inventory',
     'operators',
     'reply',

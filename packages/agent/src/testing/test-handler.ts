@@ -168,6 +168,7 @@ export class TestHandler {
     this.#runner = new PluginRunner({ file: '', definition, options }, name, {
       self: () => this.member(node),
       members: allMembers,
+      hasJoined: async () => given.hasJoined?.() ?? true,
       peers: this.#peers,
       event: async (name, payload, { to }) => {
         // As in an agent, this rejects if `to` is invalid or matches no member.

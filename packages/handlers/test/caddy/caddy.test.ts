@@ -20,8 +20,8 @@ const web = (name: string, port: number) =>
 /** Nothing listens on this port. */
 const closedPort = 1;
 
-async function listen(respond?: RequestListener): Promise<number> {
-  const server = createServer(respond).listen(0, '127.0.0.1');
+async function listen(respond?: RequestListener, host = '127.0.0.1'): Promise<number> {
+  const server = createServer(respond).listen(0, host);
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   return (server.address() as AddressInfo).port;
@@ -104,6 +104,23 @@ test('a node that has missed a stop gets no visitors, until a start reaches it',
 
   inventory.push({ name: 'web-1', services: [{ name: 'shop', condition: 'ready', startedMs: 2 }] });
   await untilPorts(port);
+});
+
+test('a node that has not found its cluster keeps the servers on other machines', async () => {
+  const { handler, options } = await start();
+  await handler.stop();
+  const other = `127.0.0.2:${await listen(undefined, '127.0.0.2')}`;
+  const markers = () => new Markers(options.dir, 'shop');
+  await markers().write([other]);
+  const port = await listen();
+
+  const tags = { ports: `shop:${port}` };
+  const restarted = await TestHandler.start(caddy, { options, tags, hasJoined: () => false });
+  onTestFinished(() => restarted.stop());
+
+  await eventually(async () =>
+    expect((await markers().read()).sort()).toEqual([`127.0.0.1:${port}`, other]),
+  );
 });
 
 test('the ninth server gets a slot', async () => {

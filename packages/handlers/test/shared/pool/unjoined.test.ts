@@ -1,7 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { HandlerContext } from '@tserf/agent/plugin';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import cachePool from '../../../src/cache-pool/index.js';
@@ -21,15 +20,6 @@ beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
 });
 afterEach(() => void vi.useRealTimers());
-
-/** Lets the test decide whether the plugin's node has found its cluster. */
-function controlled<Plugin extends { setup?: (context: never) => unknown }>(
-  plugin: Plugin,
-): Plugin {
-  const setup = (context: HandlerContext) =>
-    plugin.setup?.({ ...context, hasJoined: async () => hasJoined } as never);
-  return { ...plugin, setup };
-}
 
 const tags = { role: 'web' };
 
@@ -53,10 +43,14 @@ test.each([
       testMember({ name: 'web-2', address: 'fd00::2', tags }),
     ];
     async function written(given: object): Promise<string> {
-      const handler = await TestHandler.start(controlled(plugin as typeof cachePool), {
-        options,
-        ...given,
-      } as never);
+      const handler = await TestHandler.start(
+        plugin as typeof cachePool,
+        {
+          options,
+          hasJoined: () => hasJoined,
+          ...given,
+        } as never,
+      );
       await vi.advanceTimersByTimeAsync(3_000);
       await vi.waitFor(() => expect(handler.log.join()).toMatch(/\d servers? \(/), {
         timeout: 10_000,
@@ -80,7 +74,7 @@ test('a node cleans up the DNS records of others only once it has found its clus
   const key = { name: 'ddns', secret: Buffer.alloc(32).toString('base64') };
   hasJoined = false;
   const options = { zone: 'cluster.test', update: { server: '127.0.0.1:53', key } };
-  const handler = await TestHandler.start(controlled(dns), { options });
+  const handler = await TestHandler.start(dns, { options, hasJoined: () => hasJoined });
 
   await vi.advanceTimersByTimeAsync(900_000);
   expect(update).toHaveBeenCalled();
