@@ -63,7 +63,7 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
 }, 180_000);
 
-test('`event -wait` gives up on a library member', async () => {
+test('`event -wait` gives up on a library member, which it cannot tell from a silent agent', async () => {
   await using cluster = new SingleCluster();
   await using _library = await startWithLibrary(cluster);
   const { rpc } = cluster.get(owner);
@@ -71,28 +71,23 @@ test('`event -wait` gives up on a library member', async () => {
   const { code, stdout } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
 
   expect(stdout).toContain(`${owner}: job succeeded`);
-  expect(stdout).toContain('library: no result, it is not an agent');
-  expect(code).toBe(0);
+  expect(stdout).toContain('library: no result, it is not an agent, or does not respond');
+  expect(code).toBe(1);
 }, 120_000);
 
-// The owner has to keep up with the sender, which it may not on a busy machine.
-test('a fast plugin with `single` gets a whole burst', {
-  tags: ['nightly'],
-  timeout: 120_000,
-}, async () => {
+test('a fast plugin with `single` gets a whole burst', async () => {
   await using cluster = new SingleCluster();
   await using library = await startWithLibrary(cluster);
   const { rpc } = cluster.get(owner);
   await using client = await Client.connect({ address: rpc });
-  await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
 
   await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
 
   await eventually(
-    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_001, dropped: 0 }]),
-    { withinMs: 30_000 },
+    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_000, dropped: 0 }]),
+    { withinMs: 90_000 },
   );
-});
+}, 120_000);
 
 /** Starts two candidates with a plugin that does nothing, and returns a library member beside them. */
 async function startWithLibrary(cluster: SingleCluster): Promise<Cluster> {

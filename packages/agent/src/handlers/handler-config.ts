@@ -65,7 +65,8 @@ interface RetryConfig {
 
 const defaults = {
   concurrency: 1,
-  queueLimit: 1_024,
+  // It holds a burst of 10,000 events, even if none of them can start yet.
+  queueLimit: 16_384,
   retryDelayMs: 1_000,
   maxRetryDelayMs: 60_000,
   outputLimitBytes: 8_192,

@@ -141,7 +141,7 @@ const entry = z.strictObject({
     .max(1_000_000)
     .optional()
     .describe(
-      'Maximum number of queued events. With `single`, it also limits what a standby keeps. Default: 1024.',
+      'Maximum number of queued events. With `single`, it also limits what a standby keeps. Default: 16384.',
     ),
   retry: retry.optional().describe('Retry failed runs with exponential backoff.'),
   output_limit: z

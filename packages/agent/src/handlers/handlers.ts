@@ -5,15 +5,13 @@ import { abortable, formatGoDuration, memberMismatch, within } from '@tserf/core
 import type { Warning } from '../health/protocol.js';
 import {
   type EventPattern,
-  eventText,
-  type HandlerEvent,
   matchesEvent,
   parseEventPattern,
 } from '../node/events/event-pattern.js';
 import { isCandidate } from '../node/peers.js';
 import type { ReloadFailures } from '../node/service.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
-import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
+import type { PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import type { StateFormat } from '../state/format.js';
@@ -24,30 +22,18 @@ import { parseEventHandler } from './event-handler.js';
 import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
-import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
+import { handlerRecord } from './handler-record.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import { type Handled, OrderedHandlers, waitingLimit } from './ordered-handlers.js';
-import { QueryQueue } from './query-queue.js';
+import { type Runner, Runners, type RunnersHost } from './runners.js';
 import { RunningPlugins } from './running-plugins.js';
 import type { SavedSchedules } from './schedule/saved-schedules.js';
 import { parseSchedule, type Schedule } from './schedule/schedule.js';
 import { type ScheduledHandler, Schedules } from './schedule/schedules.js';
-import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
 import type { SingleHandler, SingleOptions } from './single/single-handler.js';
 import { SingleHandlers } from './single/single-handlers.js';
-
-/** A queue, and the script or plugin that consumes it. */
-interface Runner {
-  readonly queue: HandlerQueue;
-  /** Undefined for a script. */
-  readonly plugin: PluginRunner | undefined;
-  /** The events that the plugin is configured to handle. */
-  readonly on?: readonly string[] | undefined;
-  /** Runs the declared queries of a plugin. */
-  readonly queries?: QueryQueue;
-}
 
 /** An entry of `handlers:`. */
 interface Handler extends Runner {
@@ -61,31 +47,16 @@ interface Handler extends Runner {
   mismatch(): string | undefined;
 }
 
-/**
- * Once a Serf-style script has run for this long, it no longer blocks the handlers listed after it.
- */
-const hungMs = 10_000;
-
-/**
- * Maximum length of an error or problem in the handler list, which must fit in a single query
- * response.
- */
-const reasonLengthLimit = 2_000;
-
 /** How long a stopping plugin may delay a reload or the agent's shutdown. */
 const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 
 /** How long a replaced plugin's service declarations are kept if the new plugin's `setup` hangs. */
 const handoverLimitMs = 60_000;
 
-interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnUnreadable'> {
+interface HandlersHost extends RunnersHost, Pick<JournalHost, 'warnUnreadable'> {
   readonly supervise: Supervise;
   /** Opens a state file in the node's directory. */
   openState?<Value>(name: string, format: StateFormat<Value>): Promise<StateFile<Value>>;
-  /** Called when an entry has a warning about lost work, which the other members should see. */
-  troubled?(): void;
-  /** Reports the duration of a handler run. */
-  ran?(handler: string, ms: number): void;
   /**
    * Reports whether a privileged plugin is configured. Called before that plugin accepts requests.
    */
@@ -98,7 +69,7 @@ interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnU
  */
 export class Handlers {
   readonly #host: HandlersHost;
-  readonly #scripts: ScriptRunner;
+  readonly #create: Runners;
   readonly #ordered = new OrderedHandlers();
   readonly #signed = new SignedEvents(() => this.#host.operators?.());
   readonly #warnings = new HandlerWarnings();
@@ -110,7 +81,6 @@ export class Handlers {
   readonly #schedules: Schedules;
   readonly #singles: SingleHandlers;
   readonly #ending = new AbortController();
-  readonly #runs = new Set<Promise<void>>();
   /** Resolves once all plugins removed by reloads have stopped. */
   #removed: Promise<unknown> = Promise.resolve();
   #started: Promise<unknown> = Promise.resolve();
@@ -126,7 +96,9 @@ export class Handlers {
 
   constructor(host: HandlersHost) {
     this.#host = host;
-    this.#scripts = new ScriptRunner(host);
+    this.#create = new Runners(host, this.#ending.signal, (runner, request) =>
+      this.plugins.respond(runner, request),
+    );
     this.#schedules = new Schedules(host);
     this.#singles = new SingleHandlers(host);
     // Every run adds a listener, and Node.js warns of a leak when there are more than ten.
@@ -176,7 +148,7 @@ export class Handlers {
     this.#ordered.handlers = eventHandlers.map(({ pattern, script }) => {
       const handler = serfForm(script, eventHandlerTimeoutMs);
       const { queue } = reuse(`Serf: ${JSON.stringify(handler)}`, () =>
-        this.#script(handler, true),
+        this.#create.script(handler, true),
       );
       return { pattern, script, queue };
     });
@@ -186,8 +158,8 @@ export class Handlers {
       const plugin = loaded[index];
       const runner = reuse(JSON.stringify(handler), () =>
         plugin === undefined
-          ? this.#script(handler, false)
-          : this.#plugin(handler, plugin, changed),
+          ? this.#create.script(handler, false)
+          : this.#create.plugin(handler, plugin, changed),
       );
       const on =
         plugin === undefined ? (handler.on ?? []) : (handler.on ?? defaultEvents(plugin.shape));
@@ -366,30 +338,14 @@ export class Handlers {
 
   states(): HandlerRecord[] {
     const entries = new Map(this.#handlers.map((handler) => [handler.queue, handler]));
-    return [...this.#runners.values()].map(({ queue, plugin }) => {
-      const { isHung, ...state } = queue.state;
-      const mismatch = entries.get(queue)?.mismatch();
-      const single = entries.get(queue)?.single();
-      const quorumProblem = mismatch ? undefined : single?.quorumProblem();
-      const active = quorumProblem === undefined ? 'idle' : 'no quorum';
-      const resting = mismatch === undefined ? active : 'inactive';
-      // While the plugin's setup is running, its current event counts as waiting.
-      const held = plugin?.trouble === 'starting' ? state.running : 0;
-      const busy = isHung ? 'hung' : state.running > 0 ? 'running' : resting;
-      return {
-        ...state,
-        running: state.running - held,
-        waiting: state.waiting + held + this.#ordered.waitingFor(queue) + (single?.waiting ?? 0),
-        state: plugin?.trouble ?? busy,
-        mismatch,
-        nextRun: this.#schedules.nextRun(state.name),
-        lastError: state.lastError?.slice(0, reasonLengthLimit),
-        problem: plugin?.problem?.slice(0, reasonLengthLimit) ?? quorumProblem,
-        counters: plugin?.resources.counters ?? {},
-        gauges: plugin?.resources.gauges.summary() ?? [],
-        plugin: plugin?.shape.name,
-        traits: plugin?.shape.protocol.traits ?? [],
-      };
+    return [...this.#runners.values()].map((runner) => {
+      const entry = entries.get(runner.queue);
+      return handlerRecord(runner, {
+        mismatch: entry?.mismatch(),
+        single: entry?.single(),
+        waitingInOrder: this.#ordered.waitingFor(runner.queue),
+        nextRun: this.#schedules.nextRun(runner.queue.state.name),
+      });
     });
   }
 
@@ -416,7 +372,7 @@ export class Handlers {
       plugin?.stop(stopLimits.shutdownMs),
     );
     const removed = within(stopLimits.shutdownMs, this.#removed, undefined);
-    await Promise.allSettled([...this.#runs, removed, ...plugins]);
+    await Promise.allSettled([...this.#create.runningScripts, removed, ...plugins]);
   }
 
   /** Gives an event to the entries of `handlers:`, and adds their outcomes to `handled`. */
@@ -478,84 +434,11 @@ export class Handlers {
     return journal;
   }
 
-  #script(config: HandlerConfig, isSerfForm: boolean): Runner {
-    const { runs, outputLimitBytes, timeoutMs } = config;
-    const name = config.name ?? '';
-    const script: Script = {
-      name,
-      script: isPlugin(runs) ? '' : runs,
-      outputLimitBytes,
-      hasOwnGroup: !isSerfForm || timeoutMs !== undefined,
-      waitsForOutput: isSerfForm,
-      isSerfForm,
-      permissions: config.permissions,
-    };
-    void this.#scripts.check('WARN', script);
-    const run = (event: HandlerEvent, signal: AbortSignal): Promise<void> => {
-      const running = this.#scripts.run(script, event, signal);
-      this.#runs.add(running);
-      return running.finally(() => this.#runs.delete(running));
-    };
-    const options: QueueOptions = {
-      ...config,
-      name,
-      kind: 'script',
-      ...(isSerfForm && { hungMs }),
-    };
-    return { queue: this.#queue(options, run), plugin: undefined };
-  }
-
-  /**
-   * Creates the runner for a plugin entry.
-   *
-   * @param changed The running plugins whose entries were changed or removed, by name.
-   */
-  #plugin(
-    config: HandlerConfig,
-    { shape, create }: PreparedPlugin,
-    changed: Map<string, PluginRunner>,
-  ): Runner {
-    const name = config.name ?? shape.name;
-    const host: PluginHost = {
-      ...this.#host,
-      routeRequest: (runner, request) => this.plugins.respond(runner, request),
-    };
-    const plugin = create(name, host, changed.get(name));
-    changed.delete(name);
-    const run: RunHandler = (event, signal) => {
-      // Log before running the plugin, so that the last line in the log identifies it if it blocks
-      // the event loop.
-      this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
-      return plugin.run(event, signal);
-    };
-    const options: QueueOptions = { ...config, name, kind: 'plugin', ready: () => plugin.ready() };
-    const queue = this.#queue(options, run);
-    const queries = new QueryQueue(plugin, queue, config);
-    return { queue, plugin, on: config.on, queries };
-  }
-
   async #start({ plugin, on = [] }: Runner): Promise<void> {
     await plugin?.start(this.#removed);
     const ignored = on.filter((event) => plugin && missingFunction(plugin.shape, event));
     if (ignored.length === 0) return;
     this.#host.log('WARN', `agent: Plugin '${plugin?.name}' does not handle ${ignored.join(', ')}`);
-  }
-
-  #queue(options: QueueOptions, run: RunHandler): HandlerQueue {
-    const measured: RunHandler = async (event, signal) => {
-      const startedMs = performance.now();
-      try {
-        await run(event, signal);
-      } finally {
-        this.#host.ran?.(options.name, performance.now() - startedMs);
-      }
-    };
-    return new HandlerQueue(options, measured, {
-      log: this.#host.log,
-      ending: this.#ending.signal,
-      // Only Serf's `event_handlers` have `hungMs`. They must cause no more traffic than in Serf.
-      troubled: options.hungMs === undefined ? this.#host.troubled : undefined,
-    });
   }
 }
 

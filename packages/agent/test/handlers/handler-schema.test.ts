@@ -19,7 +19,7 @@ describe('an entry of handlers:', () => {
       quorum: 1,
       timeoutMs: undefined,
       concurrency: 1,
-      queueLimit: 1_024,
+      queueLimit: 16_384,
       retry: { attempts: 0, delayMs: 1_000, maxDelayMs: 60_000 },
       outputLimitBytes: 8_192,
     });

@@ -48,11 +48,8 @@ export interface SingleOptions extends Limits {
 /** How often the decisions are taken again while something is waiting. */
 const tickMs = 100;
 
-/**
- * Runs that follow each other without a pause let the event loop turn after this long. A turn may
- * bring the next part of a burst, so it is put off while there is little room for that.
- */
-const sliceMs = { usual: 250, pressed: 2_000 };
+/** Runs that follow each other without a pause let the event loop turn after this long. */
+const sliceMs = 250;
 
 /** How long the last reports may delay a stop. */
 const closeLimitMs = 500;
@@ -285,8 +282,7 @@ export class SingleHandler {
     if (this.#isClosed) return;
     const nowMs = this.#refresh();
     // A plugin that never waits would keep this node from hearing that it is no longer the owner.
-    const limitMs = this.#succession.isPressed ? sliceMs.pressed : sliceMs.usual;
-    if (nowMs - this.#turnedMs < limitMs) this.#startRuns(nowMs);
+    if (nowMs - this.#turnedMs < sliceMs) this.#startRuns(nowMs);
     else this.#reconcileIn(1);
     this.#sendRequests(nowMs);
   }

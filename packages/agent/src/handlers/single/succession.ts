@@ -103,11 +103,6 @@ export class Succession<Event> {
     return Math.max(0, this.#backlog.size - started.length);
   }
 
-  /** Whether the queue is half full. It is then better to run an event twice than to wait, and drop one. */
-  get isPressed(): boolean {
-    return this.#backlog.size >= this.#backlog.limit / 2;
-  }
-
   /** Whether another member has the handler. */
   get hasOtherCandidates(): boolean {
     return this.line.witnesses.some((name) => this.line.standingOf(name) === 'candidate');
@@ -288,7 +283,7 @@ export class Succession<Event> {
     if (this.#recheck === undefined || nowMs - this.#recheck.sinceMs >= recheck.staleMs)
       this.#recheck = { change: exchanges.changed(), sinceMs: nowMs };
     const { change, sinceMs } = this.#recheck;
-    const mayWait = nowMs - sinceMs < recheck.waitMs && !this.isPressed;
+    const mayWait = nowMs - sinceMs < recheck.waitMs;
     if (mayWait && !exchanges.hasConfirmed(successor, change)) return false;
     this.#recheck = undefined;
     exchanges.freshMs = nowMs;
@@ -309,7 +304,6 @@ export class Succession<Event> {
   #hasTakenOver(nowMs: number): boolean {
     const term = this.#term;
     if (term === undefined || this.#expectsOthers(nowMs)) return false;
-    if (term.isSettled && this.isPressed) return true;
     const peers = this.line.witnesses.map((name) => this.line.peer(name, nowMs));
     if (peers.filter((peer) => this.#isAwaited(peer, nowMs)).length > 0) return false;
     if (!term.isSettled) this.#backlog.inherit();

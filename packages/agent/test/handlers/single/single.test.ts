@@ -1,5 +1,6 @@
 import { type MemberEvent, UserEvent } from '@tserf/core';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { handlerConfig } from '../../../src/handlers/handler-config.js';
 import { testMember } from '../../../src/testing/index.js';
 import { incomingQuery } from '../../events.js';
 import { a, b, c, d, e, f, g, run, World } from './world.js';
@@ -130,6 +131,21 @@ describe("the owner's unfinished events", () => {
 
     const finished = world.runs.filter(({ finishedMs }) => finishedMs !== undefined);
     expect(finished.map(({ what }) => what)).toEqual(numbers(100));
+  });
+
+  test('include a whole burst, with the default queue', async () => {
+    const world = new World();
+    world.options = { queueLimit: handlerConfig({ script: 'true' }).queueLimit };
+    world.runMs = () => 0;
+    await world.add([a, b]);
+    world.get(a).crash();
+    for (const name of numbers(10_000)) world.send(name);
+
+    world.announce(a, { status: 'failed' });
+    await run(30_000);
+
+    expect(world.drops).toEqual([]);
+    expect(world.runs.map(({ what }) => what)).toEqual(numbers(10_000));
   });
 
   test('run on its successor when a reload removes its handler', async () => {
