@@ -46,8 +46,10 @@ export type TransportInput =
 export type WatchId = number;
 
 export type WatchEnd =
-  /** The other side closed or reset the stream without a goodbye. */
+  /** The other side closed the stream in an orderly way, but without a goodbye. */
   | 'closed'
+  /** The other side, or something on the way, reset the stream without a goodbye. */
+  | 'reset'
   /** The member said goodbye. */
   | 'goodbye'
   /** Anything else, such as a timeout or a frame that can't be read. */
@@ -56,8 +58,10 @@ export type WatchEnd =
 export type PortState =
   /** A connection was accepted. */
   | 'open'
-  /** A connection was refused, or wasn't accepted in time. */
-  | 'closed'
+  /** A connection was refused. */
+  | 'refused'
+  /** There was no answer in time, or the host is unreachable. */
+  | 'silent'
   /** This node couldn't try, for example because it has no file descriptor left. */
   | 'unknown';
 

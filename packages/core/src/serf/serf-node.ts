@@ -297,7 +297,7 @@ export class SerfNode {
         this.#parts.replies.due(timer.reply);
         break;
       case 'crashCheck':
-        this.#parts.crashWatch.step(timer);
+        this.#parts.crashWatch.step(timer.watch);
         break;
       default:
         timer satisfies never;

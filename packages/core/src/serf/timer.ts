@@ -29,5 +29,5 @@ export type SerfTimer = Tagged<{
   /** A delayed reply to a query is due. */
   reply: { reply: number };
   /** The next step in checking a member whose watch stream has ended. */
-  crashCheck: { watch: number; pingsSent: number; dueMs: number };
+  crashCheck: { watch: number };
 }>;

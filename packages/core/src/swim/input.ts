@@ -68,7 +68,7 @@ export type SwimInput = Tagged<{
    */
   ping: { token: Token; node: string; to: Endpoint; stream?: boolean; withoutGossip?: boolean };
   /** Pings a member once, directly and through other members at the same time. */
-  pingWithHelpers: { token: Token; node: string };
+  pingWithHelpers: { token: Token; node: string; timeoutMs: number };
   /** Declares a member dead without a suspicion, and tells the others immediately. */
   declareCrashed: { node: string; incarnation: number };
   /** Tells a node that it was declared dead, so that it can refute that. */

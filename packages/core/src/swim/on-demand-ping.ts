@@ -14,22 +14,22 @@ type OnDemand = Extract<OpenPing, { type: 'onDemand' }>;
  * §11.6).
  */
 export function pingOnDemand(state: SwimState, input: PingInput): void {
-  sendPing(state, input);
+  sendPing(state, input, state.options.probeTimeoutMs);
 }
 
 /** Like `pingOnDemand`, but an ack that a helper forwards counts as well. */
 export function pingWithHelpers(
   state: SwimState,
-  { token, node }: Extract<SwimInput, { type: 'pingWithHelpers' }>,
+  { token, node, timeoutMs }: Extract<SwimInput, { type: 'pingWithHelpers' }>,
 ): void {
   const target = state.members.get(node);
   if (target === undefined) throw new Error(`"${node}" cannot be pinged, because it is no member`);
-  const ping = sendPing(state, { type: 'ping', token, node, to: target.endpoint });
+  const ping = sendPing(state, { type: 'ping', token, node, to: target.endpoint }, timeoutMs);
   if (ping !== undefined) askHelpers(state, target, ping);
 }
 
 /** Returns the ping, unless too many are open. */
-function sendPing(state: SwimState, input: PingInput): Ping | undefined {
+function sendPing(state: SwimState, input: PingInput, timeoutMs: number): Ping | undefined {
   const { openPings, self, options, nowMs } = state;
   const { token, node, to, stream = false } = input;
   if (!openPings.hasRoomFor('onDemand')) {
@@ -57,7 +57,7 @@ function sendPing(state: SwimState, input: PingInput): Ping | undefined {
   // Broadcasts are sent a limited number of times, which a member that is probably dead would waste.
   if (input.withoutGossip) sendParts(state, to, [message], speaksChecksum(state, to));
   else sendWithGossip(state, to, message);
-  state.schedule({ type: 'pingTimeout', sequence }, nowMs + options.probeTimeoutMs);
+  state.schedule({ type: 'pingTimeout', sequence }, nowMs + timeoutMs);
   return { ...ping, sequence };
 }
 

@@ -291,6 +291,10 @@ function timerBound(
       const longestMs = swim.suspicionMaxTimeoutMult * swim.suspicionMult * swim.probeIntervalMs;
       return members * armings * Math.ceil(longestMs / swim.probeIntervalMs);
     }
+    // A node checks up to eight members for a crash. It sends each three pings per probe timeout,
+    // which stay open for two probe intervals. Other features only have a few pings at a time.
+    case 'swim.pingTimeout':
+      return 16 + 8 * 3 * Math.ceil((2 * swim.probeIntervalMs) / swim.probeTimeoutMs);
     // The remaining timers belong to application requests, and a scenario only has a few of those
     // at a time.
     default:

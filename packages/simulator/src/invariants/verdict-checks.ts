@@ -9,10 +9,10 @@ export type Watcher = Checked & { readonly node: Pick<SerfNode, 'members' | 'isT
 interface Evidence {
   readonly watch: WatchId;
   readonly member: string;
-  stream: 'dialed' | 'established' | 'broken';
+  stream: 'dialed' | 'established' | 'closed' | 'reset';
   /** Whether a datagram between the two was lost or held up after the stream broke. */
   missedDatagram: boolean;
-  /** When the watcher learned that a new connection had failed. */
+  /** When the watcher learned that a new connection had failed in a way that counts. */
   portClosedMs: number | undefined;
 }
 
@@ -22,8 +22,9 @@ const evidenceLifetimeMult = 6;
 /**
  * Checks that no member is declared crashed while it is running and reachable. The network, not the
  * node, supplies the evidence. A watcher must have lost an established stream without a goodbye,
- * and must then have failed to reach the member with both a datagram and a new connection. The same
- * must have happened to a second watcher, unless the first lists no other live tserf member.
+ * and must then have failed to reach the member with both a datagram and a new connection. After a
+ * reset, that connection must have been refused. The same must have happened to a second watcher,
+ * unless the first lists no other live tserf member.
  */
 export class VerdictChecks {
   readonly #time: VirtualTime;
@@ -58,7 +59,7 @@ export class VerdictChecks {
 
   #missed(watcher: string, member: string): void {
     const evidence = this.#evidence.get(watcher)?.get(member);
-    if (evidence?.stream !== 'broken') return;
+    if (evidence === undefined || !isBroken(evidence)) return;
     evidence.missedDatagram = true;
     this.#noteWitness(watcher, evidence);
   }
@@ -83,8 +84,13 @@ export class VerdictChecks {
     if (evidence === undefined) return;
     if (input.type === 'watchOpened') evidence.stream = 'established';
     else if (input.type === 'watchEnded') {
-      if (evidence.stream === 'established' && input.end === 'closed') evidence.stream = 'broken';
-    } else if (input.port === 'closed') evidence.portClosedMs = this.#time.nowMs;
+      if (evidence.stream === 'established' && (input.end === 'closed' || input.end === 'reset'))
+        evidence.stream = input.end;
+    } else {
+      const { port } = input;
+      const counts = port === 'refused' || (port === 'silent' && evidence.stream === 'closed');
+      evidence.portClosedMs = counts ? this.#time.nowMs : undefined;
+    }
     this.#noteWitness(watcher, evidence);
   }
 
@@ -108,10 +114,16 @@ export class VerdictChecks {
   }
 }
 
+function isBroken({ stream }: Evidence): boolean {
+  return stream === 'closed' || stream === 'reset';
+}
+
 function gapIn(evidence: Evidence | undefined): string | undefined {
-  if (evidence?.stream !== 'broken') return 'although no established stream to it broke';
+  if (evidence === undefined || !isBroken(evidence))
+    return 'although no established stream to it broke';
   if (!evidence.missedDatagram) return 'although it was reachable by UDP';
-  if (evidence.portClosedMs === undefined) return 'although no connection to it failed';
+  if (evidence.portClosedMs === undefined)
+    return 'although its port was neither refusing, nor silent after an orderly close';
   return undefined;
 }
 

@@ -32,8 +32,8 @@ export interface Stream {
   isDropped: boolean;
 }
 
-/** A `refused` stream was never accepted. A `closed` one was, and didn't finish its work. */
-export type StreamEnd = 'done' | 'refused' | 'closed' | 'timeout';
+/** A `refused` stream was never accepted. A `closed` or `reset` one was, but didn't finish. */
+export type StreamEnd = 'done' | 'refused' | 'closed' | 'reset' | 'timeout';
 
 /** One end of a stream: a host, and the generation of its process when the stream was opened. */
 export interface End {
@@ -142,7 +142,8 @@ export class Connections {
         this.segment(stream, from, to, arrive, 2 * retransmissionMs),
       );
     } else if (isRejected) {
-      this.#time.at(this.#time.nowMs + 2 * delayMs, () => this.end(stream, 'refused'));
+      const roundTripMs = cut.isNearSender ? 0 : 2 * delayMs;
+      this.#time.at(this.#time.nowMs + roundTripMs, () => this.end(stream, 'refused'));
     } else {
       this.#time.at(this.#time.nowMs + delayMs, () => stream.isOpen && arrive());
     }

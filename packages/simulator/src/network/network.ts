@@ -58,6 +58,8 @@ export interface Cut {
   /** Whether TCP segments are answered with a reset instead of being dropped. */
   readonly isFirewall?: boolean;
   readonly sparesDatagrams?: boolean;
+  /** Whether the firewall's resets arrive at once, instead of after a round trip. */
+  readonly isNearSender?: boolean;
 }
 
 /** Packet loss in one direction, in addition to that of the whole network. */
@@ -65,6 +67,12 @@ export interface OneWayLoss {
   readonly from: Nodes;
   readonly to: Nodes;
   readonly loss: number;
+}
+
+/** Latency to and from one node, in addition to that of the whole network. */
+export interface Distance {
+  readonly node: string;
+  readonly latencyMs: number;
 }
 
 /** Decides when each datagram and stream segment arrives, if at all. */
@@ -86,6 +94,7 @@ export class Network {
   readonly #changes = new Set<Partial<NetworkModel>>();
   readonly #cuts = new Set<Cut>();
   readonly #losses = new Set<OneWayLoss>();
+  readonly #distances = new Set<Distance>();
   #model: NetworkModel;
 
   constructor(base: NetworkModel, random: RandomSource) {
@@ -106,6 +115,12 @@ export class Network {
     return () => this.#losses.delete(loss);
   }
 
+  /** Adds latency for one node and returns a function that removes it. */
+  distance(distance: Distance): () => void {
+    this.#distances.add(distance);
+    return () => this.#distances.delete(distance);
+  }
+
   /** Changes the model and returns a function that reverts the change. */
   change(change: Partial<NetworkModel>): () => void {
     const own = { ...change };
@@ -121,6 +136,7 @@ export class Network {
   heal(): void {
     this.#cuts.clear();
     this.#losses.clear();
+    this.#distances.clear();
     this.#changes.clear();
     this.#mix();
   }
@@ -142,10 +158,10 @@ export class Network {
       this.counters.lost += 1;
       return [];
     }
-    const delays = [this.#datagramDelay()];
+    const delays = [this.#datagramDelay(from, to)];
     if (this.#random.chance(this.#model.duplication)) {
       this.counters.duplicated += 1;
-      delays.push(this.#datagramDelay());
+      delays.push(this.#datagramDelay(from, to));
     }
     return delays;
   }
@@ -154,7 +170,7 @@ export class Network {
    * Returns the delay of a stream segment, or `undefined` if it is lost and must be retransmitted.
    */
   segment(from: string, to: string, random = this.#random): number | undefined {
-    return this.#isLost(from, to, random) ? undefined : this.#delay(random);
+    return this.#isLost(from, to, random) ? undefined : this.#delay(from, to, random);
   }
 
   #isLost(source: string, target: string, random: RandomSource): boolean {
@@ -163,15 +179,18 @@ export class Network {
     return random.chance(this.#model.loss);
   }
 
-  #datagramDelay(): number {
+  #datagramDelay(from: string, to: string): number {
     const late = this.#random.chance(this.#model.reordering)
       ? this.#random.between(0, this.#model.reorderingDelayMs)
       : 0;
-    return this.#delay(this.#random) + late;
+    return this.#delay(from, to, this.#random) + late;
   }
 
-  #delay(random: RandomSource): number {
-    return this.#model.latencyMs + random.exponential(this.#model.jitterMs);
+  #delay(from: string, to: string, random: RandomSource): number {
+    let delayMs = this.#model.latencyMs + random.exponential(this.#model.jitterMs);
+    for (const { node, latencyMs } of this.#distances)
+      if (node === from || node === to) delayMs += latencyMs;
+    return delayMs;
   }
 
   #mix(): void {

@@ -1,4 +1,4 @@
-import type { Endpoint, SerfEffect, WatchEnd, WatchId } from '@tserf/core/pure';
+import type { Endpoint, PortState, SerfEffect, WatchEnd, WatchId } from '@tserf/core/pure';
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Connections, End, Machine, Stream, StreamEnd } from './connections.js';
 import { isAmong, type Nodes } from './network.js';
@@ -11,9 +11,18 @@ const handshakeRetransmissionMs = 1_000;
 
 const watchEnds: Record<StreamEnd, WatchEnd> = {
   done: 'goodbye',
-  refused: 'closed',
+  refused: 'reset',
   closed: 'closed',
+  reset: 'reset',
   timeout: 'failed',
+};
+
+const portStates: Record<StreamEnd, PortState> = {
+  done: 'open',
+  refused: 'refused',
+  closed: 'open',
+  reset: 'open',
+  timeout: 'silent',
 };
 
 type Effect<Type> = Extract<SerfEffect, { type: Type }>;
@@ -80,7 +89,7 @@ export class WatchStreams {
     const { generation } = host;
     const deadlineMs = this.#time.nowMs + timeoutMs;
     const ended = (outcome: StreamEnd): void => {
-      const port = outcome === 'refused' || outcome === 'timeout' ? 'closed' : 'open';
+      const port = portStates[outcome];
       host.whenRunning(generation, () => host.feed({ type: 'portChecked', watch, port }));
     };
     this.#tcp.dial(host, to, { deadlineMs, ended, handshakeRetransmissionMs }, (stream) =>
@@ -102,9 +111,9 @@ export class WatchStreams {
     }
   }
 
-  /** Resets the streams from and to these nodes. */
-  reset(nodes: Nodes): void {
-    for (const stream of this.#streamsOf(nodes)) this.#tcp.end(stream, 'closed');
+  /** Closes or resets the streams from and to these nodes. */
+  end(nodes: Nodes, outcome: 'closed' | 'reset'): void {
+    for (const stream of this.#streamsOf(nodes)) this.#tcp.end(stream, outcome);
   }
 
   /** Drops the streams from and to these nodes, without telling either end. */
@@ -128,7 +137,7 @@ export class WatchStreams {
       const isKnown = member.generation === accepter.generation;
       tcp.segment(stream, member, watcher, () => {
         if (isKnown) this.#keepAlive(stream, accepter, to);
-        else tcp.end(stream, 'closed');
+        else tcp.end(stream, 'reset');
       });
     };
     tcp.expireAt(stream, Number.POSITIVE_INFINITY);

@@ -111,14 +111,22 @@ export class Faults {
         return this.#stutter(fault);
       case 'latePackets':
         return this.#stage.host(fault.node).delayPackets(fault.byMs);
+      case 'distance':
+        return network.distance(fault);
       case 'cut':
         return network.cut(oneWayCut(fault.from, fault.to, fault.sendErrors ?? false));
       case 'loss':
         return network.lose(fault);
       case 'reject':
-        return network.cut(firewall(fault.from, fault.to, fault.tcpOnly ?? false));
+        return network.cut({
+          ...firewall(fault.from, fault.to, fault.tcpOnly ?? false),
+          isNearSender: fault.nearSender ?? false,
+        });
       case 'resetConnections':
-        watches.reset(fault.nodes);
+        watches.end(fault.nodes, 'reset');
+        return undefined;
+      case 'closeConnections':
+        watches.end(fault.nodes, 'closed');
         return undefined;
       case 'dropConnections':
         watches.drop(fault.nodes);

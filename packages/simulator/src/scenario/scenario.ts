@@ -128,6 +128,8 @@ export type Fault = Tagged<
     stutter: { node: string; stallMs: number; runMs: number; forMs?: number };
     /** Delays packets to the process, but not its timers. */
     latePackets: { node: string; byMs: number; forMs?: number };
+    /** Adds one-way latency to all traffic from and to the node. */
+    distance: { node: string; latencyMs: number; forMs?: number };
     /** Blocks packets in one direction. */
     cut: { from: Nodes; to: Nodes; forMs?: number; sendErrors?: boolean };
     /** Loses a share of the packets in one direction. `loss` ranges from 0 to 1. */
@@ -135,11 +137,13 @@ export type Fault = Tagged<
     /**
      * Rejects traffic in one direction, like a firewall. New connections are refused, and
      * established ones are reset at their next keep-alive probe. Datagrams are dropped, unless
-     * `tcpOnly` is set.
+     * `tcpOnly` is set. With `nearSender`, a refusal arrives at once instead of after a round trip.
      */
-    reject: { from: Nodes; to: Nodes; tcpOnly?: boolean; forMs?: number };
+    reject: { from: Nodes; to: Nodes; tcpOnly?: boolean; nearSender?: boolean; forMs?: number };
     /** Resets the lasting connections from and to these nodes, as a service mesh may. */
     resetConnections: { nodes: Nodes };
+    /** Closes the lasting connections from and to these nodes in an orderly way, as a proxy may. */
+    closeConnections: { nodes: Nodes };
     /** Drops the lasting connections from and to these nodes silently, as a NAT gateway may. */
     dropConnections: { nodes: Nodes };
     /** Accepts connections to the node's port even while its process is down, as Docker does. */

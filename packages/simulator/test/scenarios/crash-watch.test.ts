@@ -125,6 +125,40 @@ describe('no member fails', () => {
   });
 });
 
+describe('none of five members fails', () => {
+  const far: Step = { atMs: 0, do: 'distance', node: 'n3', latencyMs: 300 };
+  const farLater: Step = { ...far, atMs: atMs - 1 };
+  const reject: Step = { atMs, do: 'reject', from: 'all', to: ['n3'], tcpOnly: true };
+  const rejectNearby: Step = { ...reject, nearSender: true };
+  const resetOne: Step = { atMs, do: 'resetConnections', nodes: ['n3'] };
+  const closeOne: Step = { atMs, do: 'closeConnections', nodes: ['n3'] };
+  const outage: Step = { atMs, do: 'partition', groups: [['n3']], forMs: 1_300 };
+
+  test.each<[string, Step[]]>([
+    ['when a distant one rejects TCP', [far, reject, resetOne]],
+    ['when a nearby firewall rejects TCP to a distant one', [far, rejectNearby, resetOne]],
+    ['when one becomes distant and rejects TCP', [farLater, reject, resetOne]],
+    ['when one becomes distant behind a nearby firewall', [farLater, rejectNearby, resetOne]],
+    ['when a nearby proxy to a distant one stops', [far, rejectNearby, closeOne]],
+    ['when one becomes distant and its proxy stops', [farLater, reject, closeOne]],
+    ['when the VPN of one fails over', [outage, resetOne]],
+    [
+      'when the VPN of one refuses connections while it fails over',
+      [{ atMs, do: 'reject', from: 'all', to: ['n3'], forMs: 1_300 }, resetOne],
+    ],
+  ])('%s', (_, steps) => {
+    // A distant member needs a few seconds to join, and its watchers to connect.
+    const later = steps.map((step) =>
+      step.atMs > 0 ? { ...step, atMs: step.atMs + 5_000 } : step,
+    );
+
+    for (const result of runs(later, { nodes: 5, runMs: 30_000 })) {
+      expect(result.verdicts).toEqual([]);
+      expect(failedMembers(result)).toEqual([]);
+    }
+  });
+});
+
 describe('there is no fast verdict, and the probes find the failure', () => {
   function expectSlowFailure(result: Result, member: string, survivors: number): void {
     expect(result.verdicts.filter((verdict) => verdict.member === member)).toEqual([]);

@@ -9,10 +9,10 @@ import { PipelineReader } from './pipeline-reader.js';
 const keepAliveMs = 30_000;
 
 /** These errors come from the member's side. Any other says nothing about its port. */
-const closedPortCodes: ReadonlySet<string | undefined> = new Set([
-  'ECONNREFUSED',
-  'ETIMEDOUT',
-  'EHOSTUNREACH',
+const portStates: ReadonlyMap<string | undefined, PortState> = new Map([
+  ['ECONNREFUSED', 'refused'],
+  ['ETIMEDOUT', 'silent'],
+  ['EHOSTUNREACH', 'silent'],
 ]);
 
 type Effect<Type> = Extract<SerfEffect, { type: Type }>;
@@ -55,7 +55,7 @@ export class WatchStreams {
       (await this.#parts.world.dial(to, timeoutMs)).destroy();
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      port = closedPortCodes.has(error.code) ? 'closed' : 'unknown';
+      port = portStates.get(error.code) ?? 'unknown';
     }
     this.#parts.feed({ type: 'portChecked', watch, port });
   }
@@ -72,9 +72,9 @@ export class WatchStreams {
     const reader = new PipelineReader(connection, seal, this.#parts);
     let isOpen = false;
     for (;;) {
-      const messages = await reader.readAnswers().catch(resetAsEof);
+      const messages = (await reader.readAnswers().catch(resetAsEnd)) ?? 'closed';
       // An incomplete frame may be the start of a goodbye.
-      if (messages === undefined) return reader.isInsideFrame ? 'failed' : 'closed';
+      if (typeof messages === 'string') return reader.isInsideFrame ? 'failed' : messages;
       if (messages.some(({ type }) => type === 'goodbye')) return 'goodbye';
       if (isOpen || messages.length === 0) continue;
       isOpen = true;
@@ -85,8 +85,7 @@ export class WatchStreams {
   }
 }
 
-/** The kernel resets the stream of a dead process if some of its input was unread. */
-function resetAsEof(error: unknown): undefined {
-  if (error instanceof ConnectionError && error.code === 'ECONNRESET') return undefined;
+function resetAsEnd(error: unknown): 'reset' {
+  if (error instanceof ConnectionError && error.code === 'ECONNRESET') return 'reset';
   throw error;
 }

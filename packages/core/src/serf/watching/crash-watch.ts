@@ -3,8 +3,9 @@
  * member, and declare it dead without a suspicion if all of this is true (protocol/serf §26.2):
  *
  *   1. An established stream ended without a goodbye.
- *   2. The member answers no ping, directly or through helpers.
- *   3. A new connection to its port is refused, or isn't accepted within the probe interval.
+ *   2. The member answers no ping, directly or through helpers, for two round trips or the probe
+ *      timeout, whichever is longer.
+ *   3. Its port refuses a new connection. After an orderly close, a silent port counts too.
  *   4. A second watcher reports the same, unless there is no other tserf member.
  *
  *   waiting → opening → open → checking → reported → verdict
@@ -21,16 +22,18 @@ import { encodeSerfMessage } from '../../wire/serf-codec.js';
 import type { CrashReport } from '../../wire/serf-messages.js';
 import type { SerfContext } from '../context.js';
 import type { PortState, WatchEnd, WatchId } from '../input.js';
-import type { SerfTimer } from '../timer.js';
 import { WatchRing } from './watch-ring.js';
 
 /** A dying process may still accept a connection just after its others were closed. */
 const settleMs = 50;
 
-/** The pings are spread over the probe timeout, so that packet loss doesn't look like silence. */
-const pingsPerCheck = 3;
+/** A check sends this many pings per probe timeout, so that packet loss doesn't look like silence. */
+const pingsPerTimeout = 3;
 
-/** How long another watcher's report counts, as a multiple of the timeout of a port check. */
+/** A check waits for this many round trips. */
+const roundTripMult = 2;
+
+/** How long another watcher's report counts, as a multiple of the longest round trip. */
 const reportLifetimeMult = 2;
 
 /** The backoff for opening a stream again. */
@@ -38,12 +41,25 @@ const retryMs = { first: 1_000, longest: 30_000 };
 
 type Phase = Tagged<{
   waiting: { untilMs: number };
-  opening: object;
-  open: object;
-  checking: { incarnation: number; untilMs: number; isSilent: boolean; isPortClosed: boolean };
+  opening: { sinceMs: number };
+  open: { sinceMs: number; rttMs: number };
+  checking: { incarnation: number; check: Check };
   /** All of this node's own checks point to a crash. */
   reported: { incarnation: number; untilMs: number };
 }>;
+
+interface Check {
+  readonly end: 'closed' | 'reset';
+  /** The longest round trip that the member may need. */
+  rttMs: number;
+  pingsSent: number;
+  /** How long the pings had gone unanswered at the latest step. */
+  silentMs: number;
+  /** When the next step is due. */
+  dueMs: number;
+  /** The latest port check, and since when it has been in this state. */
+  port: { readonly state: 'dialing' | 'failed'; readonly sinceMs: number } | undefined;
+}
 
 interface Watch {
   readonly member: Pick<Member, 'name' | 'endpoint'>;
@@ -106,7 +122,9 @@ export class CrashWatch {
   opened(id: WatchId): void {
     const watch = this.#find(id);
     if (watch?.phase.type !== 'opening') return;
-    watch.phase = { type: 'open' };
+    const { nowMs } = this.#context;
+    // The handshake and the hello take one round trip each.
+    watch.phase = { type: 'open', sinceMs: nowMs, rttMs: (nowMs - watch.phase.sinceMs) / 2 };
     watch.attempts = 0;
   }
 
@@ -114,49 +132,73 @@ export class CrashWatch {
     const watch = this.#find(id);
     if (watch?.phase.type !== 'opening' && watch?.phase.type !== 'open') return;
     const member = this.#context.swim.member(watch.member.name);
-    if (watch.phase.type === 'opening' || end !== 'closed' || member === undefined) {
+    const isAbrupt = end === 'closed' || end === 'reset';
+    if (watch.phase.type === 'opening' || !isAbrupt || member === undefined) {
       this.#retryLater(watch);
       return;
     }
-    const { incarnation } = member;
-    const { nowMs, options } = this.#context;
-    const untilMs = nowMs + settleMs + this.#portTimeoutMs + options.swim.probeTimeoutMs;
-    watch.phase = { type: 'checking', incarnation, untilMs, isSilent: false, isPortClosed: false };
-    this.#scheduleStep(id, 0, settleMs);
+    const check: Check = {
+      end,
+      // A reset suggests that the path has changed, so its round trip is no longer known.
+      rttMs: end === 'reset' ? this.#longestRttMs : watch.phase.rttMs,
+      pingsSent: 0,
+      silentMs: 0,
+      dueMs: this.#context.nowMs + settleMs,
+      port: undefined,
+    };
+    watch.phase = { type: 'checking', incarnation: member.incarnation, check };
+    this.#context.schedule({ type: 'crashCheck', watch: id }, settleMs);
   }
 
   /** Handles the `crashCheck` timer. Each step but the last sends a ping. */
-  step({ watch: id, pingsSent, dueMs }: Extract<SerfTimer, { type: 'crashCheck' }>): void {
+  step(id: WatchId): void {
     const watch = this.#find(id);
     if (watch?.phase.type !== 'checking') return;
-    const { nowMs, emit } = this.#context;
-    const { probeTimeoutMs } = this.#context.options.swim;
-    // After a stall, silence proves nothing, because this node couldn't receive an ack.
-    if (nowMs - dueMs > probeTimeoutMs) {
+    const { member } = watch;
+    const { check, incarnation } = watch.phase;
+    if (this.#hasStalled(check)) {
       this.#retryLater(watch);
       return;
     }
-    if (pingsSent === pingsPerCheck) {
-      watch.phase = { ...watch.phase, isSilent: true };
-      this.#reportIfCrashed(watch);
+    const { nowMs, options, emit } = this.#context;
+    const { probeTimeoutMs } = options.swim;
+    check.silentMs = (check.pingsSent * probeTimeoutMs) / pingsPerTimeout;
+    if (this.#isConclusive(check)) {
+      this.#report(watch, incarnation);
       return;
     }
-    const { name: node, endpoint: to } = watch.member;
-    if (pingsSent === 0) emit({ type: 'checkPort', watch: id, to, timeoutMs: this.#portTimeoutMs });
-    this.#context.feedSwim({ type: 'pingWithHelpers', token: id, node });
-    this.#scheduleStep(id, pingsSent + 1, probeTimeoutMs / pingsPerCheck);
+    // A long check dials again, so that its finding doesn't rest on an old refusal.
+    const { port } = check;
+    if (port === undefined || (port.state === 'failed' && nowMs - port.sinceMs > probeTimeoutMs)) {
+      check.port = { state: 'dialing', sinceMs: nowMs };
+      const timeoutMs = Math.max(this.#longestRttMs, this.#patienceMs(check));
+      emit({ type: 'checkPort', watch: id, to: member.endpoint, timeoutMs });
+    }
+    // The check may get longer, so an ack counts for as long as any check lasts.
+    const timeoutMs = roundTripMult * this.#longestRttMs;
+    this.#context.feedSwim({ type: 'pingWithHelpers', token: id, node: member.name, timeoutMs });
+    check.pingsSent += 1;
+    const delayMs = probeTimeoutMs / pingsPerTimeout;
+    check.dueMs = nowMs + delayMs;
+    this.#context.schedule({ type: 'crashCheck', watch: id }, delayMs);
   }
 
   portChecked(id: WatchId, port: PortState): void {
     const watch = this.#find(id);
-    if (watch?.phase.type !== 'checking') return;
-    // A late result means that this node has stalled.
-    if (port !== 'closed' || this.#context.nowMs > watch.phase.untilMs) {
+    if (watch?.phase.type !== 'checking' || watch.phase.check.port === undefined) return;
+    const { nowMs } = this.#context;
+    const { check, incarnation } = watch.phase;
+    const elapsedMs = nowMs - watch.phase.check.port.sinceMs;
+    // A container's address vanishes after its streams were closed. A reset followed by silence is
+    // what a VPN does when it fails over.
+    const isEvidence = port === 'refused' || (port === 'silent' && check.end === 'closed');
+    if (!isEvidence || this.#hasStalled(check)) {
       this.#retryLater(watch);
       return;
     }
-    watch.phase = { ...watch.phase, isPortClosed: true };
-    this.#reportIfCrashed(watch);
+    if (port === 'refused') check.rttMs = Math.max(check.rttMs, elapsedMs);
+    check.port = { state: 'failed', sinceMs: nowMs };
+    if (this.#isConclusive(check)) this.#report(watch, incarnation);
   }
 
   /** Handles the result of a ping, and returns false if this class didn't send it. */
@@ -175,22 +217,34 @@ export class CrashWatch {
     for (const [name, { untilMs }] of watch.reports) {
       if (nowMs > untilMs) watch.reports.delete(name);
     }
-    const untilMs = nowMs + reportLifetimeMult * this.#portTimeoutMs;
+    const untilMs = nowMs + reportLifetimeMult * this.#longestRttMs;
     watch.reports.set(from, { incarnation, untilMs });
     this.#decide(watch);
   }
 
   /** A member behind a congested link passes its probes if it answers within the whole interval. */
-  get #portTimeoutMs(): number {
+  get #longestRttMs(): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#context.options.swim;
     return Math.max(probeIntervalMs, probeTimeoutMs);
   }
 
-  #reportIfCrashed(watch: Watch): void {
-    const { phase } = watch;
-    if (phase.type !== 'checking' || !phase.isSilent || !phase.isPortClosed) return;
+  /** How long the member gets to answer. */
+  #patienceMs({ rttMs }: Check): number {
+    const { probeTimeoutMs } = this.#context.options.swim;
+    return Math.max(probeTimeoutMs, roundTripMult * Math.min(rttMs, this.#longestRttMs));
+  }
+
+  #isConclusive(check: Check): boolean {
+    return check.port?.state === 'failed' && check.silentMs >= this.#patienceMs(check);
+  }
+
+  /** After a stall, silence proves nothing, because this node couldn't receive an answer. */
+  #hasStalled({ dueMs }: Check): boolean {
+    return this.#context.nowMs - dueMs > this.#context.options.swim.probeTimeoutMs;
+  }
+
+  #report(watch: Watch, incarnation: number): void {
     const { nowMs, options, self: from } = this.#context;
-    const { incarnation } = phase;
     const node = watch.member.name;
     // The finding expires soon, because the member may restart with the same incarnation.
     watch.phase = { type: 'reported', incarnation, untilMs: nowMs + options.swim.probeTimeoutMs };
@@ -246,7 +300,7 @@ export class CrashWatch {
   #open(watch: Watch): void {
     this.#lastId += 1;
     watch.id = this.#lastId;
-    watch.phase = { type: 'opening' };
+    watch.phase = { type: 'opening', sinceMs: this.#context.nowMs };
     watch.attempts += 1;
     const { name: node, endpoint: to } = watch.member;
     this.#context.emit({ type: 'watch', watch: watch.id, node, to });
@@ -262,11 +316,6 @@ export class CrashWatch {
     this.#watches.delete(member.name);
     const hasStream = phase.type === 'opening' || phase.type === 'open';
     if (id !== undefined && hasStream) this.#context.emit({ type: 'unwatch', watch: id });
-  }
-
-  #scheduleStep(watch: WatchId, pingsSent: number, delayMs: number): void {
-    const dueMs = this.#context.nowMs + delayMs;
-    this.#context.schedule({ type: 'crashCheck', watch, pingsSent, dueMs }, delayMs);
   }
 
   #find(id: WatchId): Watch | undefined {

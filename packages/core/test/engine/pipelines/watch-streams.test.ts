@@ -10,7 +10,7 @@ const errorWith = (code: string) => new ConnectionError(code, { code });
 
 test.each([
   ['is closed', 'closed', [undefined]],
-  ['is reset', 'closed', [errorWith('ECONNRESET')]],
+  ['is reset', 'reset', [errorWith('ECONNRESET')]],
   ['gets a goodbye', 'goodbye', [goodbye, undefined]],
   ['gets half a goodbye', 'failed', [goodbye.slice(0, 8), undefined]],
   ['gets only the header of a goodbye', 'failed', [goodbye.slice(0, 5), errorWith('ECONNRESET')]],
@@ -53,8 +53,9 @@ test('a stream that is no longer wanted is closed, even while it is being dialed
 
 test.each([
   [undefined, 'open'],
-  ['ECONNREFUSED', 'closed'],
-  ['ETIMEDOUT', 'closed'],
+  ['ECONNREFUSED', 'refused'],
+  ['ETIMEDOUT', 'silent'],
+  ['EHOSTUNREACH', 'silent'],
   ['EMFILE', 'unknown'],
   ['ENETUNREACH', 'unknown'],
 ])('a port whose dial ends with %s is %s', async (code, port) => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { PortState, WatchEnd } from '../../../src/serf/input.js';
 import { withMarker } from '../../../src/serf/marker.js';
 import type { SerfOutput } from '../../../src/serf/output.js';
@@ -7,26 +7,34 @@ import { decodeMessage } from '../../../src/wire/message-codec.js';
 import type { GossipMessage } from '../../../src/wire/messages.js';
 import { encodeTags } from '../../../src/wire/tags.js';
 import { aliveOf } from '../../swim/engine-under-test.js';
-import { elsewhere, Network, serfOptions } from '../nodes-under-test.js';
+import { elsewhere, Network, type NodeUnderTest, serfOptions } from '../nodes-under-test.js';
 
 const tags = encodeTags({}, 5);
 const meta = withMarker(tags, { crashWatch: true });
 const checkMs = 50 + profiles.local.probeTimeoutMs + 1;
+
+/** The probe interval bounds a check, so it can't be set to 0 to turn off the probes. */
+class NetworkWithoutProbes extends Network {
+  override perform(node: NodeUnderTest, output: SerfOutput): void {
+    const timer = output.type === 'schedule' ? output.timer : undefined;
+    if (timer?.type !== 'swim' || timer.timer.type !== 'probeTick') super.perform(node, output);
+  }
+}
 
 /**
  * One watcher, `self` at 10.0.0.1, whose probes are off. The other members exist only in its list.
  * `others` has the last byte of each one's address.
  */
 class Watcher {
-  readonly network = new Network();
+  readonly network = new NetworkWithoutProbes();
   readonly self = this.network.start('self', {
-    swim: { ...serfOptions('self', 7_000, {}).swim, probeIntervalMs: 0, pushPullIntervalMs: 0 },
+    swim: { ...serfOptions('self', 7_000, {}).swim, pushPullIntervalMs: 0 },
   });
 
-  constructor(others: Record<string, number> = { second: 3 }) {
+  constructor(others: Record<string, number> = { second: 3 }, openingMs = 100) {
     for (const [name, host] of Object.entries({ victim: 2, ...others }))
       this.hear(aliveOf(name, host, { meta: name.startsWith('serf') ? tags : meta }));
-    this.network.runFor(200);
+    this.network.runFor(openingMs);
   }
 
   get watches() {
@@ -44,7 +52,7 @@ class Watcher {
   }
 
   /** Ends the watch stream, and runs until just after the port was checked. */
-  loseStream({ isOpen = true, end = 'closed' as WatchEnd, port = 'closed' as PortState } = {}) {
+  loseStream({ isOpen = true, end = 'closed' as WatchEnd, port = 'refused' as PortState } = {}) {
     const watch = this.watches.at(-1) as number;
     if (isOpen) this.self.feed({ type: 'watchOpened', watch });
     this.self.feed({ type: 'watchEnded', watch, end });
@@ -52,15 +60,27 @@ class Watcher {
     this.self.feed({ type: 'portChecked', watch, port });
   }
 
+  /** Runs for a while, during which the second watcher keeps reporting, and the port refuses. */
+  runRefused(forMs: number): void {
+    for (let elapsedMs = 0; elapsedMs < forMs; elapsedMs += 10) {
+      const before = this.self.outputs.length;
+      this.report();
+      this.network.runFor(10);
+      for (const output of this.self.outputs.slice(before)) {
+        if (output.type === 'checkPort')
+          this.self.feed({ type: 'portChecked', watch: output.watch, port: 'refused' });
+      }
+    }
+  }
+
   report(from = 'second', incarnation = 1): SerfOutput[] {
     return this.self.receive({ type: 'crashReport', node: 'victim', incarnation, from });
   }
 
-  /** Acks the latest message of this type, as the victim or a helper would. */
-  ack(type: 'ping' | 'indirectPing'): void {
-    const ping = sentIn(this.self.outputs).findLast(
-      ({ message }) => message.type === type,
-    )?.message;
+  /** Acks a message of this type, by default the latest, as the victim or a helper would. */
+  ack(type: 'ping' | 'indirectPing', index = -1): void {
+    const sent = sentIn(this.self.outputs).filter(({ message }) => message.type === type);
+    const ping = sent.at(index)?.message;
     if (ping?.type !== type) throw new Error(`no ${type} was sent`);
     this.hear({ type: 'ack', sequence: ping.sequence, payload: undefined });
   }
@@ -116,6 +136,10 @@ test.each<[string, (watcher: Watcher) => void]>([
   ['the stream was never established', (watcher) => watcher.loseStream({ isOpen: false })],
   ['the member said goodbye', (watcher) => watcher.loseStream({ end: 'goodbye' })],
   ['the stream timed out', (watcher) => watcher.loseStream({ end: 'failed' })],
+  [
+    'the port is silent after a reset',
+    (watcher) => watcher.loseStream({ end: 'reset', port: 'silent' }),
+  ],
   ['the port accepts connections', (watcher) => watcher.loseStream({ port: 'open' })],
   ['the port could not be checked', (watcher) => watcher.loseStream({ port: 'unknown' })],
   ...(['ping', 'indirectPing'] as const).map((type): [string, (watcher: Watcher) => void] => [
@@ -148,17 +172,70 @@ test.each<[string, (watcher: Watcher) => void]>([
       watcher.self.feed({ type: 'watchEnded', watch, end: 'closed' });
       watcher.network.runFor(checkMs);
       watcher.network.nowMs += 5_000;
-      watcher.self.feed({ type: 'portChecked', watch, port: 'closed' });
+      watcher.self.feed({ type: 'portChecked', watch, port: 'refused' });
     },
   ],
 ])('there is no verdict if %s', (_, happen) => {
   const watcher = new Watcher();
   happen(watcher);
 
-  for (let count = 0; count < 20; count += 1) {
-    watcher.report();
-    watcher.network.runFor(50);
+  watcher.runRefused(3_000);
+
+  expect(watcher.isVictimFailed).toBe(false);
+});
+
+test('a silent port counts after an orderly close', () => {
+  const watcher = new Watcher();
+  watcher.loseStream({ port: 'silent' });
+
+  watcher.runRefused(checkMs);
+
+  expect(watcher.isVictimFailed).toBe(true);
+});
+
+describe.each<[string, WatchEnd, number, number, number]>([
+  ['the stream was reset', 'reset', 0, 0, 2_000],
+  ['the stream was slow to open', 'closed', 1_200, 0, 1_200],
+  ['the stream took very long to open', 'closed', 9_000, 0, 2_000],
+  ['the refusal was slow to arrive', 'closed', 0, 400, 800],
+])('if %s', (_, end, openingMs, refusalMs, patienceMs) => {
+  function almostOutOfPatience(): Watcher {
+    const watcher = new Watcher({ second: 3 }, 100 + openingMs);
+    const watch = watcher.watches.at(-1) as number;
+    watcher.self.feed({ type: 'watchOpened', watch });
+    watcher.self.feed({ type: 'watchEnded', watch, end });
+    watcher.network.runFor(50 + refusalMs);
+    watcher.self.feed({ type: 'portChecked', watch, port: 'refused' });
+    watcher.runRefused(patienceMs - refusalMs - 20);
+    return watcher;
   }
+
+  test(`the verdict takes ${patienceMs} ms`, () => {
+    const watcher = almostOutOfPatience();
+    expect(watcher.isVictimFailed).toBe(false);
+
+    watcher.runRefused(200);
+
+    expect(watcher.isVictimFailed).toBe(true);
+  });
+
+  test('a late ack of the first ping prevents the verdict', () => {
+    const watcher = almostOutOfPatience();
+
+    watcher.ack('ping', 0);
+    watcher.runRefused(3_000);
+
+    expect(watcher.isVictimFailed).toBe(false);
+  });
+});
+
+test('a long check does not rely on an old refusal', () => {
+  const watcher = new Watcher();
+  watcher.loseStream({ end: 'reset' });
+
+  watcher.network.runFor(1_900);
+  watcher.report();
+  watcher.network.runFor(500);
 
   expect(watcher.isVictimFailed).toBe(false);
 });
@@ -183,7 +260,7 @@ test.each([
 test('neither an old report nor an old finding counts', () => {
   const watcher = new Watcher();
   watcher.report();
-  watcher.network.runFor(1_000);
+  watcher.network.runFor(2_000);
   watcher.loseStream();
   watcher.network.runFor(checkMs + profiles.local.probeTimeoutMs);
 
