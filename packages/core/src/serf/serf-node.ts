@@ -67,11 +67,12 @@ export class SerfNode {
 
   /** Handles one input at `nowMs` (monotonic) and returns what the shell must do. */
   handle(input: SerfInput, nowMs: number): SerfOutput[] {
-    const { context, events, leaves, missedEvents, spreader } = this.#parts;
+    const { context, events, leaves, missedEvents, spreader, crashWatch } = this.#parts;
     context.nowMs = nowMs;
     this.#handleInput(input);
     events.release();
     spreader.flush();
+    crashWatch.flush();
     missedEvents.watch();
     leaves.settle();
     return context.takeOutputs();
@@ -242,7 +243,7 @@ export class SerfNode {
         context.feedSwim({ type: 'timer', timer: timer.timer });
         if (timer.timer.type !== 'gossipTick') break;
         this.#parts.spreader.tick();
-        this.#parts.crashWatch.reconcile();
+        this.#parts.crashWatch.tick();
         break;
       case 'reapTick':
         members.reap(context.nowMs);

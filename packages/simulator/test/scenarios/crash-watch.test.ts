@@ -62,6 +62,25 @@ describe('every member knows of a crash within a second', () => {
     }
   });
 
+  test.each<[string, Step[], number]>([
+    ['just after it has joined', [{ atMs, do: 'start', node: 'n6' }], 20],
+    [
+      'just after a restart that nobody has noticed',
+      [
+        { atMs: 0, do: 'start', node: 'n6' },
+        { atMs, do: 'restart', node: 'n6' },
+      ],
+      200,
+    ],
+  ])('%s', (_, steps, afterMs) => {
+    const crashes: Step = { atMs: atMs + afterMs, do: 'crash', node: 'n6' };
+
+    for (const result of runs([...steps, crashes], { nodes: 5 })) {
+      expect(delaysMs(result, 'n6')).toHaveLength(5);
+      expect(Math.max(...delaysMs(result, 'n6')) - afterMs).toBeLessThan(1_000);
+    }
+  });
+
   test.each([
     ['reset', 'resetConnections', 2_000],
     ['silently dropped', 'dropConnections', 42_000],
@@ -194,7 +213,7 @@ describe('there is no fast verdict, and the probes find the failure', () => {
     // The join gets through, but no stream is established.
     const steps: Step[] = [
       { atMs, do: 'start', node: 'n17' },
-      { atMs: atMs + 5, do: 'reject', ...direction },
+      { atMs: atMs + 0.9, do: 'reject', ...direction },
     ];
 
     for (const result of runs(steps, { runMs: 25_000, settleMs: 0, network: { jitterMs: 0 } })) {

@@ -39,6 +39,15 @@ const reportLifetimeMult = 2;
 /** The backoff for opening a stream again. */
 const retryMs = { first: 1_000, longest: 30_000 };
 
+/** After this many streams in a row that lasted less than the first backoff, the backoff applies. */
+const shortStreamLimit = 5;
+
+/**
+ * Beyond this many changes of members between two gossip ticks, streams wait for the next tick,
+ * because a mass join would replace most of them at once.
+ */
+const promptChangeLimit = 8;
+
 type Phase = Tagged<{
   waiting: { untilMs: number };
   opening: { sinceMs: number };
@@ -68,6 +77,8 @@ interface Watch {
   phase: Phase;
   /** Number of streams in a row that were never established. */
   attempts: number;
+  /** Number of established streams in a row that ended soon. */
+  shortStreams: number;
   /** The latest report of each other watcher, by name. */
   readonly reports: Map<string, { readonly incarnation: number; readonly untilMs: number }>;
 }
@@ -80,6 +91,9 @@ export class CrashWatch {
   readonly #watches = new Map<string, Watch>();
   /** IDs count up from 1, and are also the tokens of pings. */
   #lastId: WatchId = 0;
+  #changesSinceTick = 0;
+  /** Whether to reconcile the streams at the end of the current input. */
+  #isDue = false;
 
   constructor(context: SerfContext) {
     this.#context = context;
@@ -89,6 +103,8 @@ export class CrashWatch {
   /** Called when a member joins or changes. */
   found(member: Member): void {
     this.#ring.found(member);
+    this.#changesSinceTick += 1;
+    this.#isDue = this.#changesSinceTick <= promptChangeLimit;
   }
 
   lost(member: Member): void {
@@ -102,21 +118,24 @@ export class CrashWatch {
     this.#ring.invalidate();
   }
 
-  /** Opens and closes streams until they match the ring. Call this on every gossip tick. */
-  reconcile(): void {
-    const { nowMs } = this.#context;
-    const watched = this.#ring.watched();
+  /** Call this on every gossip tick. */
+  tick(): void {
+    this.#changesSinceTick = 0;
+    this.#isDue = true;
+  }
+
+  /** Call this after every input. */
+  flush(): void {
     for (const watch of this.#watches.values()) {
       const { member, phase } = watch;
-      if (phase.type === 'reported' && nowMs > phase.untilMs) this.#retryLater(watch);
-      // A check goes on, although the ring may change when several members crash together.
-      const isBusy = watch.phase.type === 'checking' || watch.phase.type === 'reported';
-      if (!isBusy && !watched.some((other) => isSame(other, member))) this.#remove(watch);
+      if (phase.type !== 'checking' && phase.type !== 'reported') continue;
+      // Only a running member announces a new incarnation.
+      const isBack = this.#context.swim.member(member.name)?.incarnation !== phase.incarnation;
+      const isExpired = phase.type === 'reported' && this.#context.nowMs > phase.untilMs;
+      if (isBack || isExpired) this.#reopen(watch);
     }
-    for (const member of watched) {
-      const watch = this.#watches.get(member.name) ?? this.#add(member);
-      if (watch.phase.type === 'waiting' && nowMs >= watch.phase.untilMs) this.#open(watch);
-    }
+    if (this.#isDue) this.#reconcile();
+    this.#isDue = false;
   }
 
   opened(id: WatchId): void {
@@ -137,6 +156,8 @@ export class CrashWatch {
       this.#retryLater(watch);
       return;
     }
+    const isShort = this.#context.nowMs - watch.phase.sinceMs < retryMs.first;
+    watch.shortStreams = isShort ? watch.shortStreams + 1 : 0;
     const check: Check = {
       end,
       // A reset suggests that the path has changed, so its round trip is no longer known.
@@ -186,6 +207,10 @@ export class CrashWatch {
   portChecked(id: WatchId, port: PortState): void {
     const watch = this.#find(id);
     if (watch?.phase.type !== 'checking' || watch.phase.check.port === undefined) return;
+    if (port === 'open') {
+      this.#reopen(watch);
+      return;
+    }
     const { nowMs } = this.#context;
     const { check, incarnation } = watch.phase;
     const elapsedMs = nowMs - watch.phase.check.port.sinceMs;
@@ -204,7 +229,7 @@ export class CrashWatch {
   /** Handles the result of a ping, and returns false if this class didn't send it. */
   pinged({ token, rttMs }: Extract<SwimNotice, { type: 'pingResult' }>): boolean {
     const watch = this.#find(token);
-    if (watch !== undefined && rttMs !== undefined) this.#retryLater(watch);
+    if (watch !== undefined && rttMs !== undefined) this.#reopen(watch);
     return token > 0;
   }
 
@@ -226,6 +251,22 @@ export class CrashWatch {
   get #longestRttMs(): number {
     const { probeIntervalMs, probeTimeoutMs } = this.#context.options.swim;
     return Math.max(probeIntervalMs, probeTimeoutMs);
+  }
+
+  /** Opens and closes streams until they match the ring. */
+  #reconcile(): void {
+    const { nowMs } = this.#context;
+    const watched = this.#ring.watched();
+    for (const watch of this.#watches.values()) {
+      const { member, phase } = watch;
+      // A check goes on, although the ring may change when several members crash together.
+      const isBusy = phase.type === 'checking' || phase.type === 'reported';
+      if (!isBusy && !watched.some((other) => isSame(other, member))) this.#remove(watch);
+    }
+    for (const member of watched) {
+      const watch = this.#watches.get(member.name) ?? this.#add(member);
+      if (watch.phase.type === 'waiting' && nowMs >= watch.phase.untilMs) this.#open(watch);
+    }
   }
 
   /** How long the member gets to answer. */
@@ -291,6 +332,7 @@ export class CrashWatch {
       id: undefined,
       phase: { type: 'waiting', untilMs: this.#context.nowMs },
       attempts: 0,
+      shortStreams: 0,
       reports: new Map(),
     };
     this.#watches.set(name, watch);
@@ -304,6 +346,17 @@ export class CrashWatch {
     watch.attempts += 1;
     const { name: node, endpoint: to } = watch.member;
     this.#context.emit({ type: 'watch', watch: watch.id, node, to });
+  }
+
+  /** The member may have restarted, and may crash again at any moment. */
+  #reopen(watch: Watch): void {
+    if (watch.shortStreams >= shortStreamLimit) {
+      this.#retryLater(watch);
+      return;
+    }
+    watch.id = undefined;
+    watch.phase = { type: 'waiting', untilMs: this.#context.nowMs };
+    this.#isDue = true;
   }
 
   #retryLater(watch: Watch): void {

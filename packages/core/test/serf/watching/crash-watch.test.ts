@@ -31,7 +31,7 @@ class Watcher {
     swim: { ...serfOptions('self', 7_000, {}).swim, pushPullIntervalMs: 0 },
   });
 
-  constructor(others: Record<string, number> = { second: 3 }, openingMs = 100) {
+  constructor(others: Record<string, number> = { second: 3 }, openingMs = 0) {
     for (const [name, host] of Object.entries({ victim: 2, ...others }))
       this.hear(aliveOf(name, host, { meta: name.startsWith('serf') ? tags : meta }));
     this.network.runFor(openingMs);
@@ -200,7 +200,7 @@ describe.each<[string, WatchEnd, number, number, number]>([
   ['the refusal was slow to arrive', 'closed', 0, 400, 800],
 ])('if %s', (_, end, openingMs, refusalMs, patienceMs) => {
   function almostOutOfPatience(): Watcher {
-    const watcher = new Watcher({ second: 3 }, 100 + openingMs);
+    const watcher = new Watcher({ second: 3 }, openingMs);
     const watch = watcher.watches.at(-1) as number;
     watcher.self.feed({ type: 'watchOpened', watch });
     watcher.self.feed({ type: 'watchEnded', watch, end });
@@ -269,9 +269,59 @@ test('neither an old report nor an old finding counts', () => {
   expect(watcher.isVictimFailed).toBe(false);
 });
 
+test('a stream is opened as soon as a member is found', () => {
+  expect(new Watcher().watches).toHaveLength(1);
+});
+
+test('in a mass join, most streams wait for the gossip tick', () => {
+  const names = Array.from({ length: 200 }, (_, index) => [`n${index}`, 3 + index]);
+
+  const { self } = new Watcher(Object.fromEntries(names));
+
+  expect(self.outputs.filter(({ type }) => type === 'watch').length).toBeLessThanOrEqual(8);
+});
+
+test.each<[string, (watcher: Watcher) => void]>([
+  ['the port is open', (watcher) => watcher.loseStream({ port: 'open' })],
+  [
+    'a ping gets an ack',
+    (watcher) => {
+      watcher.loseStream();
+      watcher.ack('ping');
+    },
+  ],
+  [
+    'the member announces a new incarnation',
+    (watcher) => {
+      watcher.loseStream();
+      watcher.hear(aliveOf('victim', 2, { meta, incarnation: 2 }));
+    },
+  ],
+])('a stream is opened again at once if %s', (_, happen) => {
+  const watcher = new Watcher();
+
+  happen(watcher);
+
+  expect(watcher.watches).toHaveLength(2);
+});
+
+test('streams that keep ending are opened once per second, until one lasts', () => {
+  const watcher = new Watcher();
+  for (let count = 0; count < 20; count += 1) watcher.loseStream({ port: 'open' });
+  expect(watcher.watches).toHaveLength(5);
+  watcher.network.runFor(400);
+  expect(watcher.watches).toHaveLength(6);
+
+  watcher.self.feed({ type: 'watchOpened', watch: watcher.watches.at(-1) as number });
+  watcher.network.runFor(1_000);
+  watcher.loseStream({ port: 'open' });
+
+  expect(watcher.watches).toHaveLength(7);
+});
+
 test('a stream is opened again, with a backoff while that fails', () => {
   const watcher = new Watcher();
-  watcher.loseStream({ port: 'open' });
+  watcher.loseStream({ port: 'unknown' });
   watcher.network.runFor(1_100);
   expect(watcher.watches).toHaveLength(2);
 
