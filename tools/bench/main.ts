@@ -4,6 +4,7 @@
  *
  * `npm run bench` runs all benchmarks, which takes about two hours. `npm run bench -- start
  * propagation` runs the named ones. `crash`, `restart` and `network` need root and nftables.
+ * `request` compares tserf with NATS, Moleculer and HTTPS instead, and needs `nats-server`.
  *
  * - `--json` prints JSON.
  * - `--picture` writes `docs/images/performance.svg`.
@@ -38,7 +39,7 @@ import { flood } from './flood.ts';
 import { memory } from './memory.ts';
 import { experimentNames, network } from './network.ts';
 import { propagation } from './propagation.ts';
-import { request } from './request.ts';
+import { needsNatsServer, request } from './request.ts';
 import { restart } from './restart.ts';
 import { rollout } from './rollout.ts';
 import { run } from './run.ts';
@@ -70,6 +71,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
 
 /** Checks for the software that a benchmark needs besides Serf. */
 const prerequisites: Readonly<Record<string, () => string | undefined>> = {
+  request: () => programs({ openssl: 'openssl' }) ?? needsNatsServer(),
   crash: needs.lan,
   restart: needs.lan,
   network: needs.lan,
