@@ -3,7 +3,9 @@
 //
 //   node --cpu-prof --cpu-prof-dir=tmp/profiles tools/bench/request-peer.mjs tserf medium
 //
-// In a profile's name, the process ID is followed by the thread's. Requires a build.
+// The built package starts its engine thread without these options. To profile that thread too, run
+// from source, by adding `--import ./tools/run/ts-in-workers.mjs --conditions @tserf/source`. In a
+// profile's name, the process ID is followed by the thread's.
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
