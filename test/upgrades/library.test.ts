@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
@@ -45,6 +46,12 @@ describe.each([
     expect(text).toBe(`${from} to ${to}: ${payload.repeat(10)}`);
   });
 
+  test('a slow request gets its response, while the other side is asked about it', async () => {
+    members[to].onRequest('slow', () => sleep(2_500, 'done'));
+
+    expect((await members[from].request(to, 'slow')).text).toBe('done');
+  });
+
   test('a request that fails says why', async () => {
     await expect(members[from].request(to, 'fail', '')).rejects.toMatchObject({
       code: 'REMOTE_ERROR',
@@ -73,6 +80,17 @@ describe.each([
     const { responses } = await query.finished;
     expect(responses.find((each) => each.from === to)?.text).toBe(`${to}: ${payload.repeat(100)}`);
   });
+});
+
+test('the released member responds with a stream of one item, and is refused a stream', async () => {
+  members.current.onRequest('list', async function* () {
+    yield 'x';
+  });
+
+  const items = await Array.fromAsync(members.current.requestStream('released', 'repeat', 'x'));
+
+  expect(items.map(({ text }) => text)).toEqual(['current to released: xxxxxxxxxx']);
+  await expect(members.released.request('current', 'list')).rejects.toThrow('with a stream');
 });
 
 test('both agree on the owner of each key', () => {

@@ -1,3 +1,5 @@
+export type { RequestResponder } from './cluster/calls/responder.js';
+export type { RequestOptions } from './cluster/calls/sent-requests.js';
 export { Cluster, type ClusterOptions } from './cluster/cluster.js';
 export {
   ClusterError,
@@ -27,9 +29,7 @@ export type {
   QueryResult,
   QueryUpdate,
 } from './cluster/query.js';
-export type { RequestResponder } from './cluster/received-requests.js';
 export type { QueryResponder } from './cluster/responders.js';
-export type { RequestOptions } from './cluster/sent-requests.js';
 export type { Coordinate } from './coordinates/coordinate.js';
 export type { LogLevel } from './engine/protocol.js';
 export type {

@@ -3,6 +3,8 @@
  * change in any release.
  */
 
+export { Calls } from './cluster/calls/calls.js';
+export { isStream, RequestRefusal, ResponseStream } from './cluster/calls/responder.js';
 export { RequestError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
 export { defaultMaxBlockedMs } from './cluster/cluster-options.js';
@@ -22,8 +24,6 @@ export { joinWarning, type OwnDiscoveryOption, ownDiscovery } from './cluster/ow
 export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';
-export { ReceivedRequests, RequestRefusal } from './cluster/received-requests.js';
-export { SentRequests } from './cluster/sent-requests.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
 export { expandHome } from './common/expand-home.js';
@@ -81,6 +81,7 @@ export {
   isTimeout,
   pause,
   type Timer,
+  timeoutReason,
   within,
   withSignal,
 } from './common/timer.js';

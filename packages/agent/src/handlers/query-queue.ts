@@ -1,5 +1,5 @@
-import type { Payload } from '@tserf/core';
-import { isTimeout, RequestRefusal, withSignal } from '@tserf/core/internal';
+import type { IncomingRequest } from '@tserf/core';
+import { abortable, isTimeout, RequestRefusal, withSignal } from '@tserf/core/internal';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import {
   type CallShape,
@@ -9,7 +9,7 @@ import {
   isUnsignedWrite,
   type Outcome,
 } from '../plugins/calls.js';
-import type { RequestData } from '../plugins/plugin-responders.js';
+import type { PluginResponse } from '../plugins/plugin-responders.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
@@ -69,15 +69,19 @@ export class QueryQueue implements QueryTarget {
    * Runs the plugin's responder for a member's request. Rejects with the responder's error, or with
    * a `RequestRefusal`.
    */
-  async respond(request: RequestData): Promise<Payload> {
+  async respond(request: IncomingRequest): Promise<PluginResponse> {
     if (this.#options.signed)
       throw new RequestRefusal(
         'REFUSED',
         "the handler has 'signed: true', but a request cannot be signed",
       );
-    const result = await this.#inLane(`request ${request.name}`, request, () =>
-      this.#respond(request),
-    );
+    const result = await this.#inLane(`request ${request.name}`, request, async () => {
+      request.signal.throwIfAborted();
+      const response = this.#respond(request);
+      // A responder that never finishes gives up its slot when its caller stops waiting.
+      await abortable(request.signal, () => response).catch(() => undefined);
+      return { response };
+    });
     if (typeof result === 'object') return result.response;
     throw new RequestRefusal('REFUSED', 'too many calls are waiting for the plugin');
   }
@@ -111,15 +115,16 @@ export class QueryQueue implements QueryTarget {
     }
   }
 
-  #respond(request: RequestData): Promise<{ readonly response: Payload }> {
+  #respond(request: IncomingRequest): Promise<PluginResponse> {
     return withSignal([], this.#options.timeoutMs ?? Infinity, async (signal) => {
       try {
         const response = await this.#plugin.respond(request, signal);
         this.#counters.countQuery('succeeded', {});
-        return { response };
+        return response;
       } catch (error) {
         const result = isTimeout(signal) ? 'timed out' : 'failed';
-        if (!(error instanceof RequestRefusal))
+        const isCanceled = request.signal.aborted && !isTimeout(request.signal);
+        if (!(error instanceof RequestRefusal || isCanceled))
           this.#counters.countQuery(result, { error: reasonOf(error) });
         throw error;
       }

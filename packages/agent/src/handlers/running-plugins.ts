@@ -1,11 +1,12 @@
 import type { GaugeRecord, Permission } from '@tserf/client';
-import type { IncomingRequest, Payload, QueryEvent } from '@tserf/core';
+import type { IncomingRequest, QueryEvent } from '@tserf/core';
 import { printable, RequestRefusal, within } from '@tserf/core/internal';
 import type { ServiceStatus, Warning } from '../health/protocol.js';
 import { type RetirementReport, retireLimitMs } from '../node/node-record.js';
 import type { PluginRequest } from '../node/service.js';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import type { PluginResponse } from '../plugins/plugin-responders.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { EventGate } from './event-gate.js';
@@ -61,7 +62,7 @@ export class RunningPlugins {
    * Passes a member's request to the plugin's responder. Rejects with a `RequestRefusal` if the
    * plugin's `handlers:` entry doesn't allow the request.
    */
-  async respond(runner: PluginRunner, request: IncomingRequest): Promise<Payload> {
+  async respond(runner: PluginRunner, request: IncomingRequest): Promise<PluginResponse> {
     const entry = this.#entries().find(({ plugin }) => plugin === runner);
     if (entry?.queries === undefined || entry.mismatch() !== undefined)
       throw new RequestRefusal(

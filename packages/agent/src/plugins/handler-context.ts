@@ -48,6 +48,13 @@ export interface PeerFunctions {
     payload?: Payload | Json,
     options?: RequestOptions,
   ): Promise<QueryResponse>;
+  /** Like `request`, for a responder that returns an async iterable. See `Cluster.requestStream`. */
+  requestStream(
+    member: string,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): AsyncIterableIterator<QueryResponse>;
   /**
    * Responds to requests with this name using the return value of `responder`, until the handler
    * stops. Call it in `setup`. Any member can send any payload unless the entry has `from`; for

@@ -26,6 +26,8 @@ export class PluginPeers {
     this.functions = {
       request: async (member, name, payload, options) =>
         peers.request(member, name, jsonPayload(payload), options),
+      requestStream: (member, name, payload, options) =>
+        peers.requestStream(member, name, jsonPayload(payload), options),
       onRequest: (name, responder) => {
         if (this.#isClosed) return;
         if (!this.#claimed.has(name)) peers.onRequest(name, route);

@@ -28,6 +28,7 @@ import { jsonPayload } from './handle-event.js';
 import { type HandlerContext, liveMember } from './handler-context.js';
 import { Counters, Gauges } from './measurements.js';
 import { PluginPeers } from './plugin-peers.js';
+import type { PluginResponse } from './plugin-responders.js';
 import { problemText } from './problem-text.js';
 
 /** The parts of the agent behind a plugin's context. */
@@ -60,7 +61,7 @@ export interface ResourceOwner {
   /** Aborted when the plugin is stopped. */
   readonly signal: AbortSignal;
   options(): unknown;
-  respond(request: IncomingRequest): Promise<Payload>;
+  respond(request: IncomingRequest): Promise<PluginResponse>;
   report(source: ResourceProblem, problem: string | undefined): void;
 }
 

@@ -1,13 +1,33 @@
 import { IncomingRequest, type Payload } from '@tserf/core';
-import { RequestRefusal, withSignal } from '@tserf/core/internal';
+import { isStream, RequestRefusal, ResponseStream } from '@tserf/core/internal';
 import { jsonPayload } from './handle-event.js';
 
 /** A member's request as plain data, which can be passed to a thread. */
 export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'deadline'>;
 
+/** What a plugin has responded with. */
+export type PluginResponse = Payload | AsyncIterable<Payload>;
+
+/** Reads a stream one item at a time, which is how it crosses from one thread to another. */
+export interface ItemSource<Item> {
+  next(): Promise<IteratorResult<Item>>;
+  close(): Promise<void>;
+}
+
+/** Unlike a generator, the result closes its source even while that is producing an item. */
+export function streamOf<Item>(source: ItemSource<Item>): AsyncIterableIterator<Item> {
+  return {
+    next: () => source.next(),
+    return: () => source.close().then(() => ({ done: true, value: undefined })),
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}
+
 /**
  * `limit` is aborted when the entry's `timeout` expires or the plugin stops. Unlike
- * `request.signal`, it ignores the deadline, which the sender controls. It is used only by the
+ * `request.signal`, it ignores the deadline and a cancellation, which the sender controls. It is used only by the
  * proxy of a threaded plugin, to terminate the threads.
  */
 export type PluginResponder = (request: IncomingRequest, limit: AbortSignal) => unknown;
@@ -35,15 +55,26 @@ export class PluginResponders {
   }
 
   async respond(
-    { name, from, payload, deadline }: RequestData,
+    request: RequestData & Pick<IncomingRequest, 'signal'>,
     limit: AbortSignal,
-  ): Promise<Payload> {
+  ): Promise<PluginResponse> {
+    const { name, from, payload, deadline } = request;
     const responder = this.#byName.get(name);
     if (responder === undefined)
       throw new RequestRefusal('NO_RESPONDER', 'the member has no responder for this request');
-    return withSignal([limit], deadline - Date.now(), async (signal) => {
-      const request = new IncomingRequest({ name, from, payload, deadline, signal });
-      return jsonPayload(await responder(request, limit), 'the response');
+    const signal = AbortSignal.any([request.signal, limit]);
+    const result = await responder(
+      new IncomingRequest({ name, from, payload, deadline, signal }),
+      limit,
+    );
+    if (!isStream(result)) return jsonPayload(result, 'the response');
+    const stream = new ResponseStream(result);
+    return streamOf({
+      async next() {
+        const { done, value } = await stream.next();
+        return done ? { done, value: undefined } : { value: jsonPayload(value, 'an item') };
+      },
+      close: () => stream.close(),
     });
   }
 }

@@ -1,10 +1,13 @@
 import { setMaxListeners } from 'node:events';
-import type { IncomingRequest, Payload } from '@tserf/core';
+import type { IncomingRequest } from '@tserf/core';
 import {
+  abortable,
   after,
   formatGoDuration,
+  isStream,
   printable,
   RequestRefusal,
+  ResponseStream,
   within,
   withSignal,
 } from '@tserf/core/internal';
@@ -28,7 +31,7 @@ import { eventIdOf, handleEvent } from './handle-event.js';
 import { eventContext } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
 import { PluginResources, type ResourceHost, type ResourceProblem } from './plugin-resources.js';
-import type { RequestData } from './plugin-responders.js';
+import { type PluginResponse, streamOf } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { problemText } from './problem-text.js';
 import { withErrorListener } from './process-guard.js';
@@ -37,7 +40,7 @@ import { SignedCall } from './signed-call.js';
 /** The parts of the agent that plugins need. */
 export interface PluginHost extends ResourceHost {
   /** Applies the rules of the plugin's entry to a member's request, and then calls `respond`. */
-  routeRequest?(runner: PluginRunner, request: IncomingRequest): Promise<Payload>;
+  routeRequest?(runner: PluginRunner, request: IncomingRequest): Promise<PluginResponse>;
 }
 
 /** The key under which a threaded plugin's proxy returns its own `Dispatch` from `setup`. */
@@ -228,16 +231,25 @@ export class PluginRunner {
    * Runs the responder for a member's request. Rejects with the responder's error, or with a
    * `RequestRefusal` if the responder was not called.
    */
-  async respond(request: RequestData, signal?: AbortSignal): Promise<Payload> {
+  async respond(request: IncomingRequest, signal?: AbortSignal): Promise<PluginResponse> {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
-    if (isExpired(request))
+    if (isExpired(request) || request.signal.aborted)
       throw new RequestRefusal('REFUSED', `the request expired while ${this.#label} was starting`);
     const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
       this.#asPlugin(() => this.resources.peers.responders.respond(request, limit)),
     );
     this.#runs.add(run);
-    return run.finally(() => this.#runs.delete(run));
+    const response = await run.finally(() => this.#runs.delete(run));
+    if (!isStream(response)) return response;
+    const stream = new ResponseStream(response);
+    const stopped = (error: unknown) => {
+      throw ending.aborted ? new Error(`${this.#label} was stopped`) : error;
+    };
+    return streamOf({
+      next: () => abortable(ending, () => this.#asPlugin(() => stream.next())).catch(stopped),
+      close: () => this.#asPlugin(() => stream.close()),
+    });
   }
 
   /** Called when the plugin's threads have exited unexpectedly. */

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
-import { QueryEvent, QueryResponse, RequestError, UserEvent } from '@tserf/core';
-import { abortable, Ownership, RunningQuery } from '@tserf/core/internal';
+import { QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
+import { Ownership, RunningQuery } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
 import type { PoolReader } from '../health/pools/pool.js';
 import { checkedReading } from '../health/pools/protocol.js';
@@ -43,6 +43,8 @@ import type {
   ThreadData,
   ThreadFunctions,
 } from './thread-messages.js';
+import { requestsThrough } from './thread-requests.js';
+import { ThreadResponses } from './thread-responses.js';
 
 // Piscina loads this module into each thread of a plugin with `thread: true`, and calls the
 // functions that it exports.
@@ -60,6 +62,7 @@ let known: Snapshot;
 const checks = new Map<string, ServiceCheck>();
 const pools = new Map<string, PoolReader>();
 const responders = new PluginResponders();
+const responses = new ThreadResponses(responders);
 const blockWatch = new BlockWatch({ ping: () => agent.flush(), changed: () => update(known) });
 const ownership = new Ownership({
   members: () => blockWatch.membersFor(known),
@@ -122,7 +125,10 @@ export function run({ id, members, work }: Task): Promise<Result> {
       const own = eventContext(context, { eventId: work.eventId, signal });
       return handleEvent(functions, rehydrate(work.event, id), own);
     }
-    if (work.type === 'request') return responders.respond(work.request, signal);
+    if (work.type === 'request') {
+      const response = await responses.respond(id, work.request, signal);
+      return response === 'stream' ? agent.respondsWithStream(id) : response.payload;
+    }
     const authorize = async (resource: string) =>
       (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has already finished');
     return dispatch(work.call, { signal, authorize });
@@ -176,6 +182,8 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
       }
     },
     abort: (id) => calls.get(id)?.abort(),
+    cancelResponse: (id, isExpired) => send(() => responses.cancel(id, isExpired)),
+    nextResponseItem: (id) => resultOf(() => responses.next(id)),
     queryUpdate(query, update) {
       queries.get(query)?.add(update.type === 'ack' ? update : new QueryResponse(update));
     },
@@ -285,13 +293,7 @@ const context: HandlerContext = {
   },
   event: (name, payload, options) =>
     limited(() => agent.event(name, jsonPayload(payload), options)),
-  async request(member, name, payload, { signal, ...options } = {}) {
-    const result = await abortable(signal, () =>
-      limited(() => agent.request(member, name, jsonPayload(payload), options)),
-    );
-    if (result.status === 'error') throw new RequestError(result.code, member, result.message);
-    return new QueryResponse({ from: member, payload: result.payload });
-  },
+  ...requestsThrough(agent),
   onRequest(name, responder) {
     responders.add(name, responder);
     send(() => agent.onRequest(name));

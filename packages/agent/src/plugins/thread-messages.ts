@@ -5,7 +5,7 @@ import type {
   Payload,
   QueryOptions,
   QueryUpdate,
-  RequestErrorCode,
+  RequestError,
   RequestOptions,
   SerfMember,
 } from '@tserf/core';
@@ -51,12 +51,22 @@ export type Work =
   | { readonly type: 'request'; readonly request: RequestData };
 
 /**
- * The outcome of a request sent by a thread. It is plain data because cloning a RequestError would
- * lose its code.
+ * A response or an item for a thread that has sent a request. It is plain data because cloning a
+ * RequestError would lose its code.
  */
 export type RequestResult =
   | { readonly status: 'ok'; readonly payload: Uint8Array | undefined }
-  | { readonly status: 'error'; readonly code: RequestErrorCode; readonly message: string };
+  | { readonly status: 'done' }
+  | ({ readonly status: 'error' } & Pick<RequestError, 'code' | 'message' | 'mayHaveRun'>);
+
+/** A request that a thread sends, under an ID that it chose. */
+export interface ThreadRequest {
+  readonly id: number;
+  readonly member: string;
+  readonly name: string;
+  readonly payload: Payload;
+  readonly options: RequestOptions;
+}
 
 export interface Task {
   readonly id: number;
@@ -78,6 +88,10 @@ export interface ThreadFunctions {
   update(members: Snapshot): void;
   /** Aborts the signal of an event. */
   abort(id: number): void;
+  /** Aborts the signal of a request whose caller has stopped waiting, and closes its stream. */
+  cancelResponse(id: number, isExpired: boolean): void;
+  /** Reads the stream that the thread has announced with `respondsWithStream`. */
+  nextResponseItem(id: number): Promise<Result>;
   queryUpdate(query: number, update: QueryUpdate): void;
   queryEnd(query: number, early: boolean): void;
   /** Runs the check of a service. `abort` with the same id aborts its signal. */
@@ -112,12 +126,13 @@ export interface AgentFunctions
   authorize(id: number, resource: string): Promise<Authorization | undefined>;
   log(level: keyof HandlerContext['log'], text: string): void;
   event(name: string, payload: Payload, options: EventOptions | undefined): Promise<void>;
-  request(
-    member: string,
-    name: string,
-    payload: Payload,
-    options: RequestOptions,
-  ): Promise<RequestResult>;
+  request(request: ThreadRequest): Promise<RequestResult>;
+  /** Sends a request for a stream, and resolves to its first item. */
+  requestStream(request: ThreadRequest): Promise<RequestResult>;
+  nextItem(id: number): Promise<RequestResult>;
+  cancelRequest(id: number): void;
+  /** Says that this thread has the stream with which the task `id` responds. */
+  respondsWithStream(id: number): void;
   /** Starts forwarding requests with this name to the threads. */
   onRequest(name: string): void;
   offRequest(name: string): void;

@@ -1,6 +1,13 @@
 import { MessagePort } from 'node:worker_threads';
-import { type Query, type QueryEvent, RequestError, type RequestResponder } from '@tserf/core';
-import { after, errorCode, formatGoDuration, type Timer, within } from '@tserf/core/internal';
+import type { IncomingRequest, Payload, Query, QueryEvent, RequestResponder } from '@tserf/core';
+import {
+  after,
+  errorCode,
+  formatGoDuration,
+  isTimeout,
+  type Timer,
+  within,
+} from '@tserf/core/internal';
 import { type BirpcReturn, createBirpc } from 'birpc';
 import type { Piscina } from 'piscina';
 import { isCandidate } from '../node/peers.js';
@@ -8,10 +15,9 @@ import { reasonOf } from '../system/reason-of.js';
 import type { CallHooks, IncomingCall, Outcome } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
 import type { PluginConfig } from './load-plugin.js';
-import type { PluginResponder } from './plugin-responders.js';
+import { type PluginResponder, streamOf } from './plugin-responders.js';
 import type {
   AgentFunctions,
-  RequestResult,
   Result,
   Snapshot,
   Start,
@@ -20,6 +26,9 @@ import type {
   ThreadFunctions,
   Work,
 } from './thread-messages.js';
+import { requestsFor } from './thread-requests.js';
+
+type Thread = BirpcReturn<ThreadFunctions, AgentFunctions>;
 
 /** Per-thread memory limit, applied separately to the JavaScript heap and to buffers. */
 const memoryLimitMb = 256;
@@ -75,13 +84,15 @@ export class PluginThreads {
   names: readonly string[] = [];
   readonly #context: HandlerContext<ThreadedOptions>;
   readonly #pool: Piscina;
-  readonly #threads = new Set<BirpcReturn<ThreadFunctions, AgentFunctions>>();
+  readonly #threads = new Set<Thread>();
   /** The queries that running callbacks may respond to, by call ID. */
   readonly #queries = new Map<number, QueryEvent>();
   /** The hooks of the declared calls in progress, by call. */
   readonly #hooks = new Map<number, CallHooks>();
   /** The request names that the threads serve. Each thread adds its own responder. */
   readonly #requestNames = new Set<string>();
+  /** The thread that has a stream, by the ID of its task, until that task has returned. */
+  readonly #streams = new Map<number, Thread>();
   readonly #update: NodeJS.Timeout;
   #version = 0;
   #sent: Snapshot | undefined;
@@ -225,16 +236,44 @@ export class PluginThreads {
 
   #forwardRequests(name: string): void {
     if (this.#requestNames.has(name) || this.#reason !== undefined) return;
-    const forward: PluginResponder = ({ from, payload, deadline }, limit) =>
-      this.run({ type: 'request', request: { name, from, payload, deadline } }, limit);
+    const forward: PluginResponder = (request, limit) => this.#respond(request, limit);
     this.#context.onRequest(name, forward as RequestResponder);
     this.#requestNames.add(name);
+  }
+
+  async #respond(request: IncomingRequest, limit: AbortSignal): Promise<unknown> {
+    const { name, from, payload, deadline, signal } = request;
+    const id = ++this.#lastCall;
+    const cancel = (threads: Iterable<Thread>) => {
+      for (const thread of threads) void thread.cancelResponse.asEvent(id, isTimeout(signal));
+    };
+    // The thread hears of the limit from `run`.
+    const abort = () => !limit.aborted && cancel(this.#threads);
+    signal.addEventListener('abort', abort);
+    try {
+      const work = { type: 'request', request: { name, from, payload, deadline } } as const;
+      const response = await this.run(work, limit, id);
+      const thread = this.#streams.get(id);
+      if (thread === undefined) return response;
+      const live = () => (this.#threads.has(thread) ? [thread] : []);
+      return streamOf({
+        next: async () => {
+          if (live().length === 0) throw new Error(`its thread exited: ${this.#reason}`);
+          return unwrapped(await thread.nextResponseItem(id)) as IteratorResult<Payload>;
+        },
+        close: async () => cancel(live()),
+      });
+    } finally {
+      signal.removeEventListener('abort', abort);
+      this.#streams.delete(id);
+    }
   }
 
   /** Sets up calls to and from a thread, over the port that the thread sends when it starts. */
   #connect(port: MessagePort): void {
     const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
     const queries = new Map<number, Query>();
+    const requests = requestsFor(this.#context);
     const idFor = (signal: AbortSignal) => {
       const id = ++this.#lastCall;
       signal.addEventListener('abort', () => void thread.abort.asEvent(id));
@@ -248,7 +287,8 @@ export class PluginThreads {
     const functions: AgentFunctions = {
       log: (level, text) => log[level](text),
       event,
-      request: (...args) => resultOfRequest(this.#context.request(...args)),
+      ...requests.calls,
+      respondsWithStream: (id) => void this.#streams.set(id, thread),
       onRequest: (name) => this.#forwardRequests(name),
       offRequest: (name) => {
         this.#requestNames.delete(name);
@@ -296,6 +336,7 @@ export class PluginThreads {
       this.#threads.delete(thread);
       void thread.$rejectPendingCalls();
       for (const query of queries.values()) query.close();
+      requests.close();
     });
   }
 }
@@ -304,28 +345,13 @@ export function endReason(error: unknown): string {
   return errorCode(error) === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : reasonOf(error);
 }
 
-async function resultOfRequest(
-  request: ReturnType<HandlerContext['request']>,
-): Promise<RequestResult> {
-  try {
-    return { status: 'ok', payload: (await request).payload };
-  } catch (error) {
-    if (!(error instanceof RequestError)) throw error;
-    return { status: 'error', code: error.code, message: error.message };
-  }
-}
-
 function unwrapped({ value, error }: Result): unknown {
   if (error !== undefined) throw error;
   return value;
 }
 
 /** Forwards a query's responses to the thread that sent it. */
-async function forwardResponses(
-  query: Query,
-  number: number,
-  thread: BirpcReturn<ThreadFunctions, AgentFunctions>,
-): Promise<void> {
+async function forwardResponses(query: Query, number: number, thread: Thread): Promise<void> {
   try {
     for await (const update of query) await thread.queryUpdate.asEvent(number, update);
     const { early } = await query.finished;

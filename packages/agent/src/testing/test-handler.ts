@@ -327,6 +327,15 @@ export class TestHandler {
     return this.#peers.receive(from, name, payload);
   }
 
+  /** Like `request`, for a responder that returns an async iterable. */
+  requestStream(
+    name: string,
+    payload?: Payload | Json,
+    { from = 'asker' }: Pick<ArrivalOptions, 'from'> = {},
+  ): AsyncIterableIterator<QueryResponse> {
+    return this.#peers.receiveForStream(from, name, payload);
+  }
+
   /**
    * Delivers a declared request. Resolves to its validated output.
    *
@@ -410,6 +419,7 @@ export class TestHandler {
   /** Stops the handler as the agent does, by aborting its signal and calling its `stop`. */
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);
+    this.#peers.stop();
     this.#allowExit();
     if (this.#tempDir === undefined) return;
     // Retry, because a state file may still be being saved.

@@ -161,6 +161,9 @@ export class TestNode {
   readonly request: Cluster['request'] = async (...args) =>
     this.#current.agent.peers.request(...args);
 
+  readonly requestStream: Cluster['requestStream'] = (...args) =>
+    this.#current.agent.peers.requestStream(...args);
+
   /** The owner of a key, as this node sees it. */
   readonly ownerOf: Cluster['ownerOf'] = (...args) => this.#current.agent.peers.ownerOf(...args);
 

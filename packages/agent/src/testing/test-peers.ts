@@ -1,5 +1,13 @@
-import type { IncomingRequest, Json, Payload, QueryResponse, SerfMember } from '@tserf/core';
-import { Ownership, ReceivedRequests, SentRequests, withJson } from '@tserf/core/internal';
+import {
+  ClusterError,
+  type IncomingRequest,
+  type Json,
+  type Payload,
+  type QueryResponse,
+  type SerfMember,
+  serfDefaults,
+} from '@tserf/core';
+import { Calls, Ownership, withJson } from '@tserf/core/internal';
 import type { Peers } from '../node/peers.js';
 
 /** A request that the plugin has sent. */
@@ -30,16 +38,12 @@ interface TestPeersParts {
 export class TestPeers implements Peers {
   readonly sent: SentRequest[] = [];
   readonly #parts: TestPeersParts;
-  readonly #sender: SentRequests;
-  readonly #receiver = this.#newReceiver();
-  /** The sender of each request that hasn't been answered yet, by its ID. */
-  readonly #callers = new Map<number, { readonly sender: SentRequests; readonly to: string }>();
+  readonly #calls = new Map<string, Calls>();
   readonly #ownership: Ownership;
   readonly #listenerErrors: unknown[] = [];
 
   constructor(parts: TestPeersParts) {
     this.#parts = parts;
-    this.#sender = this.#newSender(parts.node);
     this.#ownership = new Ownership({
       members: parts.members,
       excluded: () => undefined,
@@ -49,17 +53,32 @@ export class TestPeers implements Peers {
 
   readonly request: Peers['request'] = (member, name, payload, options) => {
     this.sent.push({ member, name, payload: withJson(payload) });
-    return this.#sender.send(member, name, payload, options);
+    return this.#own.sent.send(member, name, payload, options);
   };
-  readonly onRequest: Peers['onRequest'] = (...args) => this.#receiver.add(...args);
-  readonly offRequest: Peers['offRequest'] = (name) => this.#receiver.remove(name);
+  readonly requestStream: Peers['requestStream'] = (member, name, payload, options) => {
+    this.sent.push({ member, name, payload: withJson(payload) });
+    return this.#own.sent.stream(member, name, payload, options);
+  };
+  readonly onRequest: Peers['onRequest'] = (...args) => this.#own.received.add(...args);
+  readonly offRequest: Peers['offRequest'] = (name) => this.#own.received.remove(name);
   readonly ownerOf: Peers['ownerOf'] = (...args) => this.#ownership.ownerOf(...args);
   readonly ownersOf: Peers['ownersOf'] = (...args) => this.#ownership.ownersOf(...args);
   readonly watchOwners: Peers['watchOwners'] = (...args) => this.#ownership.watchOwners(...args);
 
   /** Delivers a request from another member to this node. */
   receive(from: string, name: string, payload: Payload | Json): Promise<QueryResponse> {
-    return this.#newSender(from).send(this.#parts.node, name, payload);
+    return this.#callsOf(from).sent.send(this.#parts.node, name, payload);
+  }
+
+  receiveForStream(from: string, name: string, payload: Payload | Json) {
+    return this.#callsOf(from).sent.stream(this.#parts.node, name, payload);
+  }
+
+  /** Ends the requests that are still in progress, whose timers would keep the process alive. */
+  stop(): void {
+    for (const calls of this.#calls.values())
+      calls.end(new ClusterError('SHUT_DOWN', 'the node is shut down'));
+    this.#calls.clear();
   }
 
   /** Resolves when the listeners of `watchOwners` have finished, and rejects if one has failed. */
@@ -76,39 +95,36 @@ export class TestPeers implements Peers {
     void this.#ownership.membersChanged();
   }
 
-  #newSender(from: string): SentRequests {
-    const sender: SentRequests = new SentRequests({
-      member: (name) => this.#parts.members().find((member) => member.name === name),
-      call: (call) => {
-        const { id, node: to, name } = call;
-        this.#callers.set(id, { sender, to });
-        this.#receiverOf(to, name).receive({ ...call, from, replyTo: noAddress });
-      },
-    });
-    return sender;
+  get #own(): Calls {
+    return this.#callsOf(this.#parts.node);
   }
 
-  #newReceiver(): ReceivedRequests {
-    return new ReceivedRequests({
-      log() {},
-      // A refusal comes at once, before the sender has begun to wait for it.
-      reply: (reply) =>
+  #callsOf(member: string): Calls {
+    return this.#calls.getOrInsertComputed(member, () => this.#newCalls(member));
+  }
+
+  #newCalls(from: string): Calls {
+    const { node, members, responders = {} } = this.#parts;
+    // Microtasks also run while a test fakes the timers.
+    const calls: Calls = new Calls({
+      responseLimitBytes: serfDefaults.queryResponseStreamLimit,
+      member: (name) => members().find((member) => member.name === name),
+      assertRunning() {},
+      afterTurn: queueMicrotask,
+      debug() {},
+      warn() {},
+      send: (batches) =>
         queueMicrotask(() => {
-          const caller = this.#callers.get(reply.id);
-          this.#callers.delete(reply.id);
-          caller?.sender.handleNotice({ ...reply, from: caller.to });
+          for (const { batch, node: to, content, made: arrived } of batches) {
+            const arrival = { from, replyTo: undefined, content, arrived, stalledMs: 0 };
+            this.#callsOf(to).handleNotice({ type: 'batch', ...arrival });
+            calls.handleNotice({ type: 'batchSettled', batch, failure: undefined });
+          }
         }),
     });
-  }
-
-  #receiverOf(member: string, name: string): ReceivedRequests {
-    const { node, responders = {} } = this.#parts;
-    if (member === node) return this.#receiver;
-    const receiver = this.#newReceiver();
-    if (Object.hasOwn(responders, name))
-      receiver.add(name, (request) => responders[name]?.(request, member));
-    return receiver;
+    for (const name of from === node ? [] : Object.keys(responders))
+      calls.received.add(name, (request) => responders[name]?.(request, from));
+    calls.received.open();
+    return calls;
   }
 }
-
-const noAddress = { host: '', port: 0 };

@@ -1,4 +1,5 @@
 // @module-tag ci
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
@@ -9,13 +10,24 @@ const plugin = `
   import { once } from 'node:events';
   export default {
     name: 'shard',
-    setup({ onRequest, request, ownersOf, watchOwners, event, log, options }) {
+    setup({ onRequest, request, requestStream, ownersOf, watchOwners, event, log, options }) {
       const tags = { role: 'app' };
       onRequest('echo', (request) => ({ from: request.from, got: request.json() }));
       onRequest('throw', () => Promise.reject(new Error('disk full')));
       onRequest('wait', ({ signal }) => once(signal, 'abort').then(() => log.info('gave up')));
       onRequest('forward', ({ from, text }) =>
         request(from, text, 7, { timeoutMs: 60_000 }).then((response) => response.json(), ({ code }) => code));
+      onRequest('sometimes', ({ text }) => (text === 'hang' ? new Promise(() => {}) : text));
+      onRequest('fan out', async ({ from }) =>
+        (await Promise.all(Array.from({ length: 3_000 }, () => request(from, 'double', 1, { timeoutMs: 60_000 })))).length);
+      onRequest('pass', ({ from, text, signal }) => request(from, text, '', { timeoutMs: 60_000, signal }));
+      onRequest('relay', async function* ({ from, text }) {
+        try {
+          for await (const item of requestStream(from, text, '', { timeoutMs: 60_000 })) yield { got: item.text };
+        } catch (error) {
+          throw new Error(error.code + ' ' + error.mayHaveRun);
+        }
+      });
       onRequest('owners', ({ text }) => ownersOf(text, { replicas: 2 }).map(({ name }) => name));
       onRequest('flush', () => event('flush', { all: true }, { to: tags }));
       watchOwners({ tags }, (current) => log.info('owners: ' + current.members.length));
@@ -77,6 +89,70 @@ describe('a plugin', { timeout: 120_000 }, () => {
       await expect(send('echo', {})).rejects.toMatchObject({ code: 'NO_RESPONDER' });
     },
   );
+
+  test.each([false, true])('streams in both directions (thread: %s)', async (thread) => {
+    await using cluster = new HandlerCluster();
+    await using started = await start(cluster, { thread, concurrency: 2 });
+    const { app } = started;
+    let open = 0;
+    for (const name of ['endless', 'short', 'broken'])
+      app.onRequest(name, async function* () {
+        open += 1;
+        try {
+          for (let index = 0; index < 3 || name === 'endless'; index += 1) yield index;
+          if (name === 'broken') throw new Error('disk full');
+        } finally {
+          open -= 1;
+        }
+      });
+    const relay = (name: string) => app.requestStream('agent', 'relay', name, patient);
+    const items = await Array.fromAsync(relay('short'), (item) => item.json());
+    expect(items).toEqual([{ got: '0' }, { got: '1' }, { got: '2' }]);
+    await expect(Array.fromAsync(relay('broken'))).rejects.toThrow('REMOTE_ERROR true');
+    await expect(Array.fromAsync(relay('missing'))).rejects.toThrow('NO_RESPONDER false');
+    for await (const _ of relay('endless')) break;
+    await vi.waitFor(() => expect(open).toBe(0), soon);
+
+    const endless = relay('endless');
+    await endless.next();
+    await cluster.reload('agent', []);
+
+    await expect(Array.fromAsync(endless)).rejects.toThrow("plugin 'shard' was stopped");
+    await vi.waitFor(() => expect(open).toBe(0), soon);
+  });
+
+  test.each([false, true])('cancels, and waits for room (thread: %s)', async (thread) => {
+    await using cluster = new HandlerCluster();
+    await using started = await start(cluster, { thread });
+    const { agent, app, send } = started;
+    const aborter = new AbortController();
+    const aborted = Promise.withResolvers();
+    app.onRequest('double', () => 2);
+    app.onRequest('wait', ({ signal }) => {
+      aborter.abort();
+      return once(signal, 'abort').then(aborted.resolve);
+    });
+
+    const passed = app.request('agent', 'pass', 'wait', {
+      timeoutMs: 600_000,
+      signal: aborter.signal,
+    });
+    await expect(passed).rejects.toMatchObject({ name: 'AbortError' });
+    await aborted.promise;
+
+    expect((await send('fan out')).json()).toBe(3_000);
+    expect(agent.handlers()).toMatchObject([{ failed: 0 }]);
+  });
+
+  test('a responder that hangs gives up its slot when its caller stops waiting', async () => {
+    await using cluster = new HandlerCluster();
+    await using started = await start(cluster, {});
+    const { app } = started;
+    const hang = () => app.request('agent', 'sometimes', 'hang', { timeoutMs: 1_000 });
+    await Promise.allSettled(Array.from({ length: 100 }, hang));
+
+    expect((await started.send('sometimes', 'x')).text).toBe('x');
+  });
 
   test("applies its entry's rules to requests, even after a reload", async () => {
     await using cluster = new HandlerCluster();

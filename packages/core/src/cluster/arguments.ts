@@ -39,8 +39,16 @@ export function tagsOf(value: unknown, what: string): Tags {
 
 /** Validates a payload. Serf distinguishes an empty payload from a missing one. */
 export function payloadOf(value: unknown): Uint8Array | undefined {
+  const bytes = borrowedPayloadOf(value);
+  return bytes && new Uint8Array(bytes);
+}
+
+/** Like `payloadOf`, but without a copy, so the result must be used at once. */
+export function borrowedPayloadOf(value: unknown): Uint8Array | undefined {
   if (value === undefined || value === null) return undefined;
-  if (typeof value === 'string' || ArrayBuffer.isView(value)) return bytesOf(value, 'payload');
+  if (typeof value === 'string') return Buffer.from(value);
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   throw badArgument(`payload must be a string, bytes or JSON data, got ${kindOf(value)}`);
 }
 

@@ -44,18 +44,16 @@ export type ClusterErrorCode =
    */
   | 'ENGINE_DIED';
 
-/**
- * Why a request failed. After `UNREACHABLE` and `TIMEOUT`, the responder may or may not have run.
- */
+/** Why a request failed. `RequestError.mayHaveRun` says whether it is safe to repeat. */
 export type RequestErrorCode =
   /** No member has this name. For an event with `to`: no live member matches. */
   | 'UNKNOWN_MEMBER'
-  /** The member has failed or left, or the connection to it failed. */
+  /** The member has failed, left or restarted, or it can't be reached. */
   | 'UNREACHABLE'
   /** The member has no responder registered under this name. */
   | 'NO_RESPONDER'
   /**
-   * The responder was not called: the request is too large, too many are in progress, or the sender
+   * The responder was not called: the request is too large, too many are waiting, or the sender
    * is not allowed.
    */
   | 'REFUSED'
@@ -84,10 +82,14 @@ export class RequestError extends ClusterError {
   declare readonly code: RequestErrorCode;
   /** The name of the member that the request was sent to. */
   readonly member: string;
+  /** False if the responder certainly was not called, and never will be for this request. */
+  readonly mayHaveRun: boolean;
 
-  constructor(code: RequestErrorCode, member: string, message: string) {
+  /** @param mayHaveRun Default: true for `UNREACHABLE`, `REMOTE_ERROR` and `TIMEOUT`. */
+  constructor(code: RequestErrorCode, member: string, message: string, mayHaveRun?: boolean) {
     super(code, message);
     this.member = member;
+    this.mayHaveRun = mayHaveRun ?? ['UNREACHABLE', 'REMOTE_ERROR', 'TIMEOUT'].includes(code);
   }
 }
 

@@ -19,6 +19,7 @@ export type Json = number | boolean | object;
  * unchanged, because objects such as a Map would serialize to `{}`.
  */
 export function withJson(value: Payload | Json): Payload {
+  if (typeof value === 'string' || ArrayBuffer.isView(value)) return value as Payload;
   // Unlike `instanceof`, the tag also works for values from another realm, as under Jest.
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
   // Unsupported values are rejected later, by argument validation.
@@ -27,6 +28,8 @@ export function withJson(value: Payload | Json): Payload {
 
 /** An instance of an application's class has the tag `Object`. */
 const jsonTags: ReadonlySet<string> = new Set(['Number', 'Boolean', 'Array', 'Object']);
+
+const decoder = new TextDecoder();
 
 /** Exposes the payload of an event, query or response as bytes, text and JSON. */
 class Message {
@@ -38,7 +41,7 @@ class Message {
 
   /** The payload decoded as UTF-8, or an empty string if there is no payload. */
   get text(): string {
-    return new TextDecoder().decode(this.payload);
+    return decoder.decode(this.payload);
   }
 
   /**
@@ -185,10 +188,11 @@ export class IncomingRequest extends Message {
   readonly name: string;
   /** The sender's name, as claimed by the sender. */
   readonly from: string;
-  /** When the sender stops waiting, in milliseconds since the epoch. */
+  /** When the sender stops waiting for the response or its first item, in milliseconds since the epoch. */
   readonly deadline: number;
-  /** Aborted at the deadline or when this node shuts down. Pass it to `fetch` and similar APIs. */
-  readonly signal: AbortSignal;
+  /** Creating a signal costs more than the rest of a request, and most responders don't use it. */
+  readonly #signalSource: { readonly signal?: AbortSignal };
+  #signal: AbortSignal | undefined;
 
   constructor(fields: {
     readonly name: string;
@@ -202,7 +206,16 @@ export class IncomingRequest extends Message {
     this.name = fields.name;
     this.from = fields.from ?? '';
     this.deadline = fields.deadline ?? Date.now() + 60_000;
-    this.signal = fields.signal ?? new AbortController().signal;
+    this.#signalSource = fields;
+  }
+
+  /**
+   * Aborted when the sender stops waiting, or this node shuts down. Pass it to `fetch` and similar
+   * APIs.
+   */
+  get signal(): AbortSignal {
+    this.#signal ??= this.#signalSource.signal ?? new AbortController().signal;
+    return this.#signal;
   }
 
   override toString(): string {

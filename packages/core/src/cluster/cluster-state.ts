@@ -7,6 +7,7 @@ import { programPrefix } from '../serf/queries/query-names.js';
 import { Metrics } from '../swim/metrics.js';
 import { nodeMetrics } from '../swim/node-metrics.js';
 import { payloadOf } from './arguments.js';
+import { Calls } from './calls/calls.js';
 import { ClusterError } from './cluster-error.js';
 import {
   type ClusterEvent,
@@ -29,9 +30,7 @@ import {
   RunningQueries,
   RunningQuery,
 } from './query.js';
-import { ReceivedRequests } from './received-requests.js';
 import { Responders } from './responders.js';
-import { SentRequests } from './sent-requests.js';
 
 /**
  * Publishes every event of every cluster in this process as `{ node, event }`, for tools such as
@@ -39,7 +38,7 @@ import { SentRequests } from './sent-requests.js';
  */
 const eventChannel = channel('tserf:event');
 
-/** Maximum number of requests and queries that wait for startup. One more releases them all. */
+/** Maximum number of queries that wait for startup. One more releases them all. */
 const heldLimit = 1_024;
 
 /**
@@ -51,14 +50,7 @@ export class ClusterState {
   readonly listeners: Listeners;
   readonly responders = new Responders((level, text) => this.listeners.log(level, text));
   readonly #queries = new RunningQueries();
-  readonly sentRequests = new SentRequests({
-    member: (name) => this.member(name),
-    call: (command) => this.link.call(command),
-  });
-  readonly receivedRequests = new ReceivedRequests({
-    reply: (command) => this.link.reply(command),
-    log: (level, text) => this.listeners.log(level, text),
-  });
+  readonly calls: Calls;
   readonly ownership = new Ownership({
     members: () => this.members,
     excluded: () => (mayOwn(this.#joinState) && !this.#isEnding ? undefined : this.#name),
@@ -80,16 +72,25 @@ export class ClusterState {
   readonly #name: string;
   #joinState: JoinState = 'joining';
   #isEnding = false;
-  /** The requests and queries that wait for startup, or `undefined` once it is over. */
+  /** The queries that wait for startup, or `undefined` once it is over. */
   #held: (() => void)[] | undefined = [];
 
   /** @param thread Whether the engine runs in a worker thread. */
-  constructor(name: string, listeners: Listeners, thread: boolean) {
+  constructor(name: string, listeners: Listeners, thread: boolean, responseLimitBytes: number) {
     this.#name = name;
     this.listeners = listeners;
     this.link = new EngineLink(thread, {
       notice: (notice) => this.#handleNotice(notice),
       ended: (end) => this.#ended(end),
+    });
+    this.calls = new Calls({
+      responseLimitBytes,
+      member: (member) => this.member(member),
+      assertRunning: () => this.link.assertRunning(),
+      send: (batches) => this.link.sendBatches(batches),
+      afterTurn: (run) => setImmediate(run),
+      debug: (text) => listeners.log('DEBUG', text),
+      warn: (text) => listeners.report('WARN', text),
     });
     const dropped = () => this.listeners.dropped + this.#queries.dropped;
     this.metrics.observe('dropped_deliveries', dropped);
@@ -115,6 +116,7 @@ export class ClusterState {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const deliver of held) deliver();
+    this.calls.received.open();
   }
 
   /** Gives up this node's keys for good. */
@@ -144,13 +146,6 @@ export class ClusterState {
     }
   }
 
-  /** Resolves as soon as no request is in progress, in either direction. */
-  async requestsFinished(): Promise<void> {
-    const { sentRequests, receivedRequests } = this;
-    while (this.link.end === undefined && !(sentRequests.isIdle && receivedRequests.isIdle))
-      await Promise.all([sentRequests.idle(), receivedRequests.idle()]);
-  }
-
   #handleNotice(notice: ClusterNotice): void {
     switch (notice.type) {
       case 'started':
@@ -164,23 +159,21 @@ export class ClusterState {
         this.#members.delete(notice.name);
         this.#memberList = undefined;
         // A member may leave and be pruned within one batch of notices.
-        this.sentRequests.memberGone(notice.name, 'left');
+        this.calls.memberGone(notice.name, 'left');
         void this.ownership.membersChanged();
         break;
       case 'event':
         this.#handleEvent(notice.event);
-        break;
-      case 'call':
-        this.#afterStartup(() => this.receivedRequests.receive(notice));
         break;
       case 'joinState':
         this.#joinState = notice.state;
         this.onJoinState(notice.state);
         void this.ownership.membersChanged();
         break;
-      case 'reply':
-      case 'callFailed':
-        this.sentRequests.handleNotice(notice);
+      case 'batch':
+      case 'batchSettled':
+      case 'callsBroken':
+        this.calls.handleNotice(notice);
         break;
       case 'queryStarted':
       case 'queryAck':
@@ -232,7 +225,7 @@ export class ClusterState {
     this.#members.set(name, member);
     this.#memberList = undefined;
     if (name !== this.#name) this.#meetOthers();
-    if (status === 'left' || status === 'failed') this.sentRequests.memberGone(name, status);
+    if (status === 'left' || status === 'failed') this.calls.memberGone(name, status);
     void this.ownership.membersChanged();
   }
 
@@ -269,8 +262,7 @@ export class ClusterState {
     const hasCrashed = end.code === 'ENGINE_DIED';
     if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);
     this.#queries.fail(end, hasCrashed);
-    this.sentRequests.end(end);
-    this.receivedRequests.end();
+    this.calls.end(end);
     this.listeners.end(hasCrashed ? end : undefined);
   }
 }

@@ -5,11 +5,15 @@ import { abortable, within } from '../common/timer.js';
 import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
 import type { SerfMember } from '../serf/member.js';
+import { serfDefaults } from '../serf/options.js';
 import type { KeyReport } from '../serf/output.js';
 import { unsavedKeyMessage } from '../serf/queries/received-key-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
+import { closeLimitMs } from './calls/limits.js';
+import type { RequestResponder } from './calls/responder.js';
+import type { RequestOptions } from './calls/sent-requests.js';
 import { ClusterError, JoinError, KeysError, keysProblem } from './cluster-error.js';
 import {
   type ClusterEvent,
@@ -30,9 +34,7 @@ import { type FollowAddressOption, followAddress } from './own-address.js';
 import { type OwnDiscovery, type OwnDiscoveryOption, ownDiscovery } from './own-discovery.js';
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
 import type { Query, QueryOptions } from './query.js';
-import type { RequestResponder } from './received-requests.js';
 import type { QueryResponder } from './responders.js';
-import { closeLimitMs, type RequestOptions } from './sent-requests.js';
 
 /** How long startup waits for the other addresses, once this node has met a member. */
 const joinGraceMs = 250;
@@ -87,7 +89,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     super();
     const { thread = true, onEvent, logger, serf, [ownDiscovery]: discovery } = options;
     this.name = name;
-    this.#state = new ClusterState(name, new Listeners(this, logger), thread);
+    const limitBytes = serf?.queryResponseStreamLimit ?? serfDefaults.queryResponseStreamLimit;
+    this.#state = new ClusterState(name, new Listeners(this, logger), thread, limitBytes);
     this.closed = this.#state.link.closed;
     const triesSeeds = !serf?.seeds?.length;
     this.#discovery = discovery ?? { firstAttempt: undefined, triesSeeds, discovers: false };
@@ -328,12 +331,14 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   /**
    * Sends a request to one member, which may be this node, and waits for the response. Both are
    * sent over TCP. Requests to the same member reach its responders in the order in which they were
-   * made, unless one of them fails. They are never retried.
+   * made, unless one of them fails. They are never retried. While many are in progress to one member,
+   * further ones wait for their turn, which counts toward their timeout.
    *
    * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
    * @returns The response, up to 1 MiB. It has no payload if the responder returned nothing.
    * @throws {RequestError} As soon as the cause is known, with `code` `UNKNOWN_MEMBER`,
-   *   `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`.
+   *   `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`. It is safe to repeat
+   *   the request unless `mayHaveRun` is set.
    * @example
    * ```ts
    * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
@@ -345,12 +350,34 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     payload?: Payload | Json,
     options?: RequestOptions,
   ): Promise<QueryResponse> {
-    return this.#state.sentRequests.send(member, name, payload, options);
+    return this.#state.calls.sent.send(member, name, payload, options);
   }
 
   /**
-   * Registers the responder for requests with this name. Its return value is sent as the response.
-   * If it throws, the sender receives the error message. Up to 1,024 calls can run concurrently.
+   * Like `request`, for a responder that returns an async iterable. The request is sent when the
+   * loop starts, and the responder produces items at the pace of the loop. Leaving the loop cancels
+   * it. If the responder returns anything else, that is the only item.
+   *
+   * @param options `timeoutMs` limits each wait for an item, but not the time between the waits.
+   * @returns Any number of items, each up to 1 MiB.
+   * @throws {RequestError} In the loop, after the items that have arrived.
+   * @example
+   * ```ts
+   * for await (const row of cluster.requestStream('db-1', 'export')) console.log(row.json());
+   * ```
+   */
+  requestStream(
+    member: string,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): AsyncIterableIterator<QueryResponse> {
+    return this.#state.calls.sent.stream(member, name, payload, options);
+  }
+
+  /**
+   * Registers the responder for requests with this name. Its return value is sent as the response,
+   * or as a stream if it is an async iterable. If it throws, the sender receives the error message.
    *
    * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
    * @example
@@ -359,13 +386,13 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * ```
    */
   onRequest(name: string, responder: RequestResponder): this {
-    this.#state.receivedRequests.add(name, responder);
+    this.#state.calls.received.add(name, responder);
     return this;
   }
 
   /** Removes the responder for requests with this name, if there is one. */
   offRequest(name: string): this {
-    this.#state.receivedRequests.remove(name);
+    this.#state.calls.received.remove(name);
     return this;
   }
 
@@ -517,9 +544,9 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   async close(): Promise<void> {
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
-    const drained = leaving.catch(() => undefined).then(() => this.#state.requestsFinished());
+    const drained = leaving.catch(() => undefined).then(() => this.#state.calls.idle());
     await within(closeLimitMs, drained, undefined);
-    if (!this.#state.receivedRequests.isIdle) {
+    if (!this.#state.calls.received.isIdle) {
       const text = `cluster: Abandoning the requests that were not answered within ${closeLimitMs / 1_000} s of close()`;
       this.#state.listeners.report('WARN', text);
     }
@@ -537,6 +564,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   shutdown(): Promise<void> {
     this.#state.stopOwning();
+    this.#state.calls.flush();
     return this.#state.link.shutdown();
   }
 

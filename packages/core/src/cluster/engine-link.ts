@@ -90,7 +90,7 @@ export class EngineLink {
   start(options: EngineOptions): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#starting = { resolve, reject };
-      this.#host.send({ type: 'start', options });
+      this.#host.send([{ type: 'start', options }]);
     });
   }
 
@@ -104,7 +104,7 @@ export class EngineLink {
     command: CommandWithout<Command>,
     request: number = this.nextRequest(),
   ): Promise<EngineResult> {
-    this.#assertRunning();
+    this.assertRunning();
     const result = await this.#send({ ...command, request } as Command);
     if (result.type === 'error') throw new ClusterError('REFUSED', result.message);
     return result;
@@ -115,18 +115,13 @@ export class EngineLink {
     if (result.type !== 'ok') throw unexpected(result);
   }
 
-  /** Throws a ClusterError if the engine has stopped. */
-  call(command: Extract<CallCommand, { type: 'call' }>): void {
-    this.#assertRunning();
-    this.#host.send(command);
-  }
-
   /** Does nothing if the engine has stopped. */
-  reply(command: Extract<CallCommand, { type: 'reply' }>): void {
-    if (this.#end === undefined) this.#host.send(command);
+  sendBatches(batches: readonly CallCommand[]): void {
+    if (this.#end === undefined) this.#host.send(batches);
   }
 
-  #assertRunning(): void {
+  /** Throws a ClusterError if the engine has stopped, or is stopping. */
+  assertRunning(): void {
     if (this.#end !== undefined) throw this.#end;
     if (this.#shuttingDown !== undefined) throw this.#eviction ?? shutDownError();
   }
@@ -178,7 +173,7 @@ export class EngineLink {
         break;
       }
       case 'ping':
-        this.#host.send({ type: 'pong' });
+        this.#host.send([{ type: 'pong' }]);
         break;
       case 'done':
         this.#requests.get(notice.request)?.resolve(notice.result);
@@ -209,7 +204,7 @@ export class EngineLink {
   #send(command: Command): Promise<EngineResult> {
     return new Promise((resolve, reject) => {
       this.#requests.set(command.request, { resolve, reject });
-      this.#host.send(command);
+      this.#host.send([command]);
     });
   }
 }

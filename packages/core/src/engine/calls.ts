@@ -1,28 +1,22 @@
 /*
- * A call carries one `Cluster.request`. Each direction has its own pipeline, because a reply must
- * go to the address of the member that the call names, where an impostor can't receive it:
- *
- *   caller   ── call ──→   responder
- *            ←── reply ──
- *
- * The application's thread keeps track of calls and their timeouts. The engine only forwards them.
+ * The application's thread keeps track of calls, and encodes their messages in batches. The engine
+ * only carries those. Each direction has its own pipelines, because a reply must go to the address
+ * of the member that the call names, where an impostor can't receive it.
  */
 
 import { printable } from '../common/printable.js';
 import { endpointOfMember, isAt, type SerfMember } from '../serf/member.js';
-import { type Endpoint, formatEndpoint } from '../wire/endpoint.js';
-import { ownedBytes } from '../wire/msgpack-reader.js';
-import type { DialerMessage } from '../wire/pipeline-messages.js';
-import { utf8Bytes } from '../wire/utf8.js';
+import { formatEndpoint } from '../wire/endpoint.js';
+import type { DecodedFrame } from '../wire/pipeline-frames.js';
+import { encodeMessages } from '../wire/pipeline-messages.js';
 import type { Log } from './log.js';
 import type { OutgoingMessages } from './outgoing-messages.js';
 import type { Peer } from './pipelines/accepted-pipelines.js';
-import type { CallCommand } from './protocol.js';
+import type { BatchFailure, CallCommand } from './protocol.js';
 import type { World } from './world.js';
 
 export interface CallsOptions {
   readonly node: string;
-  readonly responseLimitBytes: number;
   /** The member with this name, whatever its status. */
   readonly member: (name: string) => SerfMember | undefined;
 }
@@ -30,15 +24,13 @@ export interface CallsOptions {
 export interface CallsParts {
   readonly world: World;
   readonly log: Log;
-  readonly outgoing: Pick<OutgoingMessages, 'send' | 'hasRoom'>;
+  readonly outgoing: Pick<OutgoingMessages, 'sendBatch'>;
 }
 
 /** How long gossip may take to bring the new address of a member that has restarted. */
 const newAddressWait = { attempts: 20, intervalMs: 50 };
 
-type CallMessage = Exclude<DialerMessage, { type: 'serf' }>;
-
-/** Forwards calls and replies between the application and other members. */
+/** Forwards the messages of calls between the application and other members. */
 export class Calls {
   readonly #options: CallsOptions;
   readonly #parts: CallsParts;
@@ -48,9 +40,28 @@ export class Calls {
     this.#parts = parts;
   }
 
-  execute(command: CallCommand): void {
-    if (command.type === 'call') this.#call(command);
-    else this.#reply(command);
+  /**
+   * The member's status doesn't matter here. The application has seen it alive, and if it has begun
+   * to leave since then, it still responds.
+   */
+  send({ batch, node, replyTo, lane, content, count, made, deadline }: CallCommand): void {
+    const { world, outgoing } = this.#parts;
+    const settle = (failure?: BatchFailure) =>
+      world.notify({ type: 'batchSettled', batch, failure });
+    const member = this.#options.member(node);
+    const to = member === undefined ? replyTo : endpointOfMember(member);
+    if (node === this.#options.node) {
+      // This needs no limit, because the application's own budgets have one.
+      const arrival = { from: node, replyTo: undefined, arrived: made, stalledMs: 0 };
+      world.notify({ type: 'batch', content, ...arrival });
+      settle();
+    } else if (to === undefined) {
+      settle({ reason: 'the member is no longer in the member list', mayHaveArrived: false });
+    } else {
+      const offsetMs = world.nowMs() - world.wallClockMs();
+      const route = { node, to, lane, madeMs: made + offsetMs, deadlineMs: deadline + offsetMs };
+      outgoing.sendBatch(route, { type: 'encoded', payload: content, count }, settle);
+    }
   }
 
   /** Waits briefly if the member list has another address for a peer. */
@@ -61,63 +72,29 @@ export class Calls {
       await new Promise<void>((resolve) => world.at(world.nowMs() + intervalMs, resolve));
   }
 
-  receive(message: CallMessage, peer: Peer): void {
+  /** Passes on what a frame has about calls. Returns false if the application has no room for it. */
+  receive(frame: DecodedFrame, peer: Peer): boolean {
     const { world, log } = this.#parts;
-    const { id } = message;
-    const { node: from, endpoint: replyTo } = peer;
-    const payload = message.payload && ownedBytes(message.payload);
-    if (message.type === 'reply') {
-      world.notify({ type: 'reply', id, from, outcome: message.outcome, payload });
-    } else if (this.#isImpostor(peer)) {
-      const text = `serf: Ignoring a request from ${formatEndpoint(replyTo)}: it claims to be from ${printable(from)}, which has another address`;
+    const { node: from, endpoint } = peer;
+    let messages = frame.messages.filter(({ type }) => type !== 'serf');
+    // All other messages name a call by its ID, which an impostor doesn't know.
+    if (this.#isImpostor(peer) && messages.some(({ type }) => type === 'call')) {
+      const text = `serf: Ignoring a request from ${formatEndpoint(endpoint)}: it claims to be from ${printable(from)}, which has another address`;
       log.write({ level: 'WARN', text, limit: 'impostor', lasting: true });
-    } else {
-      const deadline = world.wallClockMs() + message.timeoutMs;
-      world.notify({ type: 'call', id, from, replyTo, name: message.name, payload, deadline });
+      messages = messages.filter(({ type }) => type !== 'call');
     }
-  }
-
-  /**
-   * The member's status doesn't matter here. The application has seen it alive, and if it has begun
-   * to leave since then, it still responds.
-   */
-  #call({ id, node, name, payload, deadline }: Extract<CallCommand, { type: 'call' }>): void {
-    const { world } = this.#parts;
-    const failed = (reason: string) => world.notify({ type: 'callFailed', id, reason });
-    const member = this.#options.member(node);
-    const timeoutMs = Math.max(0, Math.ceil(deadline - world.wallClockMs()));
-    const message = { type: 'call', id, name, timeoutMs, payload } as const;
-    if (member === undefined) failed('the member is no longer in the member list');
-    else this.#send({ node, endpoint: endpointOfMember(member) }, message, timeoutMs, failed);
-  }
-
-  #reply(command: Extract<CallCommand, { type: 'reply' }>): void {
-    const { id, node, replyTo, deadline } = command;
-    const peer = { node, endpoint: replyTo };
-    const leftMs = deadline - this.#parts.world.wallClockMs();
-    if (leftMs <= 0 || this.#isImpostor(peer)) return;
-    let { outcome, payload } = command;
-    const problem = outcome === 'ok' ? this.#problemWith(payload?.length ?? 0, replyTo) : undefined;
-    if (problem !== undefined) {
-      outcome = 'REMOTE_ERROR';
-      payload = utf8Bytes(`its response was not sent: ${problem}`);
-    }
-    this.#send(peer, { type: 'reply', id, outcome, payload }, leftMs);
-  }
-
-  /** Why a response of this size can't be sent, if it can't. */
-  #problemWith(bytes: number, to: Endpoint): string | undefined {
-    const { responseLimitBytes: limit } = this.#options;
-    if (bytes > limit) return `response exceeds limit of ${limit} bytes`;
-    if (this.#parts.outgoing.hasRoom(to, bytes)) return undefined;
-    return 'too many large responses are waiting to be sent; make fewer such requests at once';
-  }
-
-  #send(peer: Peer, message: CallMessage, leftMs: number, failed?: (reason: string) => void): void {
-    const { world, outgoing } = this.#parts;
-    const { node, endpoint: to } = peer;
-    if (node === this.#options.node) this.receive(message, peer);
-    else outgoing.send({ node, to, message, deadlineMs: world.nowMs() + leftMs, failed });
+    if (messages.length === 0) return true;
+    if (!world.hasRoomFor(from)) return false;
+    const isWhole = messages.length === frame.messages.length;
+    world.notify({
+      type: 'batch',
+      from,
+      replyTo: this.#options.member(from) === undefined ? endpoint : undefined,
+      content: isWhole ? frame.content : encodeMessages(messages).payload,
+      arrived: world.wallClockMs(),
+      stalledMs: world.stalledMs(),
+    });
+    return true;
   }
 
   #isImpostor({ node, endpoint }: Peer): boolean {

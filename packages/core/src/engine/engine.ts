@@ -20,6 +20,7 @@ import { addressBytes, type Endpoint, sameEndpoint } from '../wire/endpoint.js';
 import { freeBytes } from '../wire/free-bytes.js';
 import { Networks } from '../wire/networks.js';
 import { AddressWatch } from './address-watch.js';
+import { watchDescriptors } from './descriptor-watch.js';
 import { type EngineParts, picksAddress, prepare } from './engine-parts.js';
 import type { Snapshot } from './files/snapshot.js';
 import { joinAll, rejoin } from './join.js';
@@ -29,6 +30,9 @@ import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from '.
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
 import { TimerQueue } from './timer-queue.js';
+import type { World } from './world.js';
+
+type Application = Pick<World, 'notify' | 'hasRoomFor'>;
 
 /** How long a node that has left may take to deliver its last responses. */
 const flushLimitMs = 1_000;
@@ -60,20 +64,17 @@ export class Engine {
    * Binds the sockets and starts the node. On failure, it releases the ports and rejects with an
    * EngineStartError.
    */
-  static async start(
-    options: EngineOptions,
-    notify: (notice: EngineNotice) => void,
-  ): Promise<Engine> {
+  static async start(options: EngineOptions, application: Application): Promise<Engine> {
     const parts = await prepare(options);
     try {
-      return new Engine(parts, notify);
+      return new Engine(parts, application);
     } catch (error) {
       await Promise.all([parts.transport.close(), parts.snapshot?.close()]);
       throw error;
     }
   }
 
-  private constructor(parts: EngineParts, notify: (notice: EngineNotice) => void) {
+  private constructor(parts: EngineParts, { notify, hasRoomFor }: Application) {
     const { options, serf, seal, transport, choice, snapshot } = parts;
     this.#parts = parts;
     this.#notify = notify;
@@ -99,7 +100,6 @@ export class Engine {
         nameAt: (at) => this.#node.members().find((member) => isAt(member, at))?.name,
         member: (name) => this.#node.member(name),
         isTserf: (name, at) => this.#node.isTserf(name, at),
-        responseLimitBytes: serf.queryResponseStreamLimit,
         streamTimeoutMs: serf.swim.streamTimeoutMs,
         seal,
         allowedSources:
@@ -114,7 +114,9 @@ export class Engine {
           transport.udp.send(packet, to, failed && ((error) => this.#guard(() => failed(error)))),
         dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
         lookUp: (address) => this.#lookUp(address),
+        stalledMs: () => this.#timers.stalledMs(),
         notify,
+        hasRoomFor,
       },
       (error) => this.#die(error),
     );
@@ -131,6 +133,10 @@ export class Engine {
       bind: { host: options.bind.host, port: transport.port },
     });
     this.#addressWatch = this.#watchAddress();
+    watchDescriptors(
+      (delayMs, run) => this.#timers.at(performance.now() + delayMs, run),
+      (areExhausted) => this.#shell.feed({ type: 'descriptorsChanged', areExhausted }),
+    );
     if (!options.startOffline) this.#goOnline();
   }
 
@@ -222,8 +228,8 @@ export class Engine {
 
   /** Executes a command. Its result, if it has one, is delivered in a `done` notice. */
   execute(command: Exclude<EngineCommand, { type: 'start' | 'received' | 'pong' }>): void {
-    if (command.type === 'call' || command.type === 'reply') {
-      this.#guard(() => this.#shell.calls.execute(command));
+    if (command.type === 'batch') {
+      this.#guard(() => this.#shell.calls.send(command));
       return;
     }
     if (this.#isClosed && command.type !== 'shutdown') {

@@ -30,6 +30,10 @@ const stateNumbers: Readonly<Record<string, string>> = {
 
 const unfitTexts = {
   blocked: { why: 'its event loop was blocked', until: 'it has been running for 30 s' },
+  starved: {
+    why: "its process has run out of file descriptors, so no connection to or from it works (look for a leak, or raise 'ulimit -n')",
+    until: 'it has had some for 30 s',
+  },
   flapping: {
     why: 'it was marked as failed twice within five minutes',
     until: 'five minutes have passed without that',

@@ -2,23 +2,16 @@ import { joinHostPort } from '../common/host-port.js';
 import { printable } from '../common/printable.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import { freeBytes } from '../wire/free-bytes.js';
-import type { DialerMessage } from '../wire/pipeline-messages.js';
+import type { EncodedMessages } from '../wire/pipeline-messages.js';
 import { serfMessageType } from '../wire/serf-messages.js';
-import { type Senders, sizeOf } from './pipelines/senders.js';
+import type { Failure } from './pipelines/dialed-pipeline.js';
+import { laneFor } from './pipelines/lanes.js';
+import type { Outgoing, Senders } from './pipelines/senders.js';
+import type { BatchFailure } from './protocol.js';
 import type { DialedStreams } from './streams/dialed-streams.js';
 import { isStreamFailure, type StreamParts } from './streams/exchanges.js';
 
-/** A message for one member, to be sent over TCP. */
-export interface OutgoingMessage {
-  readonly node: string;
-  readonly to: Endpoint;
-  /** The payload of a reply or a query response is freed after sending. */
-  readonly message: DialerMessage;
-  /** The message is useless after this time. */
-  readonly deadlineMs: number;
-  /** Called if the message may have been lost. Without it, that is logged. */
-  readonly failed?: ((reason: string) => void) | undefined;
-}
+type Target = Pick<Outgoing, 'node' | 'to' | 'deadlineMs'>;
 
 export interface OutgoingMessagesParts extends StreamParts {
   readonly senders: Senders;
@@ -27,7 +20,7 @@ export interface OutgoingMessagesParts extends StreamParts {
   readonly isTserf: (node: string, at: Endpoint) => boolean;
 }
 
-/** The messages that are queued or not acknowledged yet, either for one host or in total. */
+/** The Serf messages that are queued or not acknowledged yet, either for one host or in total. */
 interface Load {
   messages: number;
   bytes: number;
@@ -47,55 +40,90 @@ const maxWaitMs = 60_000;
 
 /**
  * Sends messages over TCP: through a pipeline, or on a stream of their own to a member that may be
- * running Serf. It bounds the backlog, and logs and counts the outcomes.
+ * running Serf. It bounds the backlog of Serf messages, and logs and counts the outcomes.
  */
 export class OutgoingMessages {
   readonly #parts: OutgoingMessagesParts;
   readonly #all: Load = { messages: 0, bytes: 0 };
   readonly #byHost = new Map<string, Load>();
   readonly #waitingForEmpty: (() => void)[] = [];
+  /** The number of batches that are queued or not acknowledged yet. */
+  #batches = 0;
   #isClosed = false;
 
   constructor(parts: OutgoingMessagesParts) {
     this.#parts = parts;
   }
 
-  send(outgoing: OutgoingMessage): void {
-    const { node, to, message } = outgoing;
+  /** A query response is freed after sending. */
+  sendSerf(target: Target, payload: Uint8Array): void {
+    const { node, to } = target;
     const { world, metrics, senders, isTserf, runInBackground } = this.#parts;
-    const bytes = sizeOf(message);
-    if (!this.hasRoom(to, bytes)) {
+    const bytes = payload.length;
+    if (!fits(bytes, this.#all, limits) || !fits(bytes, this.#loadOf(to.host), perHostLimits)) {
       metrics.add('dropped_user_streams');
-      this.#fail(outgoing, bytes, 'too many other messages are being sent');
+      this.#logFailure(target, bytes, 'too many other messages are being sent');
       return;
     }
     this.#reserve(to.host, bytes);
-    const deadlineMs = Math.min(outgoing.deadlineMs, world.nowMs() + maxWaitMs);
-    const settle = (reason: string | undefined) => this.#settle(outgoing, bytes, reason);
-    if (message.type === 'serf' && !isTserf(node, to)) {
-      runInBackground(this.#sendAlone(to, message.payload, deadlineMs).then(settle));
+    const madeMs = world.nowMs();
+    const deadlineMs = Math.min(target.deadlineMs, madeMs + maxWaitMs);
+    const settle = (reason: string | undefined): void => {
+      this.#release(to.host, bytes);
+      this.#count(1, reason === undefined);
+      if (reason !== undefined) this.#logFailure(target, bytes, reason);
+      // The same query may still have to be sent to other members.
+      else if (payload[0] === serfMessageType.queryResponse) freeBytes(payload);
+    };
+    if (!isTserf(node, to)) {
+      runInBackground(this.#sendAlone(to, payload, deadlineMs).then(settle));
       return;
     }
     senders.send({
       node,
       to,
-      message,
+      lane: laneFor(bytes, 'queries'),
+      message: { type: 'serf', payload },
+      madeMs,
       deadlineMs,
-      // A call always tries a pipeline, because a tserf member with full tags looks like a Serf
-      // member. A real Serf member ignores it, and the call then times out.
-      settle: (failure) =>
-        settle(failure?.wasIgnored && !isTserf(node, to) ? undefined : failure?.reason),
+      isRepeatable: false,
+      settle: (failure) => settle(failure?.reason),
     });
   }
 
-  /** Whether a message of this size would be accepted now. */
-  hasRoom({ host }: Endpoint, bytes: number): boolean {
-    return fits(bytes, this.#all, limits) && fits(bytes, this.#loadOf(host), perHostLimits);
+  /**
+   * Sends the messages of calls, and frees them. The application's thread limits them for each
+   * member. They always try a pipeline, because a tserf member with full tags looks like a Serf
+   * member. A real Serf member ignores it, and the calls then time out.
+   */
+  sendBatch(
+    route: Target & Pick<Outgoing, 'lane' | 'madeMs'>,
+    message: EncodedMessages,
+    settled: (failure?: BatchFailure) => void,
+  ): void {
+    const { node, to, lane, madeMs } = route;
+    const { world, senders, isTserf } = this.#parts;
+    const deadlineMs = Math.min(route.deadlineMs, world.nowMs() + maxWaitMs);
+    // A call must never run twice. What a responder sends is recognized if it arrives again.
+    const isRepeatable = lane !== 'calls';
+    const settle = (failure: Failure | undefined): void => {
+      const isLost = failure !== undefined && (failure.fate !== 'ignored' || isTserf(node, to));
+      this.#batches -= 1;
+      this.#count(message.count, !isLost);
+      if (failure === undefined) freeBytes(message.payload);
+      if (!isLost) settled();
+      else if (!this.#isClosed) {
+        if (isRepeatable) this.#logFailure(route, message.payload.length, failure.reason);
+        settled({ reason: failure.reason, mayHaveArrived: failure.fate !== 'unsent' });
+      }
+    };
+    this.#batches += 1;
+    senders.send({ node, to, lane, message, madeMs, deadlineMs, isRepeatable, settle });
   }
 
   /** Resolves once no message is left, because each has arrived or failed. */
   async emptied(): Promise<void> {
-    if (this.#all.messages > 0) await new Promise<void>((done) => this.#waitingForEmpty.push(done));
+    if (!this.#isEmpty) await new Promise<void>((done) => this.#waitingForEmpty.push(done));
   }
 
   /** Called when the node stops. The messages that this cancels aren't reported as failures. */
@@ -114,20 +142,20 @@ export class OutgoingMessages {
     }
   }
 
-  #settle(outgoing: OutgoingMessage, bytes: number, reason: string | undefined): void {
-    const { to, message } = outgoing;
-    this.#release(to.host, bytes);
-    this.#parts.metrics.add(reason === undefined ? 'sent_user_streams' : 'failed_user_streams');
-    if (reason !== undefined) this.#fail(outgoing, bytes, reason);
-    else if (hasOneReceiver(message)) freeBytes(message.payload);
+  get #isEmpty(): boolean {
+    return this.#all.messages + this.#batches === 0;
   }
 
-  #fail({ node, to, failed }: OutgoingMessage, bytes: number, reason: string): void {
+  #count(messages: number, hasArrived: boolean): void {
+    this.#parts.metrics.add(hasArrived ? 'sent_user_streams' : 'failed_user_streams', messages);
+    if (this.#isEmpty) for (const done of this.#waitingForEmpty.splice(0)) done();
+  }
+
+  #logFailure({ node, to }: Target, bytes: number, reason: string): void {
     if (this.#isClosed) return;
     const where = `${printable(node)} (${joinHostPort(to.host, to.port)})`;
     const text = `serf: Failed to send ${bytes} bytes to ${where} by stream: ${reason}`;
-    if (failed === undefined) this.#parts.log.write({ level: 'WARN', text, limit: 'user stream' });
-    else failed(reason);
+    this.#parts.log.write({ level: 'WARN', text, limit: 'user stream' });
   }
 
   #loadOf(host: string): Load {
@@ -151,15 +179,9 @@ export class OutgoingMessages {
       load.bytes -= bytes;
     }
     if (hostLoad.messages === 0) this.#byHost.delete(host);
-    if (this.#all.messages === 0) for (const done of this.#waitingForEmpty.splice(0)) done();
   }
 }
 
 function fits(more: number, { messages, bytes }: Load, limit: Load): boolean {
   return messages < limit.messages && bytes + more <= limit.bytes;
-}
-
-/** The same query may still have to be sent to other members. */
-function hasOneReceiver({ type, payload }: DialerMessage): boolean {
-  return type === 'reply' || (type === 'serf' && payload[0] === serfMessageType.queryResponse);
 }

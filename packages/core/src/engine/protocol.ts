@@ -8,7 +8,6 @@ import type { Metric } from '../swim/metrics.js';
 import type { ProfileName, SwimProfile } from '../swim/options.js';
 import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
-import type { Outcome } from '../wire/pipeline-messages.js';
 
 /**
  * The messages between the application and the engine. Commands go in and notices come out, both in
@@ -50,37 +49,51 @@ export interface EngineOptions {
 /** Serf's log levels, from most to least verbose. */
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERR';
 
-type Bytes = Uint8Array | undefined;
+/**
+ * Each lane has its own pipeline to a member, so that its messages wait for no others. A caller
+ * uses `calls`, and a responder the rest.
+ */
+export type CallLane = 'calls' | 'replies' | 'medium' | 'large' | 'streams';
 
 /**
- * The two halves of a `Cluster.request`. They have no result. The caller chooses the `id`, and
- * deadlines are in milliseconds since the epoch.
+ * Encoded messages of calls, for one member. A `batchSettled` notice follows. Times are in
+ * milliseconds since the epoch.
  */
-export type CallCommand = Tagged<{
-  call: { id: number; node: string; name: string; payload: Bytes; deadline: number };
-  /** Replies to a `call` notice from `node`. */
-  reply: {
-    id: number;
-    node: string;
-    replyTo: Endpoint;
-    outcome: Outcome;
-    payload: Bytes;
-    deadline: number;
-  };
-}>;
+export interface CallCommand {
+  readonly type: 'batch';
+  readonly batch: number;
+  readonly node: string;
+  /** Where `node` has said that it is, in case it is not in the member list. */
+  readonly replyTo: Endpoint | undefined;
+  readonly lane: CallLane;
+  readonly content: Uint8Array;
+  /** The number of messages. */
+  readonly count: number;
+  /** The timeouts of the calls count from here. */
+  readonly made: number;
+  /** All messages are useless after this time. */
+  readonly deadline: number;
+}
+
+export interface BatchFailure {
+  readonly reason: string;
+  readonly mayHaveArrived: boolean;
+}
 
 export type CallNotice = Tagged<{
-  call: {
-    id: number;
+  batch: {
     from: string;
-    replyTo: Endpoint;
-    name: string;
-    payload: Bytes;
-    deadline: number;
+    /** Set if the sender is not in the member list. */
+    replyTo: Endpoint | undefined;
+    content: Uint8Array;
+    /** In milliseconds since the epoch. */
+    arrived: number;
+    /** How long it may have been waiting to be read, because the engine wasn't running. */
+    stalledMs: number;
   };
-  reply: { id: number; from: string; outcome: Outcome; payload: Bytes };
-  /** One of this node's calls may not have arrived. */
-  callFailed: { id: number; reason: string };
+  batchSettled: { batch: number; failure: BatchFailure | undefined };
+  /** The pipeline for this node's calls to a member has failed. */
+  callsBroken: { node: string };
 }>;
 
 export type EngineCommand =

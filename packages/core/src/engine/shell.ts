@@ -81,6 +81,7 @@ export class Shell {
   readonly #keyWatch: KeyWatch | undefined;
   readonly #keyringWriter: KeyringWriter | undefined;
   readonly #failed: (error: unknown) => void;
+  #hasLoggedFamilies = false;
   /** The most recently sealed packet and its inputs, cached for reuse. */
   #latest:
     | {
@@ -130,19 +131,25 @@ export class Shell {
     this.#accepted = new AcceptedStreams(options, parts, this.#exchanges, (...pipeline) =>
       this.#runInBackground(this.#pipelines.serve(...pipeline)),
     );
+    const senders = new Senders(options, parts, (node, lane) => {
+      if (lane === 'calls') world.notify({ type: 'callsBroken', node });
+    });
     this.#outgoing = new OutgoingMessages({
       ...parts,
-      senders: new Senders(options, parts),
+      senders,
       dialed: this.#dialed,
       isTserf: options.isTserf,
     });
     this.calls = new Calls(options, { world, log: this.log, outgoing: this.#outgoing });
     this.#pipelines = new AcceptedPipelines(options, parts, {
       admit: (peer) => this.calls.admit(peer),
-      receive: (message, peer) => {
-        if (message.type !== 'serf') return this.calls.receive(message, peer);
-        const user = { type: 'user', body: message.payload } as const;
-        this.feed({ type: 'message', message: user, from: peer.endpoint, via: 'stream' });
+      receive: (frame, peer) => {
+        for (const message of frame.messages) {
+          if (message.type !== 'serf') continue;
+          const user = { type: 'user', body: message.payload } as const;
+          this.feed({ type: 'message', message: user, from: peer.endpoint, via: 'stream' });
+        }
+        return this.calls.receive(frame, peer);
       },
     });
     this.#watches = new WatchStreams(options, parts);
@@ -251,7 +258,7 @@ export class Shell {
         break;
       case 'streamUser': {
         const { node, to, message: payload, deadlineMs } = output;
-        this.#outgoing.send({ node, to, message: { type: 'serf', payload }, deadlineMs });
+        this.#outgoing.sendSerf({ node, to, deadlineMs }, payload);
         break;
       }
       case 'watch':
@@ -346,10 +353,20 @@ export class Shell {
       return;
     }
     this.#world.send(packet, to, (error) => {
-      const text = `memberlist: Failed to send UDP ping to ${joinHostPort(to.host, to.port)}: ${systemErrorText(error)}`;
-      this.log.write({ level: 'ERR', text, limit: 'ping' });
+      this.#logFailedPing(to, error);
       this.feed({ type: 'sendFailed', sequence: probe });
     });
+  }
+
+  #logFailedPing(to: Endpoint, error: Error): void {
+    const text = `memberlist: Failed to send UDP ping to ${joinHostPort(to.host, to.port)}: ${systemErrorText(error)}`;
+    const [own, other] = [this.#options.own(), to].map(({ host }) => (host.includes(':') ? 6 : 4));
+    if (own === other) this.log.write({ level: 'ERR', text, limit: 'ping' });
+    else if (!this.#hasLoggedFamilies) {
+      this.#hasLoggedFamilies = true;
+      const cause = `This node has an IPv${own} address and that member an IPv${other} one, so they miss each other's queries and gossip. Bind all members to one IP version`;
+      this.log.write({ level: 'ERR', text: `${text}. ${cause}` });
+    }
   }
 
   /**

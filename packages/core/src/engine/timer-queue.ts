@@ -27,6 +27,9 @@ const lateMs = 10;
  */
 const turnLimit = 64;
 
+/** A longer delay of a timer is a stall. What has piled up during one is read within `catchUpMs`. */
+const stall = { leastMs: 100, catchUpMs: 1_000 };
+
 /**
  * The engine's timers, ordered by due time. After the event loop was blocked, pending packets are
  * handled before overdue timers, because one of them may be the ack for a probe
@@ -41,9 +44,13 @@ export class TimerQueue {
   #disarm: () => void = () => undefined;
   #isWaitingForPackets = false;
   #isStopped = false;
+  /** When timers last ran. */
+  #ranMs: number;
+  #stall = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY };
 
   constructor(host: TimerHost) {
     this.#host = host;
+    this.#ranMs = host.nowMs();
   }
 
   /** Calls `run` once, at `atMs` or later. It is never called synchronously. */
@@ -56,6 +63,19 @@ export class TimerQueue {
 
   get size(): number {
     return this.#heap.length;
+  }
+
+  /** See `World.stalledMs`. */
+  stalledMs(): number {
+    const nowMs = this.#host.nowMs();
+    this.#noteStall(nowMs);
+    return nowMs < this.#stall.untilMs ? nowMs - this.#stall.fromMs : 0;
+  }
+
+  #noteStall(nowMs: number): void {
+    if (nowMs - (this.#heap[0]?.atMs ?? nowMs) < stall.leastMs) return;
+    const fromMs = this.#ranMs < this.#stall.untilMs ? this.#stall.fromMs : this.#ranMs;
+    this.#stall = { fromMs, untilMs: nowMs + stall.catchUpMs };
   }
 
   /** Cancels all timers and ignores any that are added later. */
@@ -104,6 +124,8 @@ export class TimerQueue {
    */
   #runDue(): void {
     const nowMs = this.#host.nowMs();
+    this.#noteStall(nowMs);
+    this.#ranMs = nowMs;
     const due: Entry[] = [];
     for (let first = this.#heap[0]; first !== undefined && first.atMs <= nowMs;) {
       due.push(first);

@@ -19,6 +19,10 @@ export interface World {
   dial(to: Endpoint, timeoutMs: number): Promise<Connection>;
   /** Resolves an entry of a join list. Rejects with an AddressError. */
   lookUp(address: string): Promise<readonly Endpoint[]>;
+  /** How long what is read now may have been waiting, because this thread wasn't running. */
+  stalledMs(): number;
   /** Passes a notice to the application. */
   notify(notice: EngineNotice): void;
+  /** Whether the application can be given another batch of calls from this member. */
+  hasRoomFor(member: string): boolean;
 }

@@ -3,7 +3,7 @@ import type { ThreadState } from './input.js';
 import type { Unfitness } from './member.js';
 import type { OwnTags } from './own-tags.js';
 
-/** How long the application's thread must have been running before the node is fit again. */
+/** How long a block or a lack of file descriptors must have been over before the node is fit again. */
 const recoveryMs = 30_000;
 
 /** A node is unfit after two outages within this time, until it has passed without another. */
@@ -17,9 +17,14 @@ export class Fitness {
   readonly #context: SerfContext;
   readonly #tags: OwnTags;
   #thread: ThreadState = 'running';
+  #isStarved = false;
   #unfitness: Unfitness | undefined;
   #lastOutageMs = Number.NEGATIVE_INFINITY;
-  readonly #untilMs = { blocked: Number.NEGATIVE_INFINITY, flapping: Number.NEGATIVE_INFINITY };
+  readonly #untilMs = {
+    blocked: Number.NEGATIVE_INFINITY,
+    starved: Number.NEGATIVE_INFINITY,
+    flapping: Number.NEGATIVE_INFINITY,
+  };
 
   constructor(context: SerfContext, tags: OwnTags) {
     this.#context = context;
@@ -29,6 +34,12 @@ export class Fitness {
   threadChanged(thread: ThreadState): void {
     this.#thread = thread;
     if (thread === 'running') this.#stayUnfit('blocked', recoveryMs);
+    this.reconcile();
+  }
+
+  descriptorsChanged(areExhausted: boolean): void {
+    this.#isStarved = areExhausted;
+    if (!areExhausted) this.#stayUnfit('starved', recoveryMs);
     this.reconcile();
   }
 
@@ -52,7 +63,7 @@ export class Fitness {
     if (isNews) this.#context.emit({ type: 'report', code: 'fitness', cause, isAnnounced });
   }
 
-  #stayUnfit(reason: 'blocked' | 'flapping', forMs: number): void {
+  #stayUnfit(reason: Exclude<Unfitness, 'hung'>, forMs: number): void {
     this.#untilMs[reason] = this.#context.nowMs + forMs;
     this.#context.schedule({ type: 'fitness' }, forMs);
   }
@@ -60,6 +71,7 @@ export class Fitness {
   #current(): Unfitness | undefined {
     const { nowMs } = this.#context;
     if (this.#thread !== 'running') return this.#thread;
+    if (this.#isStarved || nowMs < this.#untilMs.starved) return 'starved';
     if (nowMs < this.#untilMs.flapping) return 'flapping';
     return nowMs < this.#untilMs.blocked ? 'blocked' : undefined;
   }

@@ -103,6 +103,8 @@ export type SerfInput =
       forceLeave: { request: RequestId; node: string; prune: boolean };
       updateTags: { request: RequestId; changes: TagChanges };
       threadChanged: { state: ThreadState };
+      /** The process has run out of file descriptors, or has some again. */
+      descriptorsChanged: { areExhausted: boolean };
       userEvent: {
         request: RequestId;
         name: string;

@@ -32,6 +32,8 @@ export type Unfitness =
   | 'blocked'
   /** The application's thread has been blocked for at least 15 seconds, and still is. */
   | 'hung'
+  /** The process has run out of file descriptors, or recently had. */
+  | 'starved'
   /** The node has repeatedly been declared failed. */
   | 'flapping';
 

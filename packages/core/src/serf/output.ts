@@ -139,7 +139,7 @@ export type SerfReport =
       /** A member that is listed as failed has sent a ping. */
       failedMemberHeard: { node: string; address: string };
       /** This node has become unfit, or fit again. Its tags may have no room to say so. */
-      fitness: { cause: 'blocked' | 'flapping' | undefined; isAnnounced: boolean };
+      fitness: { cause: 'blocked' | 'starved' | 'flapping' | undefined; isAnnounced: boolean };
       reconnecting: { node: string; address: string };
       queueDepth: { queue: 'Intent' | 'Event' | 'Query'; depth: number; dropped: number };
       /**

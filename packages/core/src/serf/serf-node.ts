@@ -206,6 +206,9 @@ export class SerfNode {
       case 'updateTags':
         this.#parts.tags.update(input.request, input.changes);
         break;
+      case 'descriptorsChanged':
+        this.#parts.fitness.descriptorsChanged(input.areExhausted);
+        break;
       case 'threadChanged':
         this.#parts.fitness.threadChanged(input.state);
         break;

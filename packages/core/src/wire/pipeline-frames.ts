@@ -9,7 +9,12 @@ import { messageType } from './messages.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 import { ObjectScanner } from './object-scanner.js';
 import { isEncryptionRequired, isSealing, type PacketSeal } from './packet.js';
-import { decodePipelineMessages, type PipelineMessage, writeHeader } from './pipeline-messages.js';
+import {
+  decodePipelineMessages,
+  type EncodedMessages,
+  type PipelineMessage,
+  writeHeader,
+} from './pipeline-messages.js';
 import {
   frameHeader,
   frameHeaderBytes,
@@ -28,6 +33,12 @@ export interface Frame {
   readonly pieces: Iterable<Uint8Array>;
 }
 
+/** A frame that has been received. The payloads of its messages are views of `content`. */
+export interface DecodedFrame {
+  readonly content: Uint8Array;
+  readonly messages: readonly PipelineMessage[];
+}
+
 /** The type byte of a frame that isn't encrypted. */
 const plainType = 64;
 
@@ -37,7 +48,10 @@ const largeBytes = 128 * 1_024;
 const writer = new MsgpackWriter();
 
 /** Encodes messages as one frame. Only the last of them should be large. */
-export function encodeFrame(messages: readonly PipelineMessage[], seal: PacketSeal): Frame {
+export function encodeFrame(
+  messages: readonly (PipelineMessage | EncodedMessages)[],
+  seal: PacketSeal,
+): Frame {
   let large: Uint8Array | undefined;
   writer.reset();
   for (const [index, message] of messages.entries()) {
@@ -93,15 +107,15 @@ export class FrameDecoder {
   }
 
   /**
-   * Takes ownership of a chunk, and returns the messages of the frames that it completes. Their
-   * payloads don't share memory with other frames. Throws a DecodeError, which ends the stream.
+   * Takes ownership of a chunk, and returns the frames that it completes. Each has a buffer of its
+   * own. Throws a DecodeError, which ends the stream.
    */
-  push(chunk: Uint8Array): PipelineMessage[] {
+  push(chunk: Uint8Array): DecodedFrame[] {
     if (chunk.length > 0) this.#input.push(chunk);
-    const messages: PipelineMessage[] = [];
+    const frames: DecodedFrame[] = [];
     for (let content = this.#next(); content !== undefined; content = this.#next())
-      messages.push(...decodePipelineMessages(content));
-    return messages;
+      frames.push({ content, messages: decodePipelineMessages(content) });
+    return frames;
   }
 
   #next(): Uint8Array | undefined {

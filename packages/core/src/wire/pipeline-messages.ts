@@ -4,19 +4,21 @@
  *
  *   dialer                                   acceptor
  *     hello                             →
- *     frames of serf, call and reply    →
+ *     frames of Serf messages and calls →
  *                                       ←    ack, with the number of bytes received
  *                                       ←    goodbye, if the acceptor wants to close the stream
  */
 
+import { type CallMessage, callCodecs, callLimitBytes } from './call-messages.js';
 import { compressedIfShorter, decodeCompressed, isCompressible } from './compression.js';
 import { DecodeError } from './decode-error.js';
 import { MsgpackReader } from './msgpack-reader.js';
-import type { MsgpackWriter } from './msgpack-writer.js';
+import { MsgpackWriter } from './msgpack-writer.js';
 import {
   bool,
   type Codec,
   lossyText,
+  messageStruct,
   optional,
   plainBytes,
   struct,
@@ -51,29 +53,18 @@ export const hello: Codec<Hello> = struct({
   isWatch: ['Watch', bool],
 });
 
-/** The position in this list is sent on the wire. */
-const outcomes = ['ok', 'NO_RESPONDER', 'REFUSED', 'REMOTE_ERROR'] as const;
+/** A Serf message, including its type byte. */
+export interface SerfPayload {
+  readonly type: 'serf';
+  readonly payload: Uint8Array;
+}
 
-/** How a call has ended. Unless it is `ok`, the payload of the reply is the reason as text. */
-export type Outcome = (typeof outcomes)[number];
-
-/** What the dialer sends. */
-export type DialerMessage =
-  /** A Serf message, including its type byte. */
-  | { readonly type: 'serf'; readonly payload: Uint8Array }
-  | {
-      readonly type: 'call';
-      readonly id: number;
-      readonly name: string;
-      readonly timeoutMs: number;
-      readonly payload: Uint8Array | undefined;
-    }
-  | {
-      readonly type: 'reply';
-      readonly id: number;
-      readonly outcome: Outcome;
-      readonly payload: Uint8Array | undefined;
-    };
+/** Messages that are encoded already. They stay in that form between the threads. */
+export interface EncodedMessages {
+  readonly type: 'encoded';
+  readonly payload: Uint8Array;
+  readonly count: number;
+}
 
 /** What the acceptor sends. */
 export type AcceptorMessage =
@@ -82,38 +73,46 @@ export type AcceptorMessage =
   /** The dialer must send nothing more, and must not take the end of the stream for a crash. */
   | { readonly type: 'goodbye'; readonly reason: string };
 
-export type PipelineMessage = DialerMessage | AcceptorMessage;
-
-/** Maximum size of a call's name and payload together. */
-export const callLimitBytes = 60_000;
+export type PipelineMessage = SerfPayload | CallMessage | AcceptorMessage;
 
 /** Maximum number of messages in a frame, which limits the work that one frame can cause. */
 export const frameMessageLimit = 256;
+
+/** No message is added to a frame that has reached this size. */
+export const frameBytes = 64 * 1_024;
 
 /** Serf messages in this range are compressed. Calls never are, because that takes too long. */
 const compressedBytes = { min: 1_024, max: 128 * 1_024 };
 
 /** These are above memberlist's types, so that a frame can't be mistaken for one of its messages. */
-const types = { serf: 64, compressedSerf: 65, call: 66, reply: 67, ack: 68, goodbye: 69 } as const;
+const types = {
+  serf: 64,
+  call: 66,
+  reply: 67,
+  ack: 68,
+  goodbye: 69,
+  item: 70,
+  end: 71,
+  pull: 72,
+  cancel: 73,
+  ask: 74,
+  wanted: 75,
+} as const satisfies Record<PipelineMessage['type'], number>;
+const compressedSerfType = 65;
 
-const safeInteger = uint(Number.MAX_SAFE_INTEGER);
-
-/** An outcome from a later version counts as an error of the responder. */
-const outcome: Codec<Outcome> = {
-  zero: 'ok',
-  write: (writer, value) => u32.write(writer, outcomes.indexOf(value)),
-  read: (reader) => outcomes[u32.read(reader)] ?? 'REMOTE_ERROR',
+const codecs: Record<PipelineMessage['type'], Codec<{ readonly type: PipelineMessage['type'] }>> = {
+  ...callCodecs,
+  serf: messageStruct('serf', {}),
+  ack: messageStruct('ack', { receivedBytes: ['Received', uint(Number.MAX_SAFE_INTEGER)] }),
+  goodbye: messageStruct('goodbye', { reason: ['Reason', lossyText] }),
 };
 
+const codecsByType = new Map<number, (typeof codecs)['serf']>([
+  ...Object.values(codecs).map((codec) => [types[codec.zero.type], codec] as const),
+  [compressedSerfType, codecs.serf],
+]);
+
 const noFields = struct({});
-const callFields = struct({
-  id: ['ID', safeInteger],
-  name: ['Name', lossyText],
-  timeoutMs: ['Timeout', safeInteger],
-});
-const replyFields = struct({ id: ['ID', safeInteger], outcome: ['Outcome', outcome] });
-const ackFields = struct({ receivedBytes: ['Received', safeInteger] });
-const goodbyeFields = struct({ reason: ['Reason', lossyText] });
 const payloadLength = optional(u32);
 
 /**
@@ -122,33 +121,26 @@ const payloadLength = optional(u32);
  */
 export function writeHeader(
   writer: MsgpackWriter,
-  message: PipelineMessage,
+  message: PipelineMessage | EncodedMessages,
   compression: boolean,
 ): Uint8Array | undefined {
+  if (message.type === 'encoded') return message.payload;
   const packed = compression && message.type === 'serf' ? compressed(message.payload) : undefined;
-  writer.byte(packed === undefined ? types[message.type] : types.compressedSerf);
-  switch (message.type) {
-    case 'serf':
-      noFields.write(writer, message);
-      break;
-    case 'call':
-      callFields.write(writer, message);
-      break;
-    case 'reply':
-      replyFields.write(writer, message);
-      break;
-    case 'ack':
-      ackFields.write(writer, message);
-      break;
-    case 'goodbye':
-      goodbyeFields.write(writer, message);
-      break;
-    default:
-      message satisfies never;
-  }
+  writer.byte(packed === undefined ? types[message.type] : compressedSerfType);
+  codecs[message.type].write(writer, message);
   const payload = packed ?? ('payload' in message ? message.payload : undefined);
   payloadLength.write(writer, payload?.length);
   return payload;
+}
+
+/** The result has a buffer of its own. */
+export function encodeMessages(messages: readonly PipelineMessage[]): EncodedMessages {
+  const writer = new MsgpackWriter();
+  for (const message of messages) {
+    const payload = writeHeader(writer, message, false);
+    if (payload !== undefined) writer.raw(payload);
+  }
+  return { type: 'encoded', payload: writer.finish(), count: messages.length };
 }
 
 function compressed(payload: Uint8Array): Uint8Array | undefined {
@@ -175,46 +167,22 @@ export function decodePipelineMessages(content: Uint8Array): PipelineMessage[] {
 
 function readMessage(reader: MsgpackReader): PipelineMessage | undefined {
   const type = reader.uint(0xff);
-  switch (type) {
-    case types.serf:
-    case types.compressedSerf: {
-      noFields.read(reader);
-      const payload = readPayload(reader);
-      if (payload === undefined) throw new DecodeError('EMPTY', 'empty Serf message');
-      if (type === types.serf) return { type: 'serf', payload };
-      return { type: 'serf', payload: decodeCompressed(payload, compressedBytes.max) };
-    }
-    case types.call: {
-      const { id, name, timeoutMs } = callFields.read(reader);
-      const payload = readPayload(reader);
-      if (name.length + (payload?.length ?? 0) > callLimitBytes)
-        throw new DecodeError('TOO_LARGE', `request larger than ${callLimitBytes} bytes`);
-      return { type: 'call', id, name, timeoutMs, payload };
-    }
-    case types.reply: {
-      const { id, outcome } = replyFields.read(reader);
-      return { type: 'reply', id, outcome, payload: readPayload(reader) };
-    }
-    case types.ack: {
-      const { receivedBytes } = ackFields.read(reader);
-      readPayload(reader);
-      return { type: 'ack', receivedBytes };
-    }
-    case types.goodbye: {
-      const { reason } = goodbyeFields.read(reader);
-      readPayload(reader);
-      return { type: 'goodbye', reason };
-    }
-    default:
-      if (type < types.serf)
-        throw new DecodeError('UNKNOWN_TYPE', `unexpected message type ${type} in a pipeline`);
-      noFields.read(reader);
-      readPayload(reader);
-      return undefined;
-  }
-}
-
-function readPayload(reader: MsgpackReader): Uint8Array | undefined {
+  if (type < types.serf)
+    throw new DecodeError('UNKNOWN_TYPE', `unexpected message type ${type} in a pipeline`);
+  const codec = codecsByType.get(type);
+  const fields = (codec ?? noFields).read(reader);
   const length = payloadLength.read(reader);
-  return length === undefined ? undefined : reader.raw(length);
+  const payload = length === undefined ? undefined : reader.raw(length);
+  if (codec === undefined) return undefined;
+  const message = fields as PipelineMessage;
+  if (message.type === 'serf') {
+    if (payload === undefined) throw new DecodeError('EMPTY', 'empty Serf message');
+    if (type === types.serf) return { type: 'serf', payload };
+    return { type: 'serf', payload: decodeCompressed(payload, compressedBytes.max) };
+  }
+  if (message.type === 'call' && message.name.length + (length ?? 0) > callLimitBytes)
+    throw new DecodeError('TOO_LARGE', `request larger than ${callLimitBytes} bytes`);
+  if (message.type === 'call' || message.type === 'reply' || message.type === 'item')
+    (message as { payload: Uint8Array | undefined }).payload = payload;
+  return message;
 }

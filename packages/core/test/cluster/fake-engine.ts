@@ -27,7 +27,11 @@ export class FakeHost implements EngineHost {
     this.listener = listener;
   }
 
-  send(command: EngineCommand): void {
+  send(commands: readonly EngineCommand[]): void {
+    for (const command of commands) this.#execute(command);
+  }
+
+  #execute(command: EngineCommand): void {
     this.sent.push(command);
     if (!this.answers) return;
     if (command.type === 'start') this.notify(...startNotices);

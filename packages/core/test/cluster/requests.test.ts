@@ -1,12 +1,11 @@
-import { once, setMaxListeners } from 'node:events';
+import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { pipeline } from 'node:stream';
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { pipeline, Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { MessagePort } from 'node:worker_threads';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { RequestError } from '../../src/cluster/cluster-error.js';
-import { ReceivedRequests } from '../../src/cluster/received-requests.js';
 import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 let a: Cluster;
@@ -20,15 +19,6 @@ afterAll(shutDownAll);
 /** Longer than the test timeout, so the test fails if a request only rejects by timing out. */
 const longTimeout = { timeoutMs: 600_000 };
 const never = () => new Promise(() => {});
-
-function receiver() {
-  const reply = vi.fn();
-  const requests = new ReceivedRequests({ reply, log() {} });
-  const call = { type: 'call', id: 1, from: 'a', replyTo: a.bind, payload: undefined } as const;
-  const answer = (name: string, leftMs: number) =>
-    requests.receive({ ...call, name, deadline: Date.now() + leftMs });
-  return { requests, answer, reply };
-}
 
 describe('a request', () => {
   test("gets one member's response and is not emitted as an event", async () => {
@@ -174,65 +164,50 @@ describe('a request', () => {
     });
   });
 
-  test('is refused while too many others are waiting', async () => {
+  test.for([
+    [10_000, 10, 10],
+    [1_000, 59_000, 59_000],
+    [100, 10, 2 ** 20],
+  ] as const)('succeeds among %i at once, of %i bytes with responses of %i', async (sizes) => {
+    const [count, requestBytes, responseBytes] = sizes;
+    const name = `many ${count}`;
+    a.onRequest(name, () => sleep(1, new Uint8Array(responseBytes)));
+    const send = async () =>
+      (await b.request('a', name, new Uint8Array(requestBytes), longTimeout)).payload?.length;
+
+    const lengths = await Promise.all(Array.from({ length: count }, send));
+
+    expect(new Set(lengths)).toEqual(new Set([responseBytes]));
+  });
+
+  test("aborts its responder's signal when the caller aborts", async () => {
     const controller = new AbortController();
-    setMaxListeners(0, controller.signal);
-    const send = () => a.request('b', 'hang', '', { ...longTimeout, signal: controller.signal });
-    const waiting = Promise.allSettled(Array.from({ length: 1_024 }, send));
+    const aborted = Promise.withResolvers();
+    a.onRequest('cancel me', ({ signal }) => {
+      controller.abort();
+      return once(signal, 'abort').then(aborted.resolve);
+    });
 
-    await expect(send()).rejects.toMatchObject({ code: 'REFUSED' });
+    const request = b.request('a', 'cancel me', '', { ...longTimeout, signal: controller.signal });
 
-    controller.abort();
-    await waiting;
-    await expect(a.request('b', 'missing')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
+    await expect(request).rejects.toMatchObject({ name: 'AbortError' });
+    await aborted.promise;
   });
 
-  test('is refused while too many calls of its responder are running', async () => {
-    const { requests, answer, reply } = receiver();
-    requests.add('hang', never);
-    for (let count = 0; count < 1_024; count += 1) answer('hang', 600_000);
+  test('can be answered with a stream, in and out of a worker thread', async () => {
+    const chunks = Array.from({ length: 300 }, (_, index) => Buffer.alloc(index * 300, index));
+    for (const member of [a, b]) member.onRequest('file', () => Readable.from(chunks));
 
-    answer('hang', 600_000);
-
-    await nextTurn();
-    expect(reply.mock.calls).toMatchObject([[{ outcome: 'REFUSED' }]]);
-    requests.end();
-  });
-
-  test("aborts its responder's signal at the deadline and when the node stops", async () => {
-    const { requests, answer } = receiver();
-    const signals: AbortSignal[] = [];
-    requests.add('wait', ({ signal }) => signals.push(signal) && once(signal, 'abort'));
-
-    answer('wait', 600_000);
-    answer('wait', 200);
-    await vi.waitFor(() => expect(signals[1]?.aborted).toBe(true), soon);
-    expect(signals[0]?.aborted).toBe(false);
-    requests.end();
-
-    expect(signals[0]?.aborted).toBe(true);
-  });
-
-  test('does not run if it expired while this thread was busy', async () => {
-    const { requests, answer } = receiver();
-    const responder = vi.fn();
-    requests.add('late', responder);
-
-    answer('late', 0);
-
-    await requests.idle();
-    expect(responder).not.toHaveBeenCalled();
-  });
-
-  test('is answered before the next responder can block the thread', async () => {
-    const { requests, answer, reply } = receiver();
-    const repliesBefore: number[] = [];
-    requests.add('work', async () => repliesBefore.push(reply.mock.calls.length));
-
-    for (let count = 0; count < 3; count += 1) answer('work', 600_000);
-
-    await requests.idle();
-    expect(repliesBefore).toEqual([0, 1, 2]);
+    for (const [from, to] of [
+      [a, 'b'],
+      [b, 'a'],
+      [a, 'a'],
+    ] as const) {
+      const items = await Array.fromAsync(from.requestStream(to, 'file', '', longTimeout));
+      const received = items.map(({ payload }) => payload as Uint8Array);
+      expect(Buffer.concat(received).equals(Buffer.concat(chunks))).toBe(true);
+      expect(items).toHaveLength(chunks.length);
+    }
   });
 
   test('reaches the engine although the caller blocks its thread next', async () => {
@@ -242,7 +217,7 @@ describe('a request', () => {
 
     const response = a.request('b', 'missing');
 
-    expect(post.mock.calls[0]?.[0]).toContainEqual(expect.objectContaining({ type: 'call' }));
+    expect(post.mock.calls[0]?.[0]).toContainEqual(expect.objectContaining({ type: 'batch' }));
     await expect(response).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   });
 
@@ -260,6 +235,7 @@ describe('a request', () => {
     await expect(asker.request('victim', 'get', '', longTimeout)).rejects.toMatchObject({
       code: 'UNREACHABLE',
       message: expect.stringContaining('refused'),
+      mayHaveRun: false,
     });
   });
 
@@ -357,7 +333,7 @@ describe('a request', () => {
     expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining('Abandoning the requests'));
     expect(await pending).toMatchObject({
       code: 'UNREACHABLE',
-      message: expect.stringContaining('left before'),
+      mayHaveRun: true,
     });
     await expect(a.request('leaver', 'hang')).rejects.toThrow("the member's status is 'left'");
   });

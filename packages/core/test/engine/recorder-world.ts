@@ -104,6 +104,9 @@ export class RecorderWorld implements World {
     return this.found instanceof Error ? Promise.reject(this.found) : Promise.resolve(this.found);
   }
 
+  stalledMs = () => 0;
+  hasRoomFor = (_member: string) => true;
+
   notify(notice: EngineNotice): void {
     this.notices.push(notice);
   }

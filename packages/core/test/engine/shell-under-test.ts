@@ -1,3 +1,4 @@
+import type { CallCommand } from '../../src/engine/protocol.js';
 import { Shell, type ShellOptions } from '../../src/engine/shell.js';
 import type { SerfInput } from '../../src/serf/input.js';
 import type { SerfOutput } from '../../src/serf/output.js';
@@ -6,7 +7,11 @@ import { nodeMetrics } from '../../src/swim/node-metrics.js';
 import type { Endpoint } from '../../src/wire/endpoint.js';
 import type { PacketSeal } from '../../src/wire/packet.js';
 import { encodeFrame, FrameDecoder } from '../../src/wire/pipeline-frames.js';
-import type { Hello, PipelineMessage } from '../../src/wire/pipeline-messages.js';
+import {
+  encodeMessages,
+  type Hello,
+  type PipelineMessage,
+} from '../../src/wire/pipeline-messages.js';
 import { joined, StreamDecoder, sealHello } from '../../src/wire/stream.js';
 import { serfVersions } from '../../src/wire/versions.js';
 import { plainSeal } from '../wire/vectors.js';
@@ -45,7 +50,6 @@ export class ShellUnderTest {
         node: 'me',
         own: () => ({ host: '10.0.0.1', port: 7946 }),
         streamTimeoutMs: 10_000,
-        responseLimitBytes: 1_024,
         seal: plainSeal,
         allowedSources: undefined,
         keyringFile: undefined,
@@ -67,6 +71,17 @@ export class ShellUnderTest {
     this.#outputs = outputs;
     this.shell.feed({ type: 'start' });
     await this.turns();
+  }
+
+  /** Sends a batch of one message to `n9`. It has the message's ID as its number. */
+  sendBatch(message: PipelineMessage & { id: number }, changes: Partial<CallCommand> = {}) {
+    const made = this.world.wallClockMs();
+    const content = encodeMessages([message]).payload;
+    const route = { node: 'n9', replyTo: undefined, lane: 'calls' } as const;
+    const times = { made, deadline: made + 30_000 };
+    const batch = { batch: message.id, content, count: 1 };
+    this.shell.calls.send({ type: 'batch', ...route, ...times, ...batch, ...changes });
+    return content;
   }
 
   /** Opens an inbound pipeline from `n9`. */
@@ -126,12 +141,16 @@ export function sentOn(connection: FakeConnection | undefined) {
   const decoder = new StreamDecoder(plainSeal, 'accepting');
   const first = decoder.push(joined(connection?.written ?? []));
   const { trailing } = decoder;
-  return { first, bytes: trailing.length, messages: new FrameDecoder(plainSeal).push(trailing) };
+  return { first, bytes: trailing.length, messages: messagesIn(trailing) };
 }
 
 /** Decodes what was written to an inbound pipeline. */
 export function answersOn({ written }: FakeConnection): PipelineMessage[] {
-  return new FrameDecoder(plainSeal).push(joined(written));
+  return messagesIn(joined(written));
+}
+
+function messagesIn(bytes: Uint8Array): PipelineMessage[] {
+  return new FrameDecoder(plainSeal).push(bytes).flatMap(({ messages }) => messages);
 }
 
 /** Acknowledges everything that was written to an outbound pipeline. */

@@ -61,7 +61,6 @@ function setUp(options: Partial<ShellOptions> = {}) {
       nameAt: () => undefined,
       member: () => undefined,
       isTserf: () => false,
-      responseLimitBytes: 1_024,
       ...options,
     },
     core,
@@ -176,6 +175,19 @@ test('the core is informed only about probes that could not be sent', () => {
   ]);
   expect(world.lines).toEqual([
     'ERR memberlist: Failed to send UDP ping to 10.0.0.9:7946: network is unreachable',
+  ]);
+});
+
+test('a member with another IP version is explained once', () => {
+  const { world, perform } = setUp();
+  const to = { host: 'fd00::9', port: 7946 };
+  const packet = { type: 'packet', to, parts: [encodeMessage(ping)], checksum: false } as const;
+  world.sendFailure = Object.assign(new Error('no'), { code: 'ENETUNREACH' });
+
+  perform({ ...packet, probe: 7 }, { ...packet, probe: 8 });
+
+  expect(world.lines).toEqual([
+    expect.stringContaining('This node has an IPv4 address and that member an IPv6 one'),
   ]);
 });
 

@@ -174,3 +174,20 @@ test('a stopped queue runs no timer', () => {
   expect(ran).toBe(0);
   expect(loop.armed).toBeUndefined();
 });
+
+test('a stall is known before and shortly after the overdue timers have run', () => {
+  const loop = new FakeLoop();
+  const timers = new TimerQueue(loop);
+  timers.at(200, () => {});
+  loop.now = 250;
+  expect(timers.stalledMs()).toBe(0);
+
+  loop.now = 45_000;
+  expect(timers.stalledMs()).toBe(45_000);
+  loop.fire();
+  loop.turn();
+  loop.now += 500;
+  expect(timers.stalledMs()).toBe(45_500);
+  loop.now += 1_000;
+  expect(timers.stalledMs()).toBe(0);
+});

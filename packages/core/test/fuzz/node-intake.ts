@@ -6,6 +6,7 @@ import { SerfNode } from '../../src/serf/serf-node.js';
 import type { Keyring } from '../../src/wire/keyring.js';
 import { encodeMessage } from '../../src/wire/message-codec.js';
 import { sealPacket } from '../../src/wire/packet.js';
+import { encodeMessages } from '../../src/wire/pipeline-messages.js';
 import { FakeConnection, remote, settled } from '../engine/recorder-world.js';
 import { serfOptions } from '../serf/nodes-under-test.js';
 import { aliveOf, seeded } from '../swim/engine-under-test.js';
@@ -43,7 +44,6 @@ export class NodeIntake {
         nameAt: () => undefined,
         member: (name) => this.#node.member(name),
         isTserf: (name, at) => this.#node.isTserf(name, at),
-        responseLimitBytes: 1_024,
       },
       {
         metrics: this.#node.metrics,
@@ -103,9 +103,11 @@ export class NodeIntake {
   async pipelineAnswer(bytes: Uint8Array): Promise<string> {
     const unreachable = this.#world.connection;
     this.#world.connection = inTwoChunks(bytes);
-    const deadline = this.#world.wallClockMs() + 1_000;
-    const call = { id: 1, node: 'b', name: 'get', payload: undefined, deadline };
-    this.#shell.calls.execute({ type: 'call', ...call });
+    const made = this.#world.wallClockMs();
+    const { payload: content, count } = encodeMessages([{ type: 'pull', id: 1, limit: 0 }]);
+    const route = { node: 'b', replyTo: undefined, lane: 'calls' } as const;
+    const batch = { batch: 1, content, count, made, deadline: made + 1_000 };
+    this.#shell.calls.send({ type: 'batch', ...route, ...batch });
     await this.#shell.sent();
     await settled();
     await settled();

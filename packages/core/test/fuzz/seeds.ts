@@ -1,6 +1,7 @@
 import { decodeMessage, encodeMessage } from '../../src/wire/message-codec.js';
 import { openPacket } from '../../src/wire/packet.js';
 import { encodeFrame } from '../../src/wire/pipeline-frames.js';
+import { encodeMessages, type PipelineMessage } from '../../src/wire/pipeline-messages.js';
 import { encodeFilter, encodeSerfMessage } from '../../src/wire/serf-codec.js';
 import type { SerfMessage } from '../../src/wire/serf-messages.js';
 import { joined } from '../../src/wire/stream.js';
@@ -87,10 +88,39 @@ export const answers = [...streams, ...newestStreams]
 
 const someBytes = Uint8Array.of(1, 2, 3);
 
+const call = { type: 'call', id: 1, timeoutMs: 5_000, limit: 2_000, payload: someBytes } as const;
+
+/** The calls that `CallIntake` has open have the IDs 1 and 2. */
+const callMessages: PipelineMessage[][] = [
+  ...['get', 'hang', 'list', 'throw'].map((name): PipelineMessage[] => [
+    { ...call, name },
+    { type: 'pull', id: 1, limit: 9_000 },
+    { type: 'wanted', id: 1 },
+    { type: 'cancel', id: 1, isExpired: true },
+    { ...call, name, id: 2 },
+  ]),
+  [{ type: 'reply', id: 1, outcome: 'REFUSED', payload: someBytes }],
+  [
+    { type: 'item', id: 2, index: 0, payload: someBytes },
+    { type: 'ask', id: 2 },
+    { type: 'end', id: 2, index: 1 },
+    { type: 'reply', id: 1, outcome: 'ok', payload: undefined },
+  ],
+];
+
+export const batches = callMessages.map((messages) => encodeMessages(messages).payload);
+
 /** The frames of both directions of a pipeline. */
 export const frames = [
-  frameOf({ type: 'call', id: 2 ** 40, name: 'get', timeoutMs: 5_000, payload: someBytes }),
-  frameOf({ type: 'reply', id: 7, outcome: 'REFUSED', payload: someBytes }),
+  frameOf({
+    type: 'call',
+    id: 2 ** 40,
+    name: 'get',
+    timeoutMs: 5_000,
+    limit: undefined,
+    payload: someBytes,
+  }),
+  ...callMessages.map((messages) => frameOf(...messages)),
   frameOf({ type: 'ack', receivedBytes: 300 }, { type: 'goodbye', reason: 'full' }),
   ...serfMessages.slice(0, 20).map((payload) => frameOf({ type: 'serf', payload })),
   ...encodeFrame([{ type: 'serf', payload: new Uint8Array(2_000) }], {

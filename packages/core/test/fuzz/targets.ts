@@ -11,10 +11,12 @@ import { decodePushPull } from '../../src/wire/push-pull.js';
 import { decodeFilter, decodeSerfMessage, encodeSerfMessage } from '../../src/wire/serf-codec.js';
 import { decodeTags } from '../../src/wire/tags.js';
 import { encryptedSeal, plainSeal, sealFor } from '../wire/vectors.js';
+import { takeBatch } from './call-intake.js';
 import { randomInput } from './mutate.js';
 import { NodeIntake } from './node-intake.js';
 import {
   answers,
+  batches,
   coordinates,
   filters,
   frames,
@@ -71,6 +73,7 @@ export const targets: readonly Target[] = [
   node('answer', answers, (intake, input) => intake.answer(input)),
   node('pipeline', pipelines, (intake, input) => intake.stream(input)),
   node('pipeline-answer', frames, (intake, input) => intake.pipelineAnswer(input)),
+  { name: 'calls', seeds: batches, create: () => takeBatch },
   // Anything that decodes must also encode.
   decoder('decode-message', messages, (input) => {
     const message = decodeMessage(input);
@@ -84,7 +87,9 @@ export const targets: readonly Target[] = [
     if (message.type !== 'state') encodeSerfMessage(message);
     return message;
   }),
-  decoder('decode-frames', frames, (input) => new FrameDecoder(plainSeal).push(input.slice())),
+  decoder('decode-frames', frames, (input) =>
+    new FrameDecoder(plainSeal).push(input.slice()).flatMap(({ messages }) => messages),
+  ),
   decoder('decode-state', states, decodePushPull),
   decoder('decode-compressed', states, (input) => decodeCompressed(input, 1024 * 1024)),
   decoder('decode-filter', filters, decodeFilter),

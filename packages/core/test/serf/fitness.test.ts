@@ -29,6 +29,16 @@ test('a node is unfit while its thread is blocked, and for 30 s afterward', () =
   ).toMatchObject([{ cause: 'blocked' }, { cause: undefined }]);
 });
 
+test('a node is unfit while it has no file descriptors, and for 30 s afterward', () => {
+  const { alpha, tagsAfter } = pair();
+
+  alpha.feed({ type: 'descriptorsChanged', areExhausted: true });
+  expect(tagsAfter(60_000)).toEqual({ unfit: 'starved' });
+  alpha.feed({ type: 'descriptorsChanged', areExhausted: false });
+  expect(tagsAfter(29_000)).toEqual({ unfit: 'starved' });
+  expect(tagsAfter(2_000)).toEqual({});
+});
+
 test('a thread that blocks again starts the wait anew', () => {
   const { alpha, tagsAfter } = pair();
   const block = () => {

@@ -11,6 +11,8 @@ const seals = [plainSeal, { ...encryptedSeal, compression: true, label: 'blue' }
 const ack = { type: 'ack', receivedBytes: 7 } as const;
 const frameOf = (messages: readonly PipelineMessage[], seal: PacketSeal = plainSeal) =>
   joined([...encodeFrame(messages, seal).pieces]);
+const messagesOf = (decoder: FrameDecoder, chunk: Uint8Array) =>
+  decoder.push(chunk).flatMap(({ messages }) => messages);
 const plainFrame = (...content: number[]) => Uint8Array.of(64, 0, 0, 0, content.length, ...content);
 
 const id = fc.maxSafeNat();
@@ -20,7 +22,19 @@ const message: fc.Arbitrary<PipelineMessage> = fc.oneof(
     type: fc.constant('serf'),
     payload: fc.uint8Array({ maxLength: 3_000, size: 'max', max: 2 }),
   }),
-  fc.record({ type: fc.constant('call'), id, name: fc.string(), timeoutMs: id, payload }),
+  fc.record({
+    type: fc.constant('call'),
+    id,
+    name: fc.string(),
+    timeoutMs: id,
+    limit: fc.option(id, { nil: undefined }),
+    payload,
+  }),
+  fc.record({ type: fc.constant('item'), id, index: id, payload }),
+  fc.record({ type: fc.constant('end'), id, index: id }),
+  fc.record({ type: fc.constant('pull'), id, limit: id }),
+  fc.record({ type: fc.constant('cancel'), id, isExpired: fc.boolean() }),
+  fc.record({ type: fc.constantFrom('ask', 'wanted'), id }),
   fc.record({ type: fc.constant('reply'), id, outcome: fc.constantFrom('ok', 'REFUSED'), payload }),
   fc.record({ type: fc.constant('ack'), receivedBytes: id }),
   fc.record({ type: fc.constant('goodbye'), reason: fc.string() }),
@@ -39,8 +53,8 @@ test.each(seals)('a hello and its frames are decoded from chunks of any size: %#
       for (let at = 0; at < bytes.length; at += chunkBytes) {
         const chunk = bytes.slice(at, at + chunkBytes);
         const opening = received.length === 0 ? first.push(chunk) : undefined;
-        if (opening !== undefined) received.push(opening, ...rest.push(first.trailing));
-        else if (received.length > 0) received.push(...rest.push(chunk));
+        if (opening !== undefined) received.push(opening, ...messagesOf(rest, first.trailing));
+        else if (received.length > 0) received.push(...messagesOf(rest, chunk));
       }
       expect(received).toEqual([{ type: 'hello', hello }, ...sent.flat()]);
     }),
@@ -54,7 +68,7 @@ test.each(seals)('a large payload survives the frames that follow it: %#', (seal
   const decoder = new FrameDecoder(seal);
 
   const received = [bytes.slice(0, 9), bytes.slice(9, 300_000), bytes.slice(300_000)].flatMap(
-    (chunk) => decoder.push(chunk),
+    (chunk) => messagesOf(decoder, chunk),
   );
 
   expect(frame.length).toBe(bytes.length - frameOf([ack], seal).length);
@@ -76,11 +90,11 @@ test('a removed key stops working with the next frame', () => {
   const sealWith = (key?: Uint8Array) => ({ ...encryptedSeal, keyring: new Keyring([], key) });
   const own = sealWith(oldKey);
   const decoder = new FrameDecoder(own);
-  expect(decoder.push(frameOf([ack], sealWith(oldKey)))).toEqual([ack]);
+  expect(messagesOf(decoder, frameOf([ack], sealWith(oldKey)))).toEqual([ack]);
 
   own.keyring.replace([newKey as Uint8Array]);
 
-  expect(decoder.push(frameOf([ack], sealWith(newKey)))).toEqual([ack]);
+  expect(messagesOf(decoder, frameOf([ack], sealWith(newKey)))).toEqual([ack]);
   expect(() => decoder.push(frameOf([ack], sealWith(oldKey)))).toThrow('no installed key');
 });
 
@@ -88,7 +102,7 @@ test('messages and fields from later versions are skipped', () => {
   const unknown = [99, 0x81, 0xa1, 0x58, 1, 2, 7, 7];
   const ackWithField = [68, 0x81, 0xa1, 0x58, 1, 0xc0];
 
-  expect(new FrameDecoder(plainSeal).push(plainFrame(...unknown, ...ackWithField))).toEqual([
+  expect(messagesOf(new FrameDecoder(plainSeal), plainFrame(...unknown, ...ackWithField))).toEqual([
     { type: 'ack', receivedBytes: 0 },
   ]);
 });
@@ -98,6 +112,7 @@ const oversized = {
   id: 1,
   name: 'a',
   timeoutMs: 1,
+  limit: 0,
   payload: new Uint8Array(60_000),
 } as const;
 

@@ -71,7 +71,7 @@ export class GossipStreams {
 
 function pipelineReader(seal: PacketSeal): Reader {
   const decoder = new FrameDecoder(seal);
-  return (payload) => decoder.push(payload).map(pipelineNoteOf);
+  return (payload) => decoder.push(payload).flatMap(({ messages }) => messages.map(pipelineNoteOf));
 }
 
 function pipelineNoteOf(message: PipelineMessage): GossipNote {
@@ -81,7 +81,14 @@ function pipelineNoteOf(message: PipelineMessage): GossipNote {
     case 'call':
       return { type: 'request', name: message.name };
     case 'reply':
+    case 'item':
+    case 'end':
       return { type: 'response' };
+    case 'pull':
+    case 'cancel':
+    case 'ask':
+    case 'wanted':
+      return { type: `request-${message.type}` };
     case 'ack':
       return { type: 'pipeline-ack' };
     case 'goodbye':

@@ -4,14 +4,8 @@ import { type Connection, ConnectionError } from '../../net/connection.js';
 import { DecodeError } from '../../wire/decode-error.js';
 import { type Endpoint, endpointOf } from '../../wire/endpoint.js';
 import { memberNameProblem } from '../../wire/member-name.js';
-import { encodeFrame } from '../../wire/pipeline-frames.js';
-import {
-  type AcceptorMessage,
-  type DialerMessage,
-  type Hello,
-  type PipelineMessage,
-  pipelineVersion,
-} from '../../wire/pipeline-messages.js';
+import { type DecodedFrame, encodeFrame } from '../../wire/pipeline-frames.js';
+import { type AcceptorMessage, type Hello, pipelineVersion } from '../../wire/pipeline-messages.js';
 import type { StreamOptions, StreamParts } from '../streams/exchanges.js';
 import { PipelineReader } from './pipeline-reader.js';
 
@@ -25,7 +19,8 @@ export interface Peer {
 export interface PipelineListener {
   /** Resolves when the messages of a new pipeline may be handled. */
   admit(peer: Peer): Promise<void>;
-  receive(message: DialerMessage, peer: Peer): void;
+  /** Takes ownership of a frame. Returns false if there is no room for it. */
+  receive(frame: DecodedFrame, peer: Peer): boolean;
 }
 
 export const acceptedPipelineLimits = {
@@ -133,15 +128,17 @@ export class AcceptedPipelines {
       pipeline.sayGoodbye('the member has too many open connections');
     pipeline.extendDeadline();
     await this.#listener.admit(peer);
-    let messages: PipelineMessage[] | undefined = reader.decode(trailing);
-    for (; messages !== undefined && !pipeline.isClosed; messages = await reader.read()) {
-      for (const message of messages) {
-        if (message.type === 'ack' || message.type === 'goodbye')
-          throw new DecodeError('UNKNOWN_TYPE', `unexpected ${message.type} in a pipeline`);
-        this.#listener.receive(message, peer);
+    let frames: DecodedFrame[] | undefined = reader.decode(trailing);
+    for (; frames !== undefined && !pipeline.isClosed; frames = await reader.read()) {
+      for (const frame of frames) {
+        const stray = frame.messages.find(({ type }) => type === 'ack' || type === 'goodbye');
+        if (stray !== undefined)
+          throw new DecodeError('UNKNOWN_TYPE', `unexpected ${stray.type} in a pipeline`);
+        if (!this.#listener.receive(frame, peer))
+          return this.#drop(pipeline, "the member's application is not keeping up");
       }
       pipeline.handled();
-      if (messages.length > 0 && this.#pipelines.delete(pipeline)) this.#pipelines.add(pipeline);
+      if (frames.length > 0 && this.#pipelines.delete(pipeline)) this.#pipelines.add(pipeline);
       this.#countPending(pipeline, reader.pendingBytes);
       if (this.#pendingBytes > acceptedPipelineLimits.pendingBytes) this.#dropLargest();
     }

@@ -4,7 +4,11 @@ import { DecodeError } from '../../wire/decode-error.js';
 import { freeBytes } from '../../wire/free-bytes.js';
 import type { PacketSeal } from '../../wire/packet.js';
 import { encodeFrame } from '../../wire/pipeline-frames.js';
-import type { DialerMessage, PipelineMessage } from '../../wire/pipeline-messages.js';
+import type {
+  EncodedMessages,
+  PipelineMessage,
+  SerfPayload,
+} from '../../wire/pipeline-messages.js';
 import { joined } from '../../wire/stream.js';
 import { ExchangeError, isStreamFailure, type StreamParts } from '../streams/exchanges.js';
 import { PipelineReader } from './pipeline-reader.js';
@@ -25,8 +29,11 @@ const reasonLimit = 200;
 
 export interface Failure {
   readonly reason: string;
-  /** Whether the peer closed the stream without sending anything, which is what Serf does. */
-  readonly wasIgnored: boolean;
+  /**
+   * An `unsent` message certainly hasn't arrived. `ignored` means that the peer closed the stream
+   * without sending anything, which is what Serf does.
+   */
+  readonly fate: 'unsent' | 'unacknowledged' | 'ignored';
 }
 
 /** Called once for each frame: when it is acknowledged, or when it may have been lost. */
@@ -56,6 +63,7 @@ export class DialedPipeline {
   #goodbye: string | undefined;
   #state: 'open' | 'closing' | 'closed' = 'open';
   #closed = (): void => {};
+  #failure: Failure | undefined;
 
   constructor(connection: Connection, hello: Uint8Array, parts: DialedPipelineParts) {
     this.#connection = connection;
@@ -72,8 +80,13 @@ export class DialedPipeline {
     return this.#state === 'open';
   }
 
+  /** Whether the stream has ended without either side asking for that. */
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
   /** Sends messages as one frame. Resolves when the next frame may be sent. */
-  async send(messages: readonly DialerMessage[], settle: Settle): Promise<void> {
+  async send(messages: readonly (SerfPayload | EncodedMessages)[], settle: Settle): Promise<void> {
     const { length, pieces } = encodeFrame(messages, this.#parts.seal);
     if (this.#unacknowledged.length === 0) this.#quietMs = 0;
     this.#sentBytes += length;
@@ -154,7 +167,7 @@ export class DialedPipeline {
       if (this.#quietMs > idleLimitMs) this.#end();
     } else if (this.#quietMs > silenceLimitMs) {
       const reason = `the member acknowledged nothing for ${silenceLimitMs / 1_000} s`;
-      this.#end({ reason, wasIgnored: false });
+      this.#end({ reason, fate: 'unacknowledged' });
     }
     if (this.#state !== 'closed') this.#scheduleTick();
   }
@@ -167,11 +180,13 @@ export class DialedPipeline {
   #fail(error: unknown): void {
     if (!isStreamFailure(error)) throw error;
     const hasAnswered = this.#reader.receivedBytes > 0 || error instanceof DecodeError;
-    this.#end({ reason: this.#goodbye ?? printable(error.message), wasIgnored: !hasAnswered });
+    const reason = this.#goodbye ?? printable(error.message);
+    this.#end({ reason, fate: hasAnswered ? 'unacknowledged' : 'ignored' });
   }
 
   #end(failure?: Failure): void {
     if (this.#state === 'closed') return;
+    this.#failure = failure;
     this.#setState('closed');
     this.#connection.destroy();
     for (const { settle } of this.#unacknowledged.splice(0)) settle(failure);

@@ -1,20 +1,32 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Connection, ConnectionError } from '../../net/connection.js';
-import type { Endpoint } from '../../wire/endpoint.js';
-import { type DialerMessage, frameMessageLimit } from '../../wire/pipeline-messages.js';
+import { type Endpoint, sameEndpoint } from '../../wire/endpoint.js';
+import {
+  decodePipelineMessages,
+  type EncodedMessages,
+  encodeMessages,
+  frameBytes,
+  frameMessageLimit,
+  type SerfPayload,
+} from '../../wire/pipeline-messages.js';
 import type { StreamOptions, StreamParts } from '../streams/exchanges.js';
 import { StreamSlots } from '../streams/stream-slots.js';
 import { DialedPipeline, type Failure, silenceLimitMs } from './dialed-pipeline.js';
 import { helloTo } from './hello.js';
+import type { Lane } from './lanes.js';
 
 /** A message for one member. */
 export interface Outgoing {
   readonly node: string;
   readonly to: Endpoint;
-  /** The timeout of a call counts from now. */
-  readonly message: DialerMessage;
+  readonly lane: Lane;
+  readonly message: SerfPayload | EncodedMessages;
+  /** The timeouts of calls count from here. */
+  readonly madeMs: number;
   /** The message is dropped if it hasn't been sent by this time. */
   readonly deadlineMs: number;
+  /** Whether it is sent again until its deadline if it may have been lost. */
+  readonly isRepeatable: boolean;
   /** Called once: when the member has acknowledged the message, or when it may have been lost. */
   readonly settle: (failure: Failure | undefined) => void;
 }
@@ -22,98 +34,87 @@ export interface Outgoing {
 /** Maximum number of outbound pipelines that carry messages. Beyond that, they take turns. */
 export const dialedPipelineLimit = 256;
 
-/** The upper ends of the size classes, apart from the last. */
-export const sizeLimits = { smallBytes: 16 * 1_024, mediumBytes: 128 * 1_024 };
+/** The backoff for sending messages again. */
+const retryMs = { first: 25, longest: 1_000 };
 
-/** No message is added to a frame that has reached this size. */
-const frameBytes = 64 * 1_024;
+/** A shorter wait isn't worth encoding the timeouts of calls again. */
+const negligibleWaitMs = 10;
 
-/** Sends messages through pipelines. No message is ever sent twice. */
+/** Sends messages through pipelines. */
 export class Senders {
   readonly #shared: Shared;
   readonly #byLane = new Map<string, Sender>();
 
-  constructor(options: StreamOptions, parts: StreamParts) {
+  /** `broken` is called when a pipeline has failed, even if no message was lost. */
+  constructor(options: StreamOptions, parts: StreamParts, broken: Shared['broken']) {
     const slots = new StreamSlots({ total: dialedPipelineLimit, perHost: dialedPipelineLimit });
-    this.#shared = { options, parts, slots };
+    this.#shared = { options, parts, slots, broken };
   }
 
   send(outgoing: Outgoing): void {
-    const { node, to, message } = outgoing;
-    const lane = `${laneOf(message)} ${to.host} ${to.port} ${node}`;
-    const running = this.#byLane.get(lane);
+    const { node, to, lane } = outgoing;
+    const key = `${lane} ${to.host} ${to.port} ${node}`;
+    const running = this.#byLane.get(key);
     if (running !== undefined) {
       running.add(outgoing);
       return;
     }
     const { parts, slots } = this.#shared;
     const wasContended = slots.hasWaiting;
-    const sender = new Sender(node, to, this.#shared);
-    this.#byLane.set(lane, sender);
+    const sender = new Sender({ node, to, lane }, this.#shared);
+    this.#byLane.set(key, sender);
     sender.add(outgoing);
-    parts.runInBackground(sender.run(() => this.#byLane.delete(lane)));
+    parts.runInBackground(sender.run(() => this.#byLane.delete(key)));
     // Idle pipelines must give up their slots.
     if (slots.hasWaiting && !wasContended) for (const other of this.#byLane.values()) other.wake();
   }
-}
-
-/** The size of a message, without its framing. */
-export function sizeOf(message: DialerMessage): number {
-  return (message.payload?.length ?? 0) + (message.type === 'call' ? message.name.length : 0);
-}
-
-/**
- * Each lane has its own pipeline to a member, so that neither a file transfer nor a backlog of calls
- * delays the renewal of a lease. Calls of all sizes share one, because they must stay in order.
- */
-function laneOf(message: DialerMessage): 'requests' | 'queries' | 'medium' | 'large' {
-  if (message.type === 'call') return 'requests';
-  const bytes = sizeOf(message);
-  if (bytes > sizeLimits.mediumBytes) return 'large';
-  if (bytes > sizeLimits.smallBytes) return 'medium';
-  return message.type === 'reply' ? 'requests' : 'queries';
 }
 
 interface Shared {
   readonly options: StreamOptions;
   readonly parts: StreamParts;
   readonly slots: StreamSlots;
+  readonly broken: (node: string, lane: Lane) => void;
 }
 
-interface Queued extends Outgoing {
-  readonly queuedMs: number;
-}
+type Route = Pick<Outgoing, 'node' | 'to' | 'lane'>;
 
 /**
  * Sends messages to one member in order. It opens the next pipeline only when everything on the
  * previous one has been acknowledged or has failed.
  */
 class Sender {
-  readonly #node: string;
-  readonly #to: Endpoint;
+  readonly #route: Route;
   readonly #shared: Shared;
-  #queue: Queued[] = [];
+  #queue: Outgoing[] = [];
+  /** The messages that go first on the next pipeline, and why they must. */
+  #again: Outgoing[] = [];
+  #lastFailure: Failure | undefined;
+  #retryMs = retryMs.first;
   wake = (): void => {};
 
-  constructor(node: string, to: Endpoint, shared: Shared) {
-    this.#node = node;
-    this.#to = to;
+  constructor(route: Route, shared: Shared) {
+    this.#route = route;
     this.#shared = shared;
   }
 
-  add({ node, to, message, deadlineMs, settle }: Outgoing): void {
-    const queuedMs = this.#shared.parts.world.nowMs();
-    this.#queue.push({ node, to, message, deadlineMs, settle, queuedMs });
+  add(outgoing: Outgoing): void {
+    this.#queue.push(outgoing);
     this.wake();
   }
 
   /** Calls `finished` as soon as there is neither a pipeline nor a message left. */
   async run(finished: () => void): Promise<void> {
+    const { parts, slots } = this.#shared;
     while (this.#queue.length > 0) {
-      await this.#shared.slots.run(this.#to.host, async () => {
+      await slots.run(this.#route.to.host, async () => {
         const connection = await this.#dial();
         if (connection !== undefined) await this.#sendThrough(connection);
       });
+      if (this.#again.length === 0) continue;
+      this.#queue = [...this.#again.splice(0), ...this.#queue];
+      await new Promise<void>((go) => parts.world.at(parts.world.nowMs() + this.#retryMs, go));
+      this.#retryMs = Math.min(retryMs.longest, 2 * this.#retryMs);
     }
     finished();
   }
@@ -123,24 +124,27 @@ class Sender {
     const waiting = this.#queue.length;
     if (waiting === 0) return undefined;
     try {
-      return await this.#shared.parts.world.dial(this.#to, silenceLimitMs);
+      return await this.#shared.parts.world.dial(this.#route.to, silenceLimitMs);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       // Messages that were added during an attempt that timed out get one of their own.
       const count = error.code === 'ETIMEDOUT' ? waiting : this.#queue.length;
-      fail(this.#queue.splice(0, count), error.message);
+      this.#settle(this.#queue.splice(0, count), { reason: error.message, fate: 'unsent' });
       return undefined;
     }
   }
 
   async #sendThrough(connection: Connection): Promise<void> {
-    const { options, parts, slots } = this.#shared;
-    const pipeline = new DialedPipeline(connection, helloTo(this.#node, 'messages', options), {
+    const { options, parts, slots, broken } = this.#shared;
+    const { node, lane } = this.#route;
+    const pipeline = new DialedPipeline(connection, helloTo(node, 'messages', options), {
       ...parts,
       seal: options.seal,
       closing: () => this.wake(),
     });
-    const mayGoOn = () => pipeline.isOpen && !slots.hasWaiting;
+    // After a move, the member takes a pipeline that names the old address for an impostor's.
+    const own = options.own();
+    const mayGoOn = () => pipeline.isOpen && !slots.hasWaiting && sameEndpoint(own, options.own());
     do {
       await this.#sendFrame(pipeline);
       if (this.#queue.length === 0 && mayGoOn()) {
@@ -152,24 +156,34 @@ class Sender {
       await nextTurn();
     } while (mayGoOn());
     await pipeline.close();
+    if (pipeline.hasFailed) broken(node, lane);
   }
 
   async #sendFrame(pipeline: DialedPipeline): Promise<void> {
     this.#dropExpired();
+    let taken = 0;
     let count = 0;
     let bytes = 0;
     for (const { message } of this.#queue) {
-      if (count === frameMessageLimit || bytes >= frameBytes) break;
-      count += 1;
-      bytes += sizeOf(message);
+      count += message.type === 'encoded' ? message.count : 1;
+      if (count > frameMessageLimit || bytes >= frameBytes) break;
+      taken += 1;
+      bytes += message.payload.length;
     }
-    if (count === 0) return;
-    const batch = this.#queue.splice(0, count);
+    if (taken === 0) return;
+    const batch = this.#queue.splice(0, taken);
     const nowMs = this.#shared.parts.world.nowMs();
-    const messages = batch.map(({ message, queuedMs }) => afterWaiting(message, nowMs - queuedMs));
-    await pipeline.send(messages, (failure) => {
-      for (const { settle } of batch) settle(failure);
-    });
+    const messages = batch.map((outgoing) => afterWaiting(outgoing, nowMs));
+    await pipeline.send(messages, (failure) => this.#settle(batch, failure));
+  }
+
+  #settle(messages: readonly Outgoing[], failure: Failure | undefined): void {
+    this.#lastFailure = failure;
+    if (failure === undefined) this.#retryMs = retryMs.first;
+    for (const outgoing of messages) {
+      if (failure !== undefined && outgoing.isRepeatable) this.#again.push(outgoing);
+      else outgoing.settle(failure);
+    }
   }
 
   #dropExpired(): void {
@@ -177,16 +191,20 @@ class Sender {
     const expired = this.#queue.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (expired.length === 0) return;
     this.#queue = this.#queue.filter(({ deadlineMs }) => deadlineMs > nowMs);
-    fail(expired, 'it could not be sent in time');
+    const cause = this.#lastFailure === undefined ? '' : `: ${this.#lastFailure.reason}`;
+    const reason = `it could not be sent in time${cause}`;
+    for (const { settle, isRepeatable } of expired)
+      settle({ reason, fate: isRepeatable ? 'unacknowledged' : 'unsent' });
   }
 }
 
-/** A call's timeout must not include the time that it has spent in the queue. */
-function afterWaiting(message: DialerMessage, waitedMs: number): DialerMessage {
-  if (message.type !== 'call' || waitedMs < 1) return message;
-  return { ...message, timeoutMs: Math.max(0, message.timeoutMs - Math.floor(waitedMs)) };
-}
-
-function fail(messages: readonly Outgoing[], reason: string): void {
-  for (const { settle } of messages) settle({ reason, wasIgnored: false });
+/** A call's timeout must not include the time that it has spent on this node. */
+function afterWaiting({ message, lane, madeMs }: Outgoing, nowMs: number): Outgoing['message'] {
+  const waitedMs = Math.floor(nowMs - madeMs);
+  if (lane !== 'calls' || waitedMs < negligibleWaitMs) return message;
+  return encodeMessages(
+    decodePipelineMessages(message.payload).map((each) =>
+      each.type === 'call' ? { ...each, timeoutMs: Math.max(0, each.timeoutMs - waitedMs) } : each,
+    ),
+  );
 }

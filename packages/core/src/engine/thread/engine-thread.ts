@@ -14,8 +14,8 @@ parentPort.once('message', (port: MessagePort) => {
   port.on('message', (commands: readonly EngineCommand[]) => server.receive(commands));
 });
 
-/** Large responses are transferred instead of copied, since this thread no longer needs them. */
+/** Large contents are transferred instead of copied, since this thread no longer needs them. */
 function movedBytes(notice: EngineNotice): ArrayBuffer[] {
-  const isResponse = notice.type === 'queryResponse' || notice.type === 'reply';
-  return isResponse ? largeBuffer(notice.payload) : [];
+  if (notice.type === 'batch') return largeBuffer(notice.content);
+  return notice.type === 'queryResponse' ? largeBuffer(notice.payload) : [];
 }

@@ -5,8 +5,8 @@ import { openThread } from './open-thread.js';
 
 /** The application's side of the engine. */
 export interface EngineHost {
-  /** The engine takes ownership of the payload of a `respond`, `call` or `reply` command. */
-  send(command: EngineCommand): void;
+  /** The engine takes ownership of the bytes in a `respond` or `batch` command. */
+  send(commands: readonly EngineCommand[]): void;
   /** Terminates the engine thread and waits for it to exit. */
   stop(): Promise<void>;
 }
@@ -22,12 +22,6 @@ export interface HostListener {
  * thread. The engine allows twice as many unacknowledged batches.
  */
 const batchesPerAck = 4;
-
-/**
- * A call or reply only waits for the end of the turn this soon after a message to the engine. So a
- * turn that blocks for long doesn't hold back what it has finished.
- */
-const batchingMs = 1;
 
 /**
  * Runs an engine in its own thread, so that a busy application does not make this node look failed.
@@ -55,35 +49,21 @@ export function workerHost(listener: HostListener): EngineHost {
     cause = error;
     void worker.terminate();
   });
-  let unsent: EngineCommand[] = [];
-  let sentMs = 0;
-  const flush = (): void => {
-    const commands = unsent;
-    if (commands.length === 0) return;
-    unsent = [];
-    port.postMessage(commands, commands.flatMap(movedBytes));
-    sentMs = performance.now();
-  };
-  /** The commands of one turn of the event loop share a message, which costs more than each. */
-  const sendSoon = (command: EngineCommand): void => {
-    if (unsent.push(command) === 1) setImmediate(flush);
-  };
   let batches = 0;
+  /** Each message has a cost, so acknowledgments go along with commands if they can. */
+  const send = (commands: readonly EngineCommand[]): void => {
+    const all = batches === 0 ? commands : [{ type: 'received', batches }, ...commands];
+    batches = 0;
+    port.postMessage(all, commands.flatMap(movedBytes));
+  };
   port.on('message', (batch: readonly EngineNotice[]) => {
     listener.notices(batch);
     batches += 1;
-    if (batches < batchesPerAck) return;
-    sendSoon({ type: 'received', batches });
-    batches = 0;
+    if (batches === batchesPerAck) setImmediate(() => batches > 0 && send([]));
   });
 
   return {
-    send: (command) => {
-      sendSoon(command);
-      // Other commands are rare, and take effect even if the application blocks its thread next.
-      const isBatched = command.type === 'call' || command.type === 'reply';
-      if (!isBatched || performance.now() - sentMs > batchingMs) flush();
-    },
+    send,
     stop: async () => {
       await worker.terminate();
       await ended;
@@ -92,7 +72,8 @@ export function workerHost(listener: HostListener): EngineHost {
 }
 
 function movedBytes(command: EngineCommand): ArrayBuffer[] {
-  return command.type === 'respond' || command.type === 'reply' ? largeBuffer(command.payload) : [];
+  if (command.type === 'batch') return largeBuffer(command.content);
+  return command.type === 'respond' ? largeBuffer(command.payload) : [];
 }
 
 /**
@@ -121,8 +102,8 @@ export function inlineHost(listener: HostListener): EngineHost {
     end(error instanceof Error ? error : new Error(String(error)));
   starting.catch(fail);
   return {
-    send: (command) => {
-      starting.then((server) => server.receive([command])).catch(fail);
+    send: (commands) => {
+      starting.then((server) => server.receive(commands)).catch(fail);
     },
     stop: async () => undefined,
   };

@@ -1,9 +1,10 @@
+import { weightOf } from '../../wire/call-messages.js';
 import type { EngineNotice } from '../protocol.js';
 import { DroppingQueue } from './dropping-queue.js';
 
 export interface OutboxLimits {
   /**
-   * Maximum number of events and calls buffered for a busy application. On overflow, the oldest are
+   * Maximum number of events buffered for a busy application. On overflow, the oldest are
    * dropped and counted.
    */
   readonly events: number;
@@ -11,11 +12,14 @@ export interface OutboxLimits {
   readonly eventBytes: number;
   readonly logs: number;
   /**
-   * Maximum number of buffered acks and responses to this node's queries and calls. On overflow, the
+   * Maximum number of buffered acks and responses to this node's queries. On overflow, the
    * newest are dropped and counted.
    */
   readonly answers: number;
   readonly answerBytes: number;
+  /** Maximum weight of the buffered batches of calls, from one member and in total. See `hasRoomFor`. */
+  readonly memberCallBytes: number;
+  readonly callBytes: number;
 }
 
 const defaultLimits: OutboxLimits = {
@@ -24,17 +28,19 @@ const defaultLimits: OutboxLimits = {
   logs: 4_096,
   answers: 65_536,
   answerBytes: 64 * 1_024 * 1_024,
+  memberCallBytes: 64 * 1_024 * 1_024,
+  callBytes: 256 * 1_024 * 1_024,
 };
 
 /**
  * Buffers notices for the application. Member changes are coalesced into one entry per member.
- * Events, log lines and query responses have explicit limits. All other notices are bounded by the
+ * Events, calls, log lines and query responses have explicit limits. All other notices are bounded by the
  * number of requests.
  */
 export class Outbox {
   readonly #limits: OutboxLimits;
   readonly #members = new Map<string, EngineNotice>();
-  readonly #events: DroppingQueue<EventNotice | IncomingCall>;
+  readonly #events: DroppingQueue<EventNotice>;
   readonly #logs: DroppingQueue<EngineNotice>;
   #started: EngineNotice[] = [];
   /** Notices about requests, kept in order so that a query's responses precede its completion. */
@@ -42,6 +48,8 @@ export class Outbox {
   #answers = 0;
   #answerBytes = 0;
   #answersDropped = 0;
+  #callBytes = 0;
+  readonly #memberCallBytes = new Map<string, number>();
   #lateEvents = 0;
   /** How many of the dropped events the application has been told of. */
   #toldDropped = 0;
@@ -49,9 +57,7 @@ export class Outbox {
   constructor(limits: Partial<OutboxLimits> = {}) {
     this.#limits = { ...defaultLimits, ...limits };
     const { events: items, eventBytes: bytes, logs } = this.#limits;
-    this.#events = new DroppingQueue({ items, bytes }, (notice) =>
-      eventBytes(notice.type === 'call' ? notice : notice.event),
-    );
+    this.#events = new DroppingQueue({ items, bytes }, ({ event }) => eventBytes(event));
     this.#logs = new DroppingQueue({ items: logs, bytes: Number.POSITIVE_INFINITY }, () => 0);
   }
 
@@ -67,9 +73,15 @@ export class Outbox {
         this.#replace(notice.name, notice);
         break;
       case 'event':
-      case 'call':
         this.#events.add(notice);
         break;
+      case 'batch': {
+        const bytes = weightOf(notice.content);
+        this.#callBytes += bytes;
+        this.#memberCallBytes.set(notice.from, this.#callBytesOf(notice.from) + bytes);
+        this.#replies.push(notice);
+        break;
+      }
       case 'eventsLost':
         this.#lateEvents += notice.count;
         break;
@@ -80,12 +92,21 @@ export class Outbox {
         this.#addAnswer(notice, 0);
         break;
       case 'queryResponse':
-      case 'reply':
         this.#addAnswer(notice, notice.payload?.length ?? 0);
         break;
       default:
         this.#replies.push(notice);
     }
+  }
+
+  /** Calls are never dropped here. Their sender is told that they were not accepted. */
+  hasRoomFor(member: string): boolean {
+    const { callBytes, memberCallBytes } = this.#limits;
+    return this.#callBytes < callBytes && this.#callBytesOf(member) < memberCallBytes;
+  }
+
+  #callBytesOf(member: string): number {
+    return this.#memberCallBytes.get(member) ?? 0;
   }
 
   #addAnswer(notice: EngineNotice, bytes: number): void {
@@ -141,6 +162,8 @@ export class Outbox {
     this.#replies = [];
     this.#answers = 0;
     this.#answerBytes = 0;
+    this.#callBytes = 0;
+    this.#memberCallBytes.clear();
     return batch;
   }
 
@@ -157,12 +180,11 @@ export class Outbox {
 }
 
 type EventNotice = Extract<EngineNotice, { type: 'event' }>;
-type IncomingCall = Extract<EngineNotice, { type: 'call' }>;
 
 /**
  * Returns the size of an event's name and payload. Member events count as 0, because the number of
  * members is limited separately.
  */
-export function eventBytes(event: EventNotice['event'] | IncomingCall): number {
+export function eventBytes(event: EventNotice['event']): number {
   return 'payload' in event ? event.name.length + (event.payload?.length ?? 0) : 0;
 }

@@ -54,7 +54,7 @@ export class EngineServer {
         break;
       case 'received':
         this.#inFlight -= command.batches;
-        this.#flushSoon();
+        if (!this.#outbox.isEmpty || this.#isStopping) this.#flushSoon();
         break;
       case 'pong':
         this.#watchdog?.pong();
@@ -67,7 +67,10 @@ export class EngineServer {
 
   async #start({ options }: Extract<EngineCommand, { type: 'start' }>): Promise<void> {
     try {
-      this.#engine = await Engine.start(options, (notice) => this.#notify(notice));
+      this.#engine = await Engine.start(options, {
+        notify: (notice) => this.#notify(notice),
+        hasRoomFor: (member) => this.#outbox.hasRoomFor(member),
+      });
       const { metrics } = this.#engine;
       metrics.observe('dropped_events', () => this.#outbox.eventsDropped);
       metrics.observe('dropped_log_lines', () => this.#outbox.logsDropped);

@@ -5,13 +5,17 @@ import {
   promptAckBytes,
 } from '../../../src/engine/pipelines/accepted-pipelines.js';
 import { acceptedLimit } from '../../../src/engine/streams/accepted-streams.js';
+import { decodePipelineMessages } from '../../../src/wire/pipeline-messages.js';
 import { FakeConnection, remote } from '../recorder-world.js';
 import { answersOn, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
 
 const call = (id: number) =>
-  ({ type: 'call', id, name: 'get', timeoutMs: 500, payload: undefined }) as const;
+  ({ type: 'call', id, name: 'get', timeoutMs: 500, limit: 0, payload: undefined }) as const;
 const elsewhere = { address: Uint8Array.of(10, 6, 6, 6) };
-const idsIn = ({ notices }: ShellUnderTest) => notices.map((each) => 'id' in each && each.id);
+const idsIn = ({ notices }: ShellUnderTest) =>
+  notices
+    .flatMap((notice) => (notice.type === 'batch' ? decodePipelineMessages(notice.content) : []))
+    .map((message) => 'id' in message && message.id);
 const typesOn = (connection: FakeConnection) => answersOn(connection).map(({ type }) => type);
 
 test('messages are handled in order, and one ack covers many frames', async () => {
@@ -27,8 +31,7 @@ test('messages are handled in order, and one ack covers many frames', async () =
   expect(idsIn(node)).toEqual([1, 2, 3]);
   expect(node.notices[0]).toMatchObject({
     from: 'n9',
-    replyTo: remote,
-    deadline: node.world.wallClockMs() - ackDelayMs + 500,
+    arrived: node.world.wallClockMs() - ackDelayMs,
   });
   expect(node.inputs).toMatchObject([{ message: { body: payload }, via: 'stream' }]);
   expect(answersOn(connection)).toEqual([
@@ -104,15 +107,24 @@ test('a call from a member that has moved waits for the news of its new address'
 
 test("a reply takes a pipeline of its own, and only to the member's address", async () => {
   const node = new ShellUnderTest();
-  const deadline = node.world.wallClockMs() + 500;
-  const reply = { type: 'reply', node: 'n9', outcome: 'ok', payload: undefined, deadline } as const;
+  const reply = { type: 'reply', id: 1, outcome: 'ok', payload: undefined } as const;
 
-  node.shell.calls.execute({ ...reply, id: 1, replyTo: { ...remote, host: '10.6.6.6' } });
-  node.shell.calls.execute({ ...reply, id: 2, replyTo: remote });
+  node.sendBatch(reply, { lane: 'replies', replyTo: { ...remote, host: '10.6.6.6' } });
   await node.turns();
 
   expect(node.world.dialed.map(({ to }) => to)).toEqual([remote]);
-  expect(sentOn(node.connections[0]).messages).toMatchObject([{ type: 'reply', id: 2 }]);
+  expect(sentOn(node.connections[0]).messages).toEqual([reply]);
+});
+
+test('calls for which the application has no room are not acknowledged', async () => {
+  const node = new ShellUnderTest();
+  node.world.hasRoomFor = (member) => member !== 'n9';
+
+  const refused = await node.accept({}, frameOf(call(1)));
+  await node.accept({ from: 'n8' }, frameOf(call(2)));
+
+  expect(answersOn(refused)).toMatchObject([{ receivedBytes: 0 }, { type: 'goodbye' }]);
+  expect(idsIn(node)).toEqual([2]);
 });
 
 test('beyond the limits, a new pipeline is asked to close, and then evicts an unused one', async () => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { idleLimitMs, silenceLimitMs } from '../../../src/engine/pipelines/dialed-pipeline.js';
-import { dialedPipelineLimit, sizeLimits } from '../../../src/engine/pipelines/senders.js';
+import { sizeLimits } from '../../../src/engine/pipelines/lanes.js';
+import { dialedPipelineLimit } from '../../../src/engine/pipelines/senders.js';
 import { ConnectionError } from '../../../src/net/connection.js';
 import { type FakeConnection, remote } from '../recorder-world.js';
 import { acknowledge, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
@@ -13,16 +14,18 @@ class Caller extends ShellUnderTest {
   }
 
   start(id: number, { node = 'n9', bytes = 1, timeoutMs = 30_000 } = {}): void {
-    const deadline = this.world.wallClockMs() + timeoutMs;
     const payload = new Uint8Array(bytes);
-    this.shell.calls.execute({ type: 'call', id, node, name: 'get', payload, deadline });
+    this.sendBatch({ type: 'call', id, name: 'get', timeoutMs, limit: 0, payload }, { node });
   }
 
-  async reply(id: number, payload: Uint8Array): Promise<void> {
-    const deadline = this.world.wallClockMs() + 30_000;
-    const to = { node: 'n9', replyTo: remote };
-    this.shell.calls.execute({ type: 'reply', id, ...to, outcome: 'ok', payload, deadline });
+  /** Resolves to the encoded reply. */
+  async reply(id: number, payload = new Uint8Array(1)): Promise<Uint8Array> {
+    const content = this.sendBatch(
+      { type: 'reply', id, outcome: 'ok', payload },
+      { lane: 'replies' },
+    );
     await this.turns();
+    return content;
   }
 
   /** The IDs of the calls on each connection. */
@@ -34,7 +37,9 @@ class Caller extends ShellUnderTest {
 
   get failures(): string[] {
     return this.notices.flatMap((notice) =>
-      notice.type === 'callFailed' ? `${notice.id}: ${notice.reason}` : [],
+      notice.type === 'batchSettled' && notice.failure
+        ? `${notice.batch}: ${notice.failure.reason}`
+        : [],
     );
   }
 }
@@ -52,7 +57,7 @@ test('the calls of one turn share a write, and later ones do not wait for an ack
   });
 });
 
-test('a small query waits neither for larger ones nor for calls, which keep their order', async () => {
+test('a small query or reply waits neither for larger ones nor for calls, which keep their order', async () => {
   const node = new Caller();
   const message = (bytes: number) =>
     ({
@@ -68,8 +73,9 @@ test('a small query waits neither for larger ones nor for calls, which keep thei
   await node.perform(message(mediumBytes + 1), message(smallBytes + 1), message(100));
   node.start(1, { bytes: 59_000 });
   await node.call(2);
+  await node.reply(3);
 
-  expect(node.sentIds).toEqual([['serf'], ['serf'], ['serf'], [1, 2]]);
+  expect(node.sentIds).toEqual([['serf'], ['serf'], ['serf'], [1, 2], [3]]);
 });
 
 test('an idle pipeline is closed, and the next call opens another', async () => {
@@ -202,18 +208,17 @@ test('when a dial times out, only the calls that were made meanwhile get another
 });
 
 test('a response is not freed while it is being written, although it was acknowledged', async () => {
-  const node = new Caller({ responseLimitBytes: 2 ** 20 });
+  const node = new Caller();
   await node.reply(1, new Uint8Array(200_000));
   const [connection] = node.connections as [FakeConnection];
   const frameBytes = sentOn(connection).bytes;
   const blockedWrites: (() => void)[] = [];
   connection.write = () => new Promise((resolve) => blockedWrites.push(resolve));
-  const payload = new Uint8Array(200_000);
-  await node.reply(2, payload);
+  const payload = await node.reply(2, new Uint8Array(200_000));
 
   connection.arrive(frameOf({ type: 'ack', receivedBytes: 2 * frameBytes }));
   await node.turns();
-  expect(payload).toHaveLength(200_000);
+  expect(payload.length).toBeGreaterThan(200_000);
 
   for (const finish of blockedWrites) {
     finish();
@@ -222,12 +227,62 @@ test('a response is not freed while it is being written, although it was acknowl
   expect(payload).toHaveLength(0);
 });
 
-test('the caller is told if there is no room for its response', async () => {
-  const node = new Caller({ responseLimitBytes: 2 ** 20 });
+test('replies are sent again, in order, after a broken connection and a refused one', async () => {
+  const node = new Caller();
+  await node.reply(1);
+  acknowledge(node.connections[0]);
+  await node.reply(2);
+  node.dialFailure = new ConnectionError('connection refused');
+  node.connections[0]?.arrive(undefined);
+  await node.reply(3);
+  await node.pass(100);
 
-  for (let id = 1; id <= 34; id += 1) await node.reply(id, new Uint8Array(1_000_000));
+  node.dialFailure = undefined;
+  await node.pass(1_000);
 
-  expect(sentOn(node.connections[1]).messages).toMatchObject([{ id: 34, outcome: 'REMOTE_ERROR' }]);
+  expect(node.sentIds).toEqual([
+    [1, 2],
+    [2, 3],
+  ]);
+  expect(node.failures).toEqual([]);
+});
+
+test('a reply is given up at its deadline, with the cause, after few attempts', async () => {
+  const node = new Caller();
+  node.dialFailure = new ConnectionError('connection refused');
+  await node.reply(1);
+
+  await node.pass(32_000);
+
+  expect(node.failures).toEqual(['1: it could not be sent in time: connection refused']);
+  expect(node.world.dialed.length).toBeLessThan(40);
+});
+
+test('the application is told when an idle pipeline for its calls breaks', async () => {
+  const node = new Caller();
+  await node.call(1);
+  acknowledge(node.connections[0]);
+
+  node.connections[0]?.arrive(undefined);
+  await node.turns();
+
+  expect(node.notices.at(-1)).toEqual({ type: 'callsBroken', node: 'n9' });
+});
+
+test('after this node has moved, its calls take a pipeline that names its new address', async () => {
+  let host = '10.0.0.2';
+  const node = new Caller({ own: () => ({ host, port: 7946 }) });
+  await node.call(1);
+  acknowledge(node.connections[0]);
+
+  host = '10.0.0.1';
+  await node.call(2);
+  await node.turns();
+
+  expect(node.sentIds).toEqual([[1], [2]]);
+  expect(sentOn(node.connections[1]).first).toMatchObject({
+    hello: { address: Uint8Array.of(10, 0, 0, 1) },
+  });
 });
 
 test('members take turns when there are more of them than pipelines', async () => {

@@ -38,7 +38,7 @@ test('a thread that crashes is reported with its cause', async () => {
   const host = workerHost({ notices: () => undefined, ended });
 
   // An invalid command, which crashes the thread.
-  host.send({ type: 'received', batches: 1n as never });
+  host.send([{ type: 'received', batches: 1n as never }]);
   await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
   expect(ended.mock.calls[0]?.[0]).toBeInstanceOf(TypeError);
@@ -54,7 +54,7 @@ test.each([
   const host = makeHost({ notices: (batch) => notices.push(...batch), ended });
 
   // Option validation would reject this value, so passing it directly causes an internal error.
-  host.send({ type: 'start', options: { ...options, allowedNetworks: undefined as never } });
+  host.send([{ type: 'start', options: { ...options, allowedNetworks: undefined as never } }]);
   await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
   expect(notices.at(-1)).toMatchObject({

@@ -113,3 +113,14 @@ test("a query's responses precede its completion, and the newest are dropped bey
   outbox.add(ack('d'));
   expect(outbox.take()).toEqual([ack('d')]);
 });
+
+test("one member's batches of calls leave room for those of others, and none is dropped", () => {
+  const outbox = new Outbox({ memberCallBytes: 3_000 });
+  const arrival = { from: 'a', replyTo: undefined, arrived: 0, stalledMs: 0 };
+
+  outbox.add({ type: 'batch', content: new Uint8Array(3_000), ...arrival });
+
+  expect([outbox.hasRoomFor('a'), outbox.hasRoomFor('b')]).toEqual([false, true]);
+  expect(outbox.take()).toHaveLength(1);
+  expect(outbox.hasRoomFor('a')).toBe(true);
+});

@@ -15,7 +15,7 @@ afterEach(() => {
 async function startServer() {
   let notify = (_: EngineNotice) => {};
   vi.spyOn(Engine, 'start').mockImplementation(async (_, listener) => {
-    notify = listener;
+    notify = listener.notify;
     return { metrics: { observe() {} } } as unknown as Engine;
   });
   const sizes: number[] = [];

@@ -1,0 +1,129 @@
+// The requests that a threaded plugin sends. The agent makes them on the thread's behalf.
+
+import { QueryResponse, RequestError, type RequestOptions } from '@tserf/core';
+import { abortable } from '@tserf/core/internal';
+import { jsonPayload } from './handle-event.js';
+import type { PeerFunctions } from './handler-context.js';
+import type { AgentFunctions, RequestResult, ThreadRequest } from './thread-messages.js';
+
+type Requests = Pick<PeerFunctions, 'request' | 'requestStream'>;
+type Calls = Pick<AgentFunctions, 'request' | 'requestStream' | 'nextItem' | 'cancelRequest'>;
+type RemoteCalls = Omit<Calls, 'cancelRequest'> & { cancelRequest(id: number): Promise<void> };
+
+/** So that a loop that awaits nothing can't exhaust the agent's memory with messages. */
+const openLimit = 100_000;
+
+/** The thread's side. */
+export function requestsThrough(agent: RemoteCalls): Requests {
+  let lastId = 0;
+  let open = 0;
+
+  async function* responses(
+    send: 'request' | 'requestStream',
+    ...[member, name, payload, { signal, ...options } = {}]: Parameters<Requests['request']>
+  ) {
+    if (open >= openLimit) {
+      const text = `request '${name}' to '${member}' failed: ${openLimit} others are in progress`;
+      throw new RequestError('REFUSED', member, text);
+    }
+    lastId += 1;
+    const id = lastId;
+    const request = { id, member, name, payload: jsonPayload(payload), options };
+    let isOver = false;
+    // The loop may be paused, and the responder should hear of this at once.
+    const cancel = () => void agent.cancelRequest(id);
+    signal?.addEventListener('abort', cancel);
+    open += 1;
+    try {
+      let result = await abortable(signal, () => agent[send](request));
+      for (; result.status === 'ok'; result = await abortable(signal, () => agent.nextItem(id))) {
+        isOver = send === 'request';
+        yield new QueryResponse({ from: member, payload: result.payload });
+      }
+      isOver = true;
+      if (result.status === 'error')
+        throw new RequestError(result.code, member, result.message, result.mayHaveRun);
+    } finally {
+      open -= 1;
+      signal?.removeEventListener('abort', cancel);
+      if (!isOver) cancel();
+    }
+  }
+
+  return {
+    async request(...args) {
+      for await (const response of responses('request', ...args)) return response;
+      throw new Error('the agent has returned no response');
+    },
+    requestStream: (...args) => responses('requestStream', ...args),
+  };
+}
+
+/** The agent's side, for one thread. `close` cancels what is in progress. */
+export function requestsFor(context: Requests): { readonly calls: Calls; close(): void } {
+  const aborters = new Map<number, AbortController>();
+  const streams = new Map<number, AsyncIterator<QueryResponse>>();
+
+  function argumentsOf({ id, member, name, payload, options }: ThreadRequest) {
+    const aborter = new AbortController();
+    aborters.set(id, aborter);
+    const all: RequestOptions = { ...options, signal: aborter.signal };
+    return [member, name, payload, all] as const;
+  }
+
+  function forget(id: number): void {
+    aborters.delete(id);
+    streams.delete(id);
+  }
+
+  async function nextItem(id: number): Promise<RequestResult> {
+    let result: RequestResult | undefined;
+    try {
+      result = await resultOf(
+        streams
+          .get(id)
+          ?.next()
+          .then(({ value }) => value),
+      );
+      return result;
+    } finally {
+      if (result?.status !== 'ok') forget(id);
+    }
+  }
+
+  function cancelRequest(id: number): void {
+    aborters.get(id)?.abort();
+    forget(id);
+  }
+
+  return {
+    calls: {
+      request: (request) =>
+        resultOf(context.request(...argumentsOf(request))).finally(() => forget(request.id)),
+      requestStream(request) {
+        streams.set(request.id, context.requestStream(...argumentsOf(request)));
+        return nextItem(request.id);
+      },
+      nextItem,
+      cancelRequest,
+    },
+    close() {
+      for (const id of aborters.keys()) cancelRequest(id);
+    },
+  };
+}
+
+async function resultOf(
+  pending: Promise<QueryResponse | undefined> | undefined,
+): Promise<RequestResult> {
+  try {
+    const response = await pending;
+    return response === undefined
+      ? { status: 'done' }
+      : { status: 'ok', payload: response.payload };
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    const { code, message, mayHaveRun } = error;
+    return { status: 'error', code, message, mayHaveRun };
+  }
+}
