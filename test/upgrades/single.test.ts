@@ -1,6 +1,7 @@
 // @module-tag nightly
 // @module-tag needs/history
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Client } from '@tserf/client';
 import { expect, test } from 'vitest';
 import { type CommandLine, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -38,6 +39,9 @@ test('an old agent stays the owner of a `single` handler, and its upgrade repeat
   await cluster.untilAllAreAlive();
   await send('5');
   await untilRuns(5);
+  // A run is recorded as it starts, and one that is in progress during a leave may be repeated.
+  await using client = await Client.connect({ address: cluster.get(owner).rpc });
+  await eventually(async () => expect(await client.handlers()).toMatchObject([{ running: 0 }]));
   await cluster.stop(owner, 'SIGINT');
   await send('6');
   await untilRuns(6);

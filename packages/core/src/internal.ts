@@ -5,6 +5,7 @@
 
 export { Calls } from './cluster/calls/calls.js';
 export { isStream, RequestRefusal, ResponseStream } from './cluster/calls/responder.js';
+export { reachesLeaving } from './cluster/calls/sent-requests.js';
 export { RequestError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
 export { defaultMaxBlockedMs } from './cluster/cluster-options.js';

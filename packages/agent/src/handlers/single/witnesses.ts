@@ -2,6 +2,7 @@
 // work, and how. See docs/internals/protocol/single.md.
 
 import { type Cluster, ClusterError } from '@tserf/core';
+import { reachesLeaving } from '@tserf/core/internal';
 
 /** The request with which the candidates for a handler tell each other what they have done. */
 export const progressRequest = '_tserf_schedule';
@@ -12,7 +13,8 @@ export const witnessCount = 3;
 /** Maximum number of unfit members that are witnesses as well. */
 const unfitWitnessLimit = 16;
 
-const exchangeTimeoutMs = 2_000;
+/** A member that is leaving may still be running an event. */
+const exchangeOptions = { timeoutMs: 2_000, [reachesLeaving]: true };
 
 /**
  * Returns the first `count` members, and the unfit ones. Those have moved to the end of the order,
@@ -43,9 +45,7 @@ export async function askWitness(
   payload: object,
 ): Promise<WitnessReply> {
   try {
-    const response = await peers.request(member, request, payload, {
-      timeoutMs: exchangeTimeoutMs,
-    });
+    const response = await peers.request(member, request, payload, exchangeOptions);
     if (response.payload === undefined) return { type: 'empty' };
     return { type: 'answered', answer: response.json() };
   } catch (error) {

@@ -7,7 +7,7 @@ import {
   type SerfMember,
   UserEvent,
 } from '@tserf/core';
-import { Ownership, pause } from '@tserf/core/internal';
+import { Ownership, pause, reachesLeaving } from '@tserf/core/internal';
 import { vi } from 'vitest';
 import type { DropReason } from '../../../src/handlers/drops.js';
 import type { RunOutcome, SingleOptions } from '../../../src/handlers/single/single-handler.js';
@@ -109,7 +109,10 @@ export class World {
     return this.runs.map(({ process, what }) => `${process.name}: ${what}`);
   }
 
-  async request(from: Process, to: string, payload: unknown): Promise<QueryResponse> {
+  async request(from: Process, to: string, payload: unknown, options = {}): Promise<QueryResponse> {
+    const { status } = from.seen(to);
+    if (status !== 'alive' && !(status === 'leaving' && reachesLeaving in options))
+      throw new RequestError('UNREACHABLE', to, status);
     const text = JSON.stringify(payload);
     if (text.length > 59_000) throw new Error('the request is too large');
     this.requests += 1;
@@ -171,7 +174,7 @@ export class Process {
       peers: {
         ownersOf: (key) => this.#ownership.ownersOf(key),
         watchOwners: (options, listener) => this.#ownership.watchOwners(options, listener),
-        request: (to, _name, payload) => world.request(this, to, payload),
+        request: (to, _name, payload, options) => world.request(this, to, payload, options),
       },
     });
   }

@@ -15,6 +15,9 @@ export interface RequestOptions {
   readonly signal?: AbortSignal;
 }
 
+/** An option for tserf's own requests, which may go to a member that is leaving. */
+export const reachesLeaving = Symbol('reachesLeaving');
+
 export interface SentRequestsHost {
   member(name: string): SerfMember | undefined;
   /** Throws a ClusterError if the node has stopped. */
@@ -116,19 +119,25 @@ export class SentRequests {
     if (!(typeof timeoutMs === 'number' && timeoutMs > 0))
       throw badArgument(`timeoutMs must be a positive number, got ${String(timeoutMs)}`);
     const payload = borrowedPayloadOf(withJson(given));
-    this.#check(textOf(member, 'member'), textOf(name, 'name'), payload);
+    this.#check(textOf(member, 'member'), textOf(name, 'name'), payload, reachesLeaving in options);
     signal?.throwIfAborted();
     this.#host.assertRunning();
     const callee = this.#calleeFor(member);
     return { callee, call: callee.start({ name, payload, timeoutMs, signal, reader }) };
   }
 
-  #check(member: string, name: string, payload: Uint8Array | undefined): void {
+  #check(
+    member: string,
+    name: string,
+    payload: Uint8Array | undefined,
+    mayBeLeaving: boolean,
+  ): void {
     const status = this.#host.member(member)?.status;
     const failed = (code: 'UNKNOWN_MEMBER' | 'UNREACHABLE' | 'REFUSED', reason: string) =>
       requestError({ member, name, mayHaveRun: false }, code, reason);
     if (status === undefined) throw failed('UNKNOWN_MEMBER', 'there is no such member');
-    if (status !== 'alive') throw failed('UNREACHABLE', `the member's status is '${status}'`);
+    if (status !== 'alive' && !(status === 'leaving' && mayBeLeaving))
+      throw failed('UNREACHABLE', `the member's status is '${status}'`);
     if (utf8Length(name) + (payload?.length ?? 0) > callLimitBytes)
       throw failed('REFUSED', `its name and payload exceed the limit of ${callLimitBytes} bytes`);
   }
