@@ -15,7 +15,7 @@ import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 import type { HandlerQueue } from './handler-queue.js';
 
-/** Maximum number of concurrent calls per declared query or responder. */
+/** Maximum number of concurrent calls per declared query, or per responder and sender. */
 const runningLimit = 32;
 
 /** The running and waiting calls for one declared query or responder. */
@@ -75,13 +75,17 @@ export class QueryQueue implements QueryTarget {
         'REFUSED',
         "the handler has 'signed: true', but a request cannot be signed",
       );
-    const result = await this.#inLane(`request ${request.name}`, request, async () => {
-      request.signal.throwIfAborted();
-      const response = this.#respond(request);
-      // A responder that never finishes gives up its slot when its caller stops waiting.
-      await abortable(request.signal, () => response).catch(() => undefined);
-      return { response };
-    });
+    const result = await this.#inLane(
+      `request ${request.name} ${request.from}`,
+      request,
+      async () => {
+        request.signal.throwIfAborted();
+        const response = this.#respond(request);
+        // A responder that never finishes gives up its slot when its caller stops waiting.
+        await abortable(request.signal, () => response).catch(() => undefined);
+        return { response };
+      },
+    );
     if (typeof result === 'object') return result.response;
     throw new RequestRefusal('REFUSED', 'too many calls are waiting for the plugin');
   }

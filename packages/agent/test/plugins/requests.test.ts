@@ -8,6 +8,7 @@ import { HandlerCluster } from '../handlers/handler-cluster.js';
 
 const plugin = `
   import { once } from 'node:events';
+  import { createReadStream } from 'node:fs';
   export default {
     name: 'shard',
     setup({ onRequest, request, requestStream, ownersOf, watchOwners, event, log, options }) {
@@ -28,6 +29,7 @@ const plugin = `
           throw new Error(error.code + ' ' + error.mayHaveRun);
         }
       });
+      onRequest('file', ({ text }) => createReadStream(text));
       onRequest('owners', ({ text }) => ownersOf(text, { replicas: 2 }).map(({ name }) => name));
       onRequest('flush', () => event('flush', { all: true }, { to: tags }));
       watchOwners({ tags }, (current) => log.info('owners: ' + current.members.length));
@@ -110,6 +112,11 @@ describe('a plugin', { timeout: 120_000 }, () => {
     expect(items).toEqual([{ got: '0' }, { got: '1' }, { got: '2' }]);
     await expect(Array.fromAsync(relay('broken'))).rejects.toThrow('REMOTE_ERROR true');
     await expect(Array.fromAsync(relay('missing'))).rejects.toThrow('NO_RESPONDER false');
+    for (let count = 0; count < 10; count += 1) {
+      const file = app.requestStream('agent', 'file', join(cluster.dir, 'missing'), patient);
+      await expect(file.next()).rejects.toThrow('ENOENT');
+    }
+    expect(cluster.log.join()).not.toContain('Uncaught');
     for await (const _ of relay('endless')) break;
     await vi.waitFor(() => expect(open).toBe(0), soon);
 
@@ -144,10 +151,14 @@ describe('a plugin', { timeout: 120_000 }, () => {
     expect(agent.handlers()).toMatchObject([{ failed: 0 }]);
   });
 
-  test('a responder that hangs gives up its slot when its caller stops waiting', async () => {
+  test("a responder that hangs takes only its caller's slots, and only while that waits", async () => {
     await using cluster = new HandlerCluster();
     await using started = await start(cluster, {});
-    const { app } = started;
+    const { agent, app } = started;
+    for (let count = 0; count < 40; count += 1)
+      agent.peers
+        .request('agent', 'sometimes', 'hang', { timeoutMs: 600_000 })
+        .catch(() => undefined);
     const hang = () => app.request('agent', 'sometimes', 'hang', { timeoutMs: 1_000 });
     await Promise.allSettled(Array.from({ length: 100 }, hang));
 

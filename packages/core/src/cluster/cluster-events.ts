@@ -16,14 +16,15 @@ export type Json = number | boolean | object;
 
 /**
  * Serializes numbers, booleans, arrays and ordinary objects as JSON. Anything else is returned
- * unchanged, because objects such as a Map would serialize to `{}`.
+ * unchanged, because objects such as a Map would serialize to `{}`, and a stream to its internals.
  */
 export function withJson(value: Payload | Json): Payload {
   if (typeof value === 'string' || ArrayBuffer.isView(value)) return value as Payload;
   // Unlike `instanceof`, the tag also works for values from another realm, as under Jest.
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
   // Unsupported values are rejected later, by argument validation.
-  return jsonTags.has(tag) ? JSON.stringify(value) : (value as Payload);
+  const isJson = jsonTags.has(tag) && !(Symbol.asyncIterator in Object(value));
+  return isJson ? JSON.stringify(value) : (value as Payload);
 }
 
 /** An instance of an application's class has the tag `Object`. */

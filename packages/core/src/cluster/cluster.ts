@@ -564,7 +564,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   shutdown(): Promise<void> {
     this.#state.stopOwning();
-    this.#state.calls.flush();
+    this.#state.calls.close();
     return this.#state.link.shutdown();
   }
 

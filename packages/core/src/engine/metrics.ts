@@ -3,6 +3,7 @@ import type { SerfEvent } from '../serf/event.js';
 import type { SerfCounters } from '../serf/node-statistics.js';
 import type { SerfNode } from '../serf/serf-node.js';
 import type { NodeMetrics } from '../swim/node-metrics.js';
+import { lengthOf } from '../wire/encryption.js';
 
 const memberMetrics = {
   'member-join': 'serf.member.join',
@@ -71,9 +72,9 @@ export function countedConnection(connection: Connection, metrics: NodeMetrics):
   return {
     remote: connection.remote,
     read: (missingBytes) => connection.read(missingBytes),
-    write: (bytes) => {
-      metrics.add('memberlist.tcp.sent', bytes.length);
-      return connection.write(bytes);
+    write: (...pieces) => {
+      metrics.add('memberlist.tcp.sent', lengthOf(pieces));
+      return connection.write(...pieces);
     },
     expireAfter: (timeoutMs) => connection.expireAfter(timeoutMs),
     keepAlive: (idleMs) => connection.keepAlive(idleMs),

@@ -30,10 +30,10 @@ export interface Connection {
    */
   read(missingBytes?: number): Promise<Uint8Array | undefined>;
   /**
-   * Resolves once the bytes have been handed to the operating system. Rejects with a
-   * ConnectionError.
+   * Resolves once the bytes have been handed to the operating system, in one call if possible.
+   * Rejects with a ConnectionError.
    */
-  write(bytes: Uint8Array): Promise<void>;
+  write(...pieces: readonly Uint8Array[]): Promise<void>;
   /** Replaces the deadline with one that is `timeoutMs` from now. */
   expireAfter(timeoutMs: number): void;
   /** Has the operating system check on the peer whenever the stream has been idle for `idleMs`. */
@@ -121,14 +121,19 @@ export class SocketConnection implements Connection {
     }
   }
 
-  write(bytes: Uint8Array): Promise<void> {
+  write(...pieces: readonly Uint8Array[]): Promise<void> {
+    const socket = this.#socket;
     return new Promise((resolve, reject) => {
-      this.#socket.write(bytes, (cause) => {
+      const written = (cause: Error | null | undefined): void => {
         // Check the socket as well, because Node.js reports no error if it was destroyed during the
         // write, even though the bytes are lost.
-        if (cause == null && !this.#socket.destroyed) resolve();
+        if (cause == null && !socket.destroyed) resolve();
         else reject(this.#errorAt('write', cause));
-      });
+      };
+      socket.cork();
+      for (const [index, piece] of pieces.entries())
+        socket.write(piece, index === pieces.length - 1 ? written : undefined);
+      socket.uncork();
     });
   }
 

@@ -43,7 +43,7 @@ export interface DecodedFrame {
 const plainType = 64;
 
 /** A larger payload isn't copied into its frame, and a larger frame is freed after decoding. */
-const largeBytes = 128 * 1_024;
+const largeBytes = 16 * 1_024;
 
 const writer = new MsgpackWriter();
 
@@ -64,7 +64,7 @@ export function encodeFrame(
     const whole = wholeFrame(writer.view(), seal);
     return { length: whole.length, pieces: [whole] };
   }
-  const parts = [writer.view().slice(), large];
+  const parts = writer.length === 0 ? [large] : [writer.view().slice(), large];
   const contentBytes = lengthOf(parts);
   if (isSealing(seal)) {
     const length = frameHeaderBytes + sealOverheadBytes + contentBytes;

@@ -152,6 +152,12 @@ describe('a request', () => {
     await expect(request).rejects.toMatchObject({ code: 'REFUSED', member: 'b' });
   });
 
+  test('cannot have a stream as its payload', async () => {
+    await expect(a.request('b', 'echo', Readable.from('x'))).rejects.toMatchObject({
+      code: 'BAD_OPTION',
+    });
+  });
+
   test('times out, or is aborted by its signal', async () => {
     b.onRequest('hang', never);
     const signal = AbortSignal.timeout(20);

@@ -40,9 +40,9 @@ export class FakeConnection implements Connection {
     return chunk;
   }
 
-  write(bytes: Uint8Array): Promise<void> {
+  write(...pieces: readonly Uint8Array[]): Promise<void> {
     if (this.writeFailure !== undefined) return Promise.reject(this.writeFailure);
-    this.written.push(bytes.slice());
+    this.written.push(new Uint8Array(Buffer.concat(pieces)));
     return Promise.resolve();
   }
 

@@ -28,7 +28,7 @@ export async function takeBatch(input: Uint8Array): Promise<string> {
     calls.sent.send('b', 'get'),
     Array.fromAsync(calls.sent.stream('b', 'list')),
   ].map((result) => result.then(() => 'ok', codeOf));
-  calls.flush();
+  await nextTurn();
   const written = () => sent.flatMap(({ content }) => decodePipelineMessages(content));
   const ids = written().map((message) => ('id' in message ? message.id : 0));
   const { payload: content } = encodeMessages(

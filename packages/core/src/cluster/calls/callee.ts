@@ -122,7 +122,7 @@ export class Callee {
       departure: undefined,
       stopListening: undefined,
     };
-    if (signal !== undefined) {
+    if (signal) {
       const abort = () => this.abandon(call, signal.reason);
       signal.addEventListener('abort', abort);
       call.stopListening = () => signal.removeEventListener('abort', abort);
@@ -290,7 +290,7 @@ export class Callee {
     if (this.#failures < reconnect.attempts) this.#checkAfter(reconnect.delayMs);
     else {
       this.#failures = 0;
-      this.depart(reason, 0);
+      this.depart(`the connection to the member is lost (${reason})`, 0);
     }
   }
 

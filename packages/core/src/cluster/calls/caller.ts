@@ -1,4 +1,3 @@
-import { errorText } from '../../common/error-text.js';
 import { printable } from '../../common/printable.js';
 import { after, type Timer } from '../../common/timer.js';
 import { laneFor } from '../../engine/pipelines/lanes.js';
@@ -16,14 +15,15 @@ import { IncomingRequest, type Json, type Payload, withJson } from '../cluster-e
 import type { Batches, Lane, Settled } from './batches.js';
 import { Budget, checkIntervalMs, reasonLimit, responderLimits } from './limits.js';
 import { type Arrival, ReceivedCall } from './received-call.js';
-import { isStream, RequestRefusal, type RequestResponder, ResponseStream } from './responder.js';
+import { failureOf, isStream, type RequestResponder, ResponseStream } from './responder.js';
 
 /** What all callers share. */
 export interface CallerHost {
   readonly batches: Batches;
+  readonly afterTurn: (run: () => void) => void;
   readonly total: Budget;
   readonly responseLimitBytes: number;
-  /** Whether responders may be called yet. */
+  /** Whether responders may be called. */
   isOpen(): boolean;
   responderFor(name: string): RequestResponder | undefined;
   debug(text: string): void;
@@ -36,6 +36,8 @@ export interface CallerHost {
 
 /** How long the engine tries to deliver a message that has no deadline. A stream ends if it can't. */
 const deliveryMs = { ask: 10_000, item: 60_000 };
+
+const lateMs = 50;
 
 /** One member's calls to this node. Their responders are called in order. */
 export class Caller {
@@ -85,6 +87,8 @@ export class Caller {
         call.wake?.();
       } else if (call.state === 'doubtful') call.state = 'queued';
     }
+    // After this thread was blocked, a `cancel` may be waiting in the next batch.
+    if (Date.now() - arrival.arrived > lateMs) this.#yieldUntil(this.#host.afterTurn);
     this.proceed();
   }
 
@@ -154,19 +158,22 @@ export class Caller {
     });
     // All pending promise callbacks run before the next call. Otherwise, the reply of a responder
     // that blocks the thread would wait until all others in the queue had blocked it too.
-    this.#isYielding = true;
-    queueMicrotask(() =>
-      process.nextTick(() => {
-        this.#isYielding = false;
-        this.proceed();
-      }),
-    );
+    this.#yieldUntil((run) => queueMicrotask(() => process.nextTick(run)));
     try {
       this.#respond(call, await result);
     } catch (error) {
       this.#threw(call, error);
     }
     if (call.state === 'overdue') this.#enter(call, 'ended');
+  }
+
+  #yieldUntil(schedule: (run: () => void) => void): void {
+    if (this.#isYielding) return;
+    this.#isYielding = true;
+    schedule(() => {
+      this.#isYielding = false;
+      this.proceed();
+    });
   }
 
   /** Throws if the result can't be sent. */
@@ -205,8 +212,9 @@ export class Caller {
           await new Promise<void>((resolve) => {
             call.wake = resolve;
           });
-        const next = call.isOpen ? await stream.next() : undefined;
-        if (next === undefined || !call.isOpen) return;
+        if (!call.isOpen) return;
+        const next = await stream.next();
+        if (!call.isOpen) return;
         if (next.done) {
           send({ type: 'end', id, index });
           this.#enter(call, 'ended');
@@ -229,16 +237,14 @@ export class Caller {
   }
 
   #threw(call: ReceivedCall, error: unknown): void {
-    if (error instanceof RequestRefusal) this.#fail(call, error.code, error.message);
-    else {
-      this.#logError(call, error);
-      this.#fail(call, 'REMOTE_ERROR', errorText(error));
-    }
+    const { code, reason } = failureOf(error);
+    if (code === 'REMOTE_ERROR') this.#logError(call, error);
+    this.#fail(call, code, reason);
   }
 
   /** The sender reports the error, so only the stack trace is worth logging here. */
   #logError({ name }: ReceivedCall, error: unknown): void {
-    const trace = (error instanceof Error && error.stack) || errorText(error);
+    const { trace } = failureOf(error);
     this.#host.debug(printable(`cluster: the responder for request '${name}' threw: ${trace}`));
   }
 

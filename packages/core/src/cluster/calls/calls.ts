@@ -45,12 +45,13 @@ export class Calls {
    */
   memberGone(member: string, status: 'left' | 'failed'): void {
     const delayMs = status === 'left' ? closeLimitMs : 0;
-    this.sent.memberGone(member, `the member ${status} before it responded`, delayMs);
+    this.sent.memberGone(member, `the member ${status} before it had finished`, delayMs);
     if (status === 'failed') this.received.memberFailed(member);
   }
 
-  /** Passes everything to the engine that would have waited for the end of the turn. */
-  flush(): void {
+  /** Called when the node begins to stop. What has been answered still gets to the engine. */
+  close(): void {
+    this.received.close();
     this.#batches.flush();
   }
 

@@ -1,14 +1,17 @@
+import { AsyncResource } from 'node:async_hooks';
 import { printable } from '../../common/printable.js';
 import type { CallNotice } from '../../engine/protocol.js';
 import type { CallerMessage } from '../../wire/call-messages.js';
 import { sameEndpoint } from '../../wire/endpoint.js';
 import { badArgument, textOf } from '../arguments.js';
-import type { Batches } from './batches.js';
+import type { Batches, BatchesHost } from './batches.js';
 import { Caller, type CallerHost } from './caller.js';
 import { Budget, receivedLimitBytes } from './limits.js';
 import type { RequestResponder } from './responder.js';
 
-export interface ReceivedRequestsHost extends Pick<CallerHost, 'responseLimitBytes' | 'debug'> {
+export interface ReceivedRequestsHost
+  extends Pick<CallerHost, 'responseLimitBytes' | 'debug'>,
+    Pick<BatchesHost, 'afterTurn'> {
   warn(text: string): void;
 }
 
@@ -31,6 +34,7 @@ export class ReceivedRequests {
     this.#host = host;
     this.#shared = {
       batches,
+      afterTurn: (run) => host.afterTurn(run),
       total: new Budget({ calls: Number.POSITIVE_INFINITY, bytes: receivedLimitBytes }),
       responseLimitBytes: host.responseLimitBytes,
       isOpen: () => this.#isOpen,
@@ -50,7 +54,8 @@ export class ReceivedRequests {
     if (typeof respond !== 'function') throw badArgument('responder must be a function');
     if (this.#responders.has(textOf(name, 'name')))
       throw badArgument(`the request '${name}' already has a responder`);
-    this.#responders.set(name, { respond });
+    // Otherwise, a context that one responder enters would leak into the calls that follow it.
+    this.#responders.set(name, { respond: AsyncResource.bind(respond) });
   }
 
   remove(name: string): void {
@@ -61,6 +66,11 @@ export class ReceivedRequests {
   open(): void {
     this.#isOpen = true;
     for (const caller of this.#callers.values()) caller.proceed();
+  }
+
+  /** Starts no more requests, because the node is about to stop. */
+  close(): void {
+    this.#isOpen = false;
   }
 
   receive(arrival: CallNotice & { type: 'batch' }, messages: readonly CallerMessage[]): void {

@@ -1,3 +1,5 @@
+import { EventEmitter } from 'node:events';
+import { errorText } from '../../common/error-text.js';
 import type { IncomingRequest } from '../cluster-events.js';
 
 /**
@@ -26,26 +28,50 @@ export function isStream(result: unknown): result is AsyncIterable<unknown> {
 
 /** Reads a responder's stream, and releases it if that is given up. */
 export class ResponseStream<Item = unknown> {
-  readonly #source: AsyncIterable<Item>;
-  #iterator: AsyncIterator<Item> | undefined;
+  readonly #source: AsyncIterable<Item> & Partial<AsyncDisposable>;
+  readonly #iterator: AsyncIterator<Item>;
 
   constructor(source: AsyncIterable<Item>) {
+    // The error of a Node.js stream is uncaught until its first item is awaited, which throws it.
+    if (source instanceof EventEmitter) source.on('error', () => {});
     this.#source = source;
+    this.#iterator =
+      source instanceof ReadableStream ? readerOf(source) : source[Symbol.asyncIterator]();
   }
 
   async next(): Promise<IteratorResult<Item>> {
-    return this.#started().next();
+    return this.#iterator.next();
   }
 
   /** Rejects if the responder's cleanup fails. */
   async close(): Promise<void> {
-    const source: Partial<AsyncDisposable> & AsyncIterable<unknown> = this.#source;
     // A Node.js stream stays open if its iterator is closed before an item, or while it awaits one.
-    await Promise.all([this.#started().return?.(), source[Symbol.asyncDispose]?.()]);
+    const dispose = async () => this.#source[Symbol.asyncDispose]?.();
+    await Promise.all([this.#iterator.return?.(), dispose()]);
   }
+}
 
-  #started(): AsyncIterator<Item> {
-    this.#iterator ??= this.#source[Symbol.asyncIterator]();
-    return this.#iterator;
+/** Unlike a web stream's own iterator, this cancels it even while an item is awaited. */
+function readerOf<Item>(source: ReadableStream<Item>): AsyncIterator<Item> {
+  const reader = source.getReader();
+  return {
+    next: () => reader.read() as Promise<IteratorResult<Item>>,
+    return: () => reader.cancel().then(() => ({ done: true, value: undefined })),
+  };
+}
+
+/** Describes what a responder has thrown, which may be any value. */
+export function failureOf(error: unknown) {
+  try {
+    const code = error instanceof RequestRefusal ? error.code : 'REMOTE_ERROR';
+    const reason = String(errorText(error));
+    return {
+      code,
+      reason,
+      trace: String((error instanceof Error && error.stack) || reason),
+    } as const;
+  } catch {
+    const reason = 'it threw a value that cannot be converted to text';
+    return { code: 'REMOTE_ERROR', reason, trace: reason } as const;
   }
 }

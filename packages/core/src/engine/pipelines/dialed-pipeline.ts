@@ -9,7 +9,6 @@ import type {
   PipelineMessage,
   SerfPayload,
 } from '../../wire/pipeline-messages.js';
-import { joined } from '../../wire/stream.js';
 import { ExchangeError, isStreamFailure, type StreamParts } from '../streams/exchanges.js';
 import { PipelineReader } from './pipeline-reader.js';
 
@@ -26,6 +25,9 @@ export const silenceLimitMs = 5_000;
 export const idleLimitMs = 2_000;
 
 const reasonLimit = 200;
+
+/** Smaller pieces of a frame share a write. Larger ones are freed before the next is encrypted. */
+const groupBytes = 128 * 1_024;
 
 export interface Failure {
   readonly reason: string;
@@ -51,7 +53,7 @@ export class DialedPipeline {
   readonly #parts: DialedPipelineParts;
   readonly #reader: PipelineReader;
   /** Sent together with the first frame. */
-  #hello: Uint8Array | undefined;
+  readonly #hello: Uint8Array[];
   /** Oldest first. */
   readonly #unacknowledged: { readonly endBytes: number; readonly settle: Settle }[] = [];
   #sentBytes = 0;
@@ -67,7 +69,7 @@ export class DialedPipeline {
 
   constructor(connection: Connection, hello: Uint8Array, parts: DialedPipelineParts) {
     this.#connection = connection;
-    this.#hello = hello;
+    this.#hello = [hello];
     this.#parts = parts;
     this.#reader = new PipelineReader(connection, parts.seal, parts);
     connection.expireAfter(Number.POSITIVE_INFINITY);
@@ -92,11 +94,9 @@ export class DialedPipeline {
     this.#sentBytes += length;
     this.#unacknowledged.push({ endBytes: this.#sentBytes, settle });
     try {
-      for (const piece of pieces) {
-        const hello = this.#hello;
-        this.#hello = undefined;
-        await this.#connection.write(hello === undefined ? piece : joined([hello, piece]));
-        if (piece !== messages.at(-1)?.payload) freeBytes(piece);
+      for (const group of inGroups(pieces)) {
+        await this.#connection.write(...this.#hello.splice(0), ...group);
+        for (const piece of group) if (piece !== messages.at(-1)?.payload) freeBytes(piece);
       }
       this.#writtenBytes += length;
       this.#settleAcknowledged();
@@ -197,4 +197,13 @@ export class DialedPipeline {
     this.#state = state;
     this.#parts.closing();
   }
+}
+
+function* inGroups(pieces: Iterable<Uint8Array>): Generator<Uint8Array[]> {
+  const group: Uint8Array[] = [];
+  for (const piece of pieces) {
+    group.push(piece);
+    if (piece.length > groupBytes) yield group.splice(0);
+  }
+  if (group.length > 0) yield group;
 }

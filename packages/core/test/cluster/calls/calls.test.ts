@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { callerLimits, responderLimits } from '../../../src/cluster/calls/limits.js';
@@ -273,6 +274,33 @@ describe('a call', () => {
     expect(signals[0]?.reason?.name).toBe(name);
   });
 
+  test.for([
+    ['no prototype', Object.create(null)],
+    ['a number as its message', Object.assign(new Error(), { message: 7 })],
+  ])('fails if its responder throws a value with %s', async ([, value]) => {
+    const a = network.start('a');
+    network.start('b', { get: () => Promise.reject(value) });
+
+    const outcome = watch(a.sent.send('b', 'get', '', { signal: null as never }));
+    await run(10);
+
+    expect(outcome.error?.code).toBe('REMOTE_ERROR');
+  });
+
+  test("does not get the context that another call's responder has entered", async () => {
+    const user = new AsyncLocalStorage<string>();
+    const a = network.start('a');
+    network.start('b', {
+      enter: () => user.enterWith('ada'),
+      get: () => user.getStore() ?? 'nobody',
+    });
+
+    const outcomes = ['enter', 'enter', 'get'].map((name) => watch(a.sent.send('b', name)));
+    await run(10);
+
+    expect(outcomes[2]?.value?.text).toBe('nobody');
+  });
+
   test('is answered before the next responder can block the thread', async () => {
     const a = network.start('a');
     const answered: string[] = [];
@@ -424,6 +452,37 @@ describe('a stream', () => {
     await run(5_000);
 
     expect([texts.join(''), outcome.error?.code]).toEqual(['abc', code]);
+  });
+
+  test('of the web kind is canceled while it is idle', async () => {
+    const cancel = vi.fn();
+    const a = network.start('a');
+    network.start('b', { idle: () => new ReadableStream({ cancel }) });
+
+    watch(a.sent.stream('b', 'idle', '', { timeoutMs: 100 }).next());
+    await run(200);
+
+    expect(cancel).toHaveBeenCalled();
+  });
+
+  test('reports the error of a Node.js stream that fails before it is read', async () => {
+    const a = network.start('a');
+    network.start('b', {
+      async *large() {
+        for (;;) yield new Uint8Array(2 ** 20);
+      },
+      file: () => new Readable().destroy(new Error('no such file')),
+    });
+    network.fate = ({ lane }) => (lane === 'streams' ? 'held' : 'arrives');
+    times(5, () => watch(a.sent.stream('b', 'large').next()));
+    await run(10);
+
+    const outcome = watch(a.sent.stream('b', 'file').next());
+    await run(10);
+    inject('streams');
+    await run(500);
+
+    expect(outcome.error?.message).toContain('no such file');
   });
 
   test('may be empty, and a single response is its only item', async () => {
