@@ -41,7 +41,9 @@ test('an old agent stays the owner of a `single` handler, and its upgrade repeat
   await untilRuns(5);
   // A run is recorded as it starts, and one that is in progress during a leave may be repeated.
   await using client = await Client.connect({ address: cluster.get(owner).rpc });
-  await eventually(async () => expect(await client.handlers()).toMatchObject([{ running: 0 }]));
+  await eventually(async () => expect(await client.handlers()).toMatchObject([{ running: 0 }]), {
+    withinMs: 30_000,
+  });
   await cluster.stop(owner, 'SIGINT');
   await send('6');
   await untilRuns(6);

@@ -30,9 +30,7 @@ import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from '.
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
 import { TimerQueue } from './timer-queue.js';
-import type { World } from './world.js';
-
-type Application = Pick<World, 'notify' | 'hasRoomFor'>;
+import type { Application } from './world.js';
 
 /** How long a node that has left may take to deliver its last responses. */
 const flushLimitMs = 1_000;

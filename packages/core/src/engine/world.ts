@@ -3,7 +3,7 @@ import type { Endpoint } from '../wire/endpoint.js';
 import type { EngineNotice } from './protocol.js';
 
 /** Clock, timers and sockets. The engine passes real ones, and tests pass recording fakes. */
-export interface World {
+export interface World extends Application {
   /** Monotonic time in fractional milliseconds. */
   nowMs(): number;
   /**
@@ -21,6 +21,10 @@ export interface World {
   lookUp(address: string): Promise<readonly Endpoint[]>;
   /** How long what is read now may have been waiting, because this thread wasn't running. */
   stalledMs(): number;
+}
+
+/** The engine's way to the application's thread. */
+export interface Application {
   /** Passes a notice to the application. */
   notify(notice: EngineNotice): void;
   /** Whether the application can be given another batch of calls from this member. */

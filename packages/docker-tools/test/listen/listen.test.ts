@@ -101,7 +101,14 @@ test('decodes both directions of a pipeline, also if its hello was not captured'
   const frame = (message: PipelineMessage) => [...encodeFrame([message], sealed).pieces];
   const peer = { from: 'a', address: Uint8Array.of(10, 1, 0, 2), port: 7946 };
   const hello = sealHello({ ...peer, version: 1, node: 'b', isWatch: false }, sealed);
-  const call = frame({ type: 'call', id: 1, name: 'get', timeoutMs: 5, payload: undefined });
+  const call = frame({
+    type: 'call',
+    id: 1,
+    name: 'get',
+    timeoutMs: 5,
+    limit: 0,
+    payload: undefined,
+  });
   const streams = new GossipStreams(keyring);
   const send = (from: string, to: string, ...parts: Uint8Array[]) =>
     streams
