@@ -1,6 +1,7 @@
 import { sizeLimits } from '../../engine/pipelines/lanes.js';
 import type { BatchFailure, CallCommand } from '../../engine/protocol.js';
 import type { CallMessage } from '../../wire/call-messages.js';
+import { ownedBytes } from '../../wire/msgpack-reader.js';
 import { MsgpackWriter } from '../../wire/msgpack-writer.js';
 import { frameBytes, frameMessageLimit, writeHeader } from '../../wire/pipeline-messages.js';
 
@@ -40,12 +41,14 @@ interface OpenBatch {
 }
 
 /**
- * A message only waits for the end of the turn this soon after others were sent. So a turn that
- * blocks for long doesn't hold back what it has finished.
+ * Messages wait for the end of the turn, unless none were sent for `idleMs`, or the oldest has waited
+ * for `waitMs`. So a turn that blocks for long doesn't hold back what it has finished.
  */
-const batchingMs = 1;
+const batching = { idleMs: 10, waitMs: 1 };
 
 const spareWriterLimit = 16;
+
+const sharedBufferBytes = 8 * 1_024;
 
 /**
  * Encodes the messages of calls, and passes those of one turn to the engine together. Passing an
@@ -58,7 +61,8 @@ export class Batches {
   readonly #spareWriters: MsgpackWriter[] = [];
   #closed: CallCommand[] = [];
   #lastNumber = 0;
-  #flushedMs = Number.NEGATIVE_INFINITY;
+  /** A message that is added after this time is sent at once. */
+  #flushAtMs = Number.NEGATIVE_INFINITY;
   #isFlushDue = false;
 
   constructor(host: BatchesHost) {
@@ -94,7 +98,10 @@ export class Batches {
     if (call !== undefined) batch.calls.push(call);
     if (isLarge) this.#close(open, payload);
     else if (batch.count === frameMessageLimit || bytes >= frameBytes) this.#close(open);
-    if (performance.now() - this.#flushedMs > batchingMs) this.flush();
+    const nowMs = performance.now();
+    this.#flushAtMs = Math.min(this.#flushAtMs, nowMs + batching.waitMs);
+    // The engine can encrypt a large message while this thread makes the next.
+    if (isLarge || nowMs >= this.#flushAtMs) this.flush();
     else this.#flushAfterTurn();
   }
 
@@ -104,7 +111,7 @@ export class Batches {
     if (batches.length === 0) return;
     this.#closed = [];
     this.#host.send(batches);
-    this.#flushedMs = performance.now();
+    this.#flushAtMs = performance.now() + batching.idleMs;
   }
 
   settle(number: number, failure: BatchFailure | undefined): void {
@@ -161,4 +168,10 @@ export class Batches {
       deadline,
     });
   }
+}
+
+/** Returns a received payload that is safe to retain. Like a `Buffer`, it may share a small buffer. */
+export function keptPayload(payload: Uint8Array | undefined): Uint8Array | undefined {
+  if (payload === undefined || payload.buffer.byteLength <= sharedBufferBytes) return payload;
+  return ownedBytes(payload);
 }

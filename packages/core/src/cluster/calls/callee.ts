@@ -3,10 +3,9 @@ import { printable } from '../../common/printable.js';
 import { after, type Timer } from '../../common/timer.js';
 import type { BatchFailure } from '../../engine/protocol.js';
 import { type CallerMessage, type ResponderMessage, weightOf } from '../../wire/call-messages.js';
-import { ownedBytes } from '../../wire/msgpack-reader.js';
 import { utf8Text } from '../../wire/utf8.js';
 import { RequestError, type RequestErrorCode } from '../cluster-error.js';
-import type { Batches, Lane, Settled } from './batches.js';
+import { type Batches, keptPayload, type Lane, type Settled } from './batches.js';
 import { Budget, callerLimits, checkIntervalMs, reasonLimit } from './limits.js';
 
 type Bytes = Uint8Array | undefined;
@@ -248,7 +247,7 @@ export class Callee {
     const reason = () => utf8Text(payload?.subarray(0, 3 * reasonLimit) ?? new Uint8Array());
     const error = outcome === 'ok' ? undefined : this.#error(call, outcome, reason());
     this.#end(call);
-    if (error === undefined) call.reader.respond(payload && ownedBytes(payload));
+    if (error === undefined) call.reader.respond(keptPayload(payload));
     else call.reader.fail(error);
   }
 
@@ -263,7 +262,7 @@ export class Callee {
       stream.complete();
     } else if (stream?.hasRoom && message.type === 'item') {
       this.stopTimeout(call);
-      stream.add(message.payload && ownedBytes(message.payload));
+      stream.add(keptPayload(message.payload));
     } else {
       this.abandon(call, this.#error(call, 'REMOTE_ERROR', 'it sent more than was asked for'));
     }

@@ -1,6 +1,6 @@
 import { type Timer, timeoutReason } from '../../common/timer.js';
 import { type CallerMessage, weightOf } from '../../wire/call-messages.js';
-import { ownedBytes } from '../../wire/msgpack-reader.js';
+import { keptPayload } from './batches.js';
 import type { ResponseStream } from './responder.js';
 
 /**
@@ -43,7 +43,7 @@ export class ReceivedCall {
     this.id = id;
     this.from = from;
     this.name = name;
-    this.payload = payload && ownedBytes(payload);
+    this.payload = keptPayload(payload);
     this.weight = name.length + weightOf(payload);
     this.deadline = arrived + timeoutMs;
     this.limit = limit;

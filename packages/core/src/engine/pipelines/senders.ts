@@ -5,7 +5,6 @@ import {
   decodePipelineMessages,
   type EncodedMessages,
   encodeMessages,
-  frameBytes,
   frameMessageLimit,
   type SerfPayload,
 } from '../../wire/pipeline-messages.js';
@@ -13,7 +12,7 @@ import type { StreamOptions, StreamParts } from '../streams/exchanges.js';
 import { StreamSlots } from '../streams/stream-slots.js';
 import { DialedPipeline, type Failure, silenceLimitMs } from './dialed-pipeline.js';
 import { helloTo } from './hello.js';
-import type { Lane } from './lanes.js';
+import { type Lane, sizeLimits } from './lanes.js';
 
 /** A message for one member. */
 export interface Outgoing {
@@ -166,7 +165,7 @@ class Sender {
     let bytes = 0;
     for (const { message } of this.#queue) {
       count += message.type === 'encoded' ? message.count : 1;
-      if (count > frameMessageLimit || bytes >= frameBytes) break;
+      if (count > frameMessageLimit || bytes > sizeLimits.smallBytes) break;
       taken += 1;
       bytes += message.payload.length;
     }
