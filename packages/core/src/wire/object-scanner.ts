@@ -104,6 +104,12 @@ export class ObjectScanner {
     freeBytes(this.#store);
   }
 
+  /** Like `free`, but also for a chunk that needed no copy. No part of it may still be in use. */
+  freeAll(): void {
+    if (this.#received.length === this.#received.buffer.byteLength) freeBytes(this.#received);
+    this.free();
+  }
+
   #consume(to: number): Uint8Array {
     const { buffer, byteOffset } = this.#received;
     const given = new Uint8Array(buffer, byteOffset + this.#start, to - this.#start);

@@ -146,7 +146,7 @@ export class FrameDecoder {
 
   #freeInput(): void {
     const rest = this.#input.peek().slice();
-    this.#input.free();
+    this.#input.freeAll();
     this.#input = new ObjectScanner(maxStreamPayloadBytes);
     if (rest.length > 0) this.#input.push(rest);
   }
