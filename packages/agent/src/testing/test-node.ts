@@ -161,6 +161,7 @@ export class TestNode {
   readonly request: Cluster['request'] = async (...args) =>
     this.#current.agent.peers.request(...args);
 
+  /** Like `request`, for a responder that returns an async iterable. */
   readonly requestStream: Cluster['requestStream'] = (...args) =>
     this.#current.agent.peers.requestStream(...args);
 

@@ -78,9 +78,6 @@ export type PipelineMessage = SerfPayload | CallMessage | AcceptorMessage;
 /** Maximum number of messages in a frame, which limits the work that one frame can cause. */
 export const frameMessageLimit = 256;
 
-/** No message is added to a frame that has reached this size. */
-export const frameBytes = 64 * 1_024;
-
 /** Serf messages in this range are compressed. Calls never are, because that takes too long. */
 const compressedBytes = { min: 1_024, max: 128 * 1_024 };
 

@@ -3,7 +3,7 @@ import type { BatchFailure, CallCommand } from '../../engine/protocol.js';
 import type { CallMessage } from '../../wire/call-messages.js';
 import { ownedBytes } from '../../wire/msgpack-reader.js';
 import { MsgpackWriter } from '../../wire/msgpack-writer.js';
-import { frameBytes, frameMessageLimit, writeHeader } from '../../wire/pipeline-messages.js';
+import { frameMessageLimit, writeHeader } from '../../wire/pipeline-messages.js';
 
 export interface BatchesHost {
   send(batches: readonly CallCommand[]): void;
@@ -45,6 +45,9 @@ interface OpenBatch {
  * for `waitMs`. So a turn that blocks for long doesn't hold back what it has finished.
  */
 const batching = { idleMs: 10, waitMs: 1 };
+
+/** No message is added to a batch that has reached this size. */
+const batchBytes = 64 * 1_024;
 
 const spareWriterLimit = 16;
 
@@ -97,7 +100,7 @@ export class Batches {
     batch.deadline = Math.max(batch.deadline, deadline);
     if (call !== undefined) batch.calls.push(call);
     if (isLarge) this.#close(open, payload);
-    else if (batch.count === frameMessageLimit || bytes >= frameBytes) this.#close(open);
+    else if (batch.count === frameMessageLimit || bytes >= batchBytes) this.#close(open);
     const nowMs = performance.now();
     this.#flushAtMs = Math.min(this.#flushAtMs, nowMs + batching.waitMs);
     // The engine can encrypt a large message while this thread makes the next.

@@ -165,6 +165,7 @@ class Sender {
     let bytes = 0;
     for (const { message } of this.#queue) {
       count += message.type === 'encoded' ? message.count : 1;
+      // The receiver would have to copy large payloads that share a frame.
       if (count > frameMessageLimit || bytes > sizeLimits.smallBytes) break;
       taken += 1;
       bytes += message.payload.length;
