@@ -106,6 +106,8 @@ export class OutgoingMessages {
     const deadlineMs = Math.min(route.deadlineMs, world.nowMs() + maxWaitMs);
     // A call must never run twice. What a responder sends is recognized if it arrives again.
     const isRepeatable = lane !== 'calls';
+    // A caller reports its own failures, and the network is not to blame for a late response.
+    const isLogged = isRepeatable && deadlineMs > world.nowMs();
     const settle = (failure: Failure | undefined): void => {
       const isLost = failure !== undefined && (failure.fate !== 'ignored' || isTserf(node, to));
       this.#batches -= 1;
@@ -113,7 +115,7 @@ export class OutgoingMessages {
       if (failure === undefined) freeBytes(message.payload);
       if (!isLost) settled();
       else if (!this.#isClosed) {
-        if (isRepeatable) this.#logFailure(route, message.payload.length, failure.reason);
+        if (isLogged) this.#logFailure(route, message.payload.length, failure.reason);
         settled({ reason: failure.reason, mayHaveArrived: failure.fate !== 'unsent' });
       }
     };

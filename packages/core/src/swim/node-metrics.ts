@@ -142,11 +142,11 @@ export const nodeMetrics = {
   dropped_streams: 'counter',
   /** Push/pulls refused because too many were in progress. */
   dropped_push_pulls: 'counter',
-  /** Requests, direct queries, their responses, and large responses sent over TCP. */
+  /** Messages sent over TCP: those of requests and streams, direct queries, their responses, and large responses. */
   sent_user_streams: 'counter',
   /** Requests, direct queries and responses that could not be sent over TCP. */
   failed_user_streams: 'counter',
-  /** Requests, direct queries and responses that were dropped because too many were waiting. */
+  /** Direct queries and their responses that were dropped because too many were waiting. */
   dropped_user_streams: 'counter',
   /** Messages that could not be decrypted. */
   encryption_failures: 'counter',
@@ -173,11 +173,11 @@ export const nodeMetrics = {
   failed_keyring_writes: 'counter',
 
   // Delivery to the application
-  /** Events and requests dropped because the main thread was too busy to receive them. */
+  /** Events dropped because the main thread was too busy to receive them. */
   dropped_events: 'counter',
   /** Log lines dropped because the main thread was too busy to receive them. */
   dropped_log_lines: 'counter',
-  /** Responses dropped because the main thread was too busy to receive them. */
+  /** Responses to queries dropped because the main thread was too busy to receive them. */
   dropped_query_answers: 'counter',
   /** Iterators of `cluster.events()` that ended, and query responses that were dropped, because their reader was too slow. */
   dropped_deliveries: 'counter',

@@ -258,6 +258,16 @@ test('a reply is given up at its deadline, with the cause, after few attempts', 
   expect(node.world.dialed.length).toBeLessThan(40);
 });
 
+test('a reply that is late already is neither sent nor logged', async () => {
+  const node = new Caller();
+  const reply = { type: 'reply', id: 1, outcome: 'ok', payload: undefined } as const;
+
+  node.sendBatch(reply, { lane: 'replies', deadline: node.world.wallClockMs() - 1 });
+  await node.turns();
+
+  expect([node.sentIds, node.world.lines, node.failures.length]).toEqual([[], [], 1]);
+});
+
 test('the application is told when an idle pipeline for its calls breaks', async () => {
   const node = new Caller();
   await node.call(1);
