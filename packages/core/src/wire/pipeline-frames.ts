@@ -57,7 +57,9 @@ export function encodeFrame(
   for (const [index, message] of messages.entries()) {
     const payload = writeHeader(writer, message, seal.compression);
     if (payload === undefined) continue;
-    if (payload.length > largeBytes && index === messages.length - 1) large = payload;
+    // A compressed payload is in a buffer that the next one reuses.
+    const isOwn = 'payload' in message && payload === message.payload;
+    if (isOwn && payload.length > largeBytes && index === messages.length - 1) large = payload;
     else writer.raw(payload);
   }
   if (large === undefined) {

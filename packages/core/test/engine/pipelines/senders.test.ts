@@ -3,6 +3,7 @@ import { idleLimitMs, silenceLimitMs } from '../../../src/engine/pipelines/diale
 import { sizeLimits } from '../../../src/engine/pipelines/lanes.js';
 import { dialedPipelineLimit } from '../../../src/engine/pipelines/senders.js';
 import { ConnectionError } from '../../../src/net/connection.js';
+import { plainSeal } from '../../wire/vectors.js';
 import { type FakeConnection, remote } from '../recorder-world.js';
 import { acknowledge, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
 
@@ -76,6 +77,26 @@ test('a small query or reply waits neither for larger ones nor for calls, which 
   await node.reply(3);
 
   expect(node.sentIds).toEqual([['serf'], ['serf'], ['serf'], [1, 2], [3]]);
+});
+
+test('large messages that are compressed arrive whole, one after the other', async () => {
+  const node = new Caller({ seal: { ...plainSeal, compression: true } });
+  const texts = [10_000, 40_000, 70_000].map((first) =>
+    Array.from({ length: 20_000 }, (_, index) => first + index).join(''),
+  );
+
+  for (const text of texts) {
+    const message = new TextEncoder().encode(text);
+    await node.perform({ type: 'streamUser', node: 'n9', to: remote, message, deadlineMs: 9_000 });
+  }
+
+  const { messages } = sentOn(node.connections[0]);
+  const received = messages.map((each) => each.type === 'serf' && Buffer.from(each.payload));
+  expect(received.map((bytes, index) => String(bytes) === texts[index])).toEqual([
+    true,
+    true,
+    true,
+  ]);
 });
 
 test('an idle pipeline is closed, and the next call opens another', async () => {
