@@ -24,6 +24,7 @@ const printed: Readonly<Record<string, RegExp>> = {
   'Events: broadcast to all members': /^deploy v1\.2\n100$/m,
   'Events for some members': /^invalidate user:42 from cache-1$/m,
   'Requests: call one member': /^400\nREMOTE_ERROR .*: we don't sell gold$/m,
+  'Streams: a response of any size': /^order 1\norder 2\norder 3\n$/,
   'Owners: share keys among members': /(^new owners for: \[ '\w+'[\s\S]*){3}/m,
   'Keep long-running work on one instance': /^started\nstopped\n$/,
   'Invalidate a cache on all instances': /^400\n450\n$/,
