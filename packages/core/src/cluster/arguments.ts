@@ -94,7 +94,8 @@ export function refuseUnknown(value: unknown, keys: object, what: string, prefix
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (Array.isArray(value)) return 'array';
-  return value instanceof Map ? 'Map' : typeof value;
+  const tag = Object(value)[Symbol.toStringTag];
+  return typeof value === 'object' && typeof tag === 'string' ? tag : typeof value;
 }
 
 export function badArgument(message: string, cause?: unknown): ClusterError {

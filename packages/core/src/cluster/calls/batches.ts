@@ -1,4 +1,3 @@
-import { sizeLimits } from '../../engine/pipelines/lanes.js';
 import type { BatchFailure, CallCommand } from '../../engine/protocol.js';
 import type { CallMessage } from '../../wire/call-messages.js';
 import { ownedBytes } from '../../wire/msgpack-reader.js';
@@ -47,7 +46,10 @@ interface OpenBatch {
 const batching = { idleMs: 10, waitMs: 1 };
 
 /** No message is added to a batch that has reached this size. */
-const batchBytes = 64 * 1_024;
+const batchBytes = 128 * 1_024;
+
+/** A larger payload ends its batch. Up to here, copying one costs less than a frame of its own. */
+const largePayloadBytes = 32 * 1_024;
 
 const spareWriterLimit = 16;
 
@@ -91,7 +93,7 @@ export class Batches {
     const open = this.#openFor(lane);
     const { batch, writer } = open;
     const payload = writeHeader(writer, message, false);
-    const isLarge = payload !== undefined && payload.length > sizeLimits.smallBytes;
+    const isLarge = payload !== undefined && payload.length > largePayloadBytes;
     if (payload !== undefined && !isLarge) writer.raw(payload);
     const bytes = writer.length + (isLarge ? payload.length : 0);
     lane.unsettledBytes += bytes - batch.bytes;

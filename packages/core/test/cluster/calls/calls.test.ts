@@ -301,6 +301,39 @@ describe('a call', () => {
     expect(outcomes[2]?.value?.text).toBe('nobody');
   });
 
+  test('of 20 kB shares a frame with others, and its payload keeps none of them alive', async () => {
+    const a = network.start('a');
+    network.start('b', { get: ({ payload }) => payload });
+    const lanes: string[] = [];
+    network.fate = ({ lane }) => {
+      lanes.push(lane);
+      return 'arrives';
+    };
+    const payloads = times(6, (index) => new Uint8Array(20_000).fill(index));
+
+    const outcomes = payloads.map((payload) => watch(a.sent.send('b', 'get', payload)));
+    await run(10);
+
+    expect(outcomes.map(({ value }) => value?.payload)).toEqual(payloads);
+    expect(outcomes[3]?.value?.payload?.buffer.byteLength).toBe(20_000);
+    // After a pause, the first call is sent at once.
+    expect(lanes.filter((lane) => lane === 'calls')).toHaveLength(2);
+  });
+
+  test('fails with the cause if its responder is a generator that is not async', async () => {
+    const a = network.start('a');
+    network.start('b', {
+      *list() {
+        yield 'x';
+      },
+    });
+
+    const outcome = watch(a.sent.send('b', 'list'));
+    await run(10);
+
+    expect(outcome.error?.message).toContain('got Generator');
+  });
+
   test('is answered before the next responder can block the thread', async () => {
     const a = network.start('a');
     const answered: string[] = [];
