@@ -26,6 +26,7 @@ import {
 } from '@tserf/client/protocol';
 import {
   type ClusterEvent,
+  type RequestOptions as CoreRequestOptions,
   type Json,
   type MemberEventType,
   type MemberStatus,
@@ -65,6 +66,8 @@ interface ArrivalOptions extends Signing {
   /** The member that sent it. Default: `asker`. */
   readonly from?: string;
 }
+
+type ArrivingRequestOptions = Pick<ArrivalOptions, 'from'> & CoreRequestOptions;
 
 /**
  * Runs one instance of a plugin as an agent would, among simulated members. It uses no network, so
@@ -322,18 +325,18 @@ export class TestHandler {
   request(
     name: string,
     payload?: Payload | Json,
-    { from = 'asker' }: Pick<ArrivalOptions, 'from'> = {},
+    { from = 'asker', ...options }: ArrivingRequestOptions = {},
   ): Promise<QueryResponse> {
-    return this.#peers.receive(from, name, payload);
+    return this.#peers.receive(from, name, payload, options);
   }
 
   /** Like `request`, for a responder that returns an async iterable. */
   requestStream(
     name: string,
     payload?: Payload | Json,
-    { from = 'asker' }: Pick<ArrivalOptions, 'from'> = {},
+    { from = 'asker', ...options }: ArrivingRequestOptions = {},
   ): AsyncIterableIterator<QueryResponse> {
-    return this.#peers.receiveForStream(from, name, payload);
+    return this.#peers.receiveForStream(from, name, payload, options);
   }
 
   /**

@@ -4,6 +4,7 @@ import {
   type Json,
   type Payload,
   type QueryResponse,
+  type RequestOptions,
   type SerfMember,
   serfDefaults,
 } from '@tserf/core';
@@ -66,12 +67,17 @@ export class TestPeers implements Peers {
   readonly watchOwners: Peers['watchOwners'] = (...args) => this.#ownership.watchOwners(...args);
 
   /** Delivers a request from another member to this node. */
-  receive(from: string, name: string, payload: Payload | Json): Promise<QueryResponse> {
-    return this.#callsOf(from).sent.send(this.#parts.node, name, payload);
+  receive(
+    from: string,
+    name: string,
+    payload: Payload | Json,
+    options: RequestOptions,
+  ): Promise<QueryResponse> {
+    return this.#callsOf(from).sent.send(this.#parts.node, name, payload, options);
   }
 
-  receiveForStream(from: string, name: string, payload: Payload | Json) {
-    return this.#callsOf(from).sent.stream(this.#parts.node, name, payload);
+  receiveForStream(from: string, name: string, payload: Payload | Json, options: RequestOptions) {
+    return this.#callsOf(from).sent.stream(this.#parts.node, name, payload, options);
   }
 
   /** Ends the requests that are still in progress, whose timers would keep the process alive. */

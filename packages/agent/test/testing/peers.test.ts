@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { Owners } from '../../src/experimental.js';
 import { defineHandler } from '../../src/plugin.js';
@@ -43,6 +44,29 @@ test('requests fail as in a cluster', async () => {
     code: 'REMOTE_ERROR',
     message: expect.stringContaining("to 'other' failed: the member has no responder"),
   });
+});
+
+test("aborting a request aborts its responder's signal", async () => {
+  const started = Promise.withResolvers<AbortSignal>();
+  const slow = defineHandler({
+    name: 'slow',
+    setup({ onRequest }) {
+      onRequest('wait', ({ signal }) => {
+        started.resolve(signal);
+        return once(signal, 'abort');
+      });
+      return {};
+    },
+  });
+  await using handler = await TestHandler.start(slow);
+  const caller = new AbortController();
+  const response = handler.request('wait', '', { signal: caller.signal });
+  const signal = await started.promise;
+
+  caller.abort(new Error('no longer needed'));
+
+  await expect(response).rejects.toThrow('no longer needed');
+  await expect.poll(() => signal.aborted).toBe(true);
 });
 
 test('a membership change resolves once the watchOwners listeners have run', async () => {
