@@ -5,3 +5,4 @@ export * as client from '@tserf/client';
 export * as command from '@tserf/command';
 export * as commandTesting from '@tserf/command/testing';
 export * as core from '@tserf/core';
+export * as coreTesting from '@tserf/core/testing';

@@ -74,6 +74,8 @@ async function buildCommonJs({ types, require: target }) {
     entryPoints: [compiledModule(types)],
     outfile: target.default,
     format: 'cjs',
+    // The client's only import from another package has no such copy, and no state.
+    external: common.external.filter((pattern) => pattern !== '@tserf/*'),
     // Jest supports `import()` only with an experimental flag.
     supported: { 'dynamic-import': false },
   });

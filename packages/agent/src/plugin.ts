@@ -62,7 +62,7 @@ export { openEnum } from './system/open-enum.js';
 // Member-to-member requests.
 
 export type { IncomingRequest, RequestErrorCode } from '@tserf/core';
-export { RequestError } from '@tserf/core/internal';
+export { defineCall, RequestError, ResponderError } from '@tserf/core/internal';
 
 // Services and nodes.
 

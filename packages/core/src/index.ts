@@ -1,3 +1,6 @@
+export { type DeclaredCall, type DeclaredStream, defineCall } from './cluster/calls/define-call.js';
+export type { RequestTarget } from './cluster/calls/key-route.js';
+export type { CallResponder, Requests, StreamResponder } from './cluster/calls/requests.js';
 export type { RequestResponder } from './cluster/calls/responder.js';
 export type { RequestOptions } from './cluster/calls/sent-requests.js';
 export { Cluster, type ClusterOptions } from './cluster/cluster.js';
@@ -8,6 +11,7 @@ export {
   KeysError,
   RequestError,
   type RequestErrorCode,
+  ResponderError,
 } from './cluster/cluster-error.js';
 export {
   type ClusterEvent,
@@ -30,6 +34,7 @@ export type {
   QueryUpdate,
 } from './cluster/query.js';
 export type { QueryResponder } from './cluster/responders.js';
+export type { Parsed, Schema, Unparsed } from './common/schema.js';
 export type { Coordinate } from './coordinates/coordinate.js';
 export type { LogLevel } from './engine/protocol.js';
 export type {

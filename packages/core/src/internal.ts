@@ -4,9 +4,21 @@
  */
 
 export { Calls } from './cluster/calls/calls.js';
-export { isStream, RequestRefusal, ResponseStream } from './cluster/calls/responder.js';
+export { withDeclarations } from './cluster/calls/declared-calls.js';
+export { defineCall } from './cluster/calls/define-call.js';
+export type { NamedRequests } from './cluster/calls/requests.js';
+export {
+  errorOfFailure,
+  type Failure,
+  failureOf,
+  isStream,
+  mappedStream,
+  RequestRefusal,
+  ResponseStream,
+  streamOf,
+} from './cluster/calls/responder.js';
 export { reachesLeaving } from './cluster/calls/sent-requests.js';
-export { RequestError } from './cluster/cluster-error.js';
+export { RequestError, ResponderError } from './cluster/cluster-error.js';
 export { withJson } from './cluster/cluster-events.js';
 export { defaultMaxBlockedMs } from './cluster/cluster-options.js';
 export { checkEventOptions, queryForEvent } from './cluster/event-targets.js';
@@ -25,6 +37,7 @@ export { joinWarning, type OwnDiscoveryOption, ownDiscovery } from './cluster/ow
 export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
 export { RunningQuery } from './cluster/query.js';
+export { type TestHookOption, testHook } from './cluster/test-hook.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
 export { expandHome } from './common/expand-home.js';
@@ -113,6 +126,9 @@ export {
 export { canonicalIp } from './net/ip.js';
 export { parseJoinAddress } from './net/join-address.js';
 export { Resolver } from './net/resolver.js';
+export { nodeFamilies } from './prometheus/node-families.js';
+export { addNodeMetrics } from './prometheus/node-page.js';
+export { MetricsPage } from './prometheus/page.js';
 export { searchDelayMs } from './serf/healing/seeds.js';
 export type { JoinState } from './serf/join-state.js';
 export { handicapOf, type Unfitness, unfitTag } from './serf/member.js';
@@ -125,6 +141,7 @@ export {
   type MetricTable,
   statsOf,
 } from './swim/metrics.js';
+export { nodeMetrics } from './swim/node-metrics.js';
 export { addressBytes, addressText } from './wire/endpoint.js';
 export { decodeKeyText, KeyTextError, keyRemedy } from './wire/key-text.js';
 export { memberNameProblem } from './wire/member-name.js';

@@ -1,6 +1,7 @@
 import { healthGauges } from '../../../packages/agent/src/health/gauges.ts';
-import { families } from '../../../packages/agent/src/http/prometheus-families.ts';
+import { agentFamilies } from '../../../packages/agent/src/http/prometheus-families.ts';
 import { agentMetrics } from '../../../packages/agent/src/telemetry/agent-metrics.ts';
+import { nodeFamilies } from '../../../packages/core/src/prometheus/node-families.ts';
 import { nodeMetrics } from '../../../packages/core/src/swim/node-metrics.ts';
 import { code, type Sections, table } from './markdown.ts';
 import { commentOf } from './sources.ts';
@@ -20,7 +21,8 @@ export function metricSections(): Sections {
   const inInfo = internal.filter(({ isInInfo }) => isInInfo).map(({ row }) => row);
   const others = internal.filter(({ isInInfo }) => !isInInfo).map(({ row }) => row);
   return {
-    prometheus: prometheusTable(families),
+    prometheus: prometheusTable(nodeFamilies),
+    agent: prometheusTable(agentFamilies),
     health: prometheusTable(healthGauges),
     info: table(header, inInfo),
     statsd: table(header, others),

@@ -7,7 +7,7 @@ import { targetOf } from './source.mjs';
  */
 const dependencies = {
   core: [],
-  client: [],
+  client: ['core'],
   simulator: ['core'],
   signing: ['core'],
   command: ['core', 'client', 'signing'],
@@ -43,7 +43,7 @@ const pluginTypes = /^@tserf\/(core|client)$/;
 
 /** An example may also embed tserf, or test its plugin. */
 const publicImports =
-  /^(tserf|@tserf\/(core|client|agent(\/plugin|\/experimental|\/job|\/testing)?|signing|command(\/\w+)?|simulator|(rollout|handlers|docker-tools|aws-tools)(\/.+)?))$/;
+  /^(tserf|@tserf\/(core(\/testing)?|client|agent(\/plugin|\/experimental|\/job|\/testing)?|signing|command(\/\w+)?|simulator|(rollout|handlers|docker-tools|aws-tools)(\/.+)?))$/;
 
 /** @param source A parsed module in the `src/` of a package, or anywhere in `examples/`. */
 export function boundaryProblems({ file, imports }) {

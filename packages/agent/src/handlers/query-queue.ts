@@ -1,5 +1,5 @@
 import type { IncomingRequest } from '@tserf/core';
-import { abortable, isTimeout, RequestRefusal, withSignal } from '@tserf/core/internal';
+import { abortable, failureOf, isTimeout, RequestRefusal, withSignal } from '@tserf/core/internal';
 import type { QueryTarget } from '../plugins/answer-query.js';
 import {
   type CallShape,
@@ -128,7 +128,8 @@ export class QueryQueue implements QueryTarget {
       } catch (error) {
         const result = isTimeout(signal) ? 'timed out' : 'failed';
         const isCanceled = request.signal.aborted && !isTimeout(request.signal);
-        if (!(error instanceof RequestRefusal || isCanceled))
+        // A refusal is the sender's fault, and a `ResponderError` is an answer.
+        if (failureOf(error).outcome === 'REMOTE_ERROR' && !isCanceled)
           this.#counters.countQuery(result, { error: reasonOf(error) });
         throw error;
       }

@@ -6,6 +6,7 @@ import {
   onLostEvents,
   ownDiscovery,
   readKeyringFile,
+  testHook,
 } from '@tserf/core/internal';
 import { isOpenToNetwork, missingKey, openNetworkWarning } from '../auth/gossip-key.js';
 import { type HandlerConfig, isPlugin } from '../handlers/handler-config.js';
@@ -85,6 +86,7 @@ export async function startAgent(
     reload,
     firstJoin,
     rpcListener = new RpcListener(options.rpcAddr ?? defaultConfig.rpcAddr),
+    ...internal
   }: StartOptions = {},
 ): Promise<Agent> {
   const logs = new LogRing();
@@ -131,6 +133,7 @@ export async function startAgent(
           // No event may arrive before the handlers are ready. And plugins may set tags such as
           // `drain` in `setup`, without which peers must not see this node.
           startOffline: true,
+          ...(testHook in internal && { [testHook]: internal[testHook] }),
           [ownDiscovery]: {
             firstAttempt: discovers ? searched.promise : ownJoin,
             triesSeeds: ownJoin !== undefined,

@@ -7,10 +7,8 @@ import type {
   Payload,
   Query,
   QueryOptions,
-  QueryResponse,
   ReplicaOptions,
-  RequestOptions,
-  RequestResponder,
+  Requests,
   SerfMember,
 } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
@@ -35,35 +33,24 @@ export interface HandlerLog {
 /** Member-to-member requests and key ownership, as on `Cluster`. See docs/guides/embedding.md. */
 export interface PeerFunctions {
   /**
-   * Sends a request to one member and resolves to its response. The responder may be a plugin or an
-   * application that embeds `@tserf/core`.
+   * Sends a request to one member, or to the owner of a key, and resolves to its response. The
+   * responder may be a plugin or an application that embeds `@tserf/core`. See `Cluster.request`.
    *
-   * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
-   * @throws {RequestError} With `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`,
-   *   `REMOTE_ERROR` or `TIMEOUT`.
+   * @throws {RequestError} If the request fails.
+   * @throws {ResponderError} If the responder has thrown one.
    */
-  request(
-    member: string,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): Promise<QueryResponse>;
+  readonly request: Requests['request'];
   /** Like `request`, for a responder that returns an async iterable. See `Cluster.requestStream`. */
-  requestStream(
-    member: string,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): AsyncIterableIterator<QueryResponse>;
+  readonly requestStream: Requests['requestStream'];
   /**
-   * Responds to requests with this name using the return value of `responder`, until the handler
-   * stops. Call it in `setup`. Any member can send any payload unless the entry has `from`; for
-   * validated or signed input, declare a query instead.
+   * Responds to a declared call, or to requests with a name, until the handler stops. Call it in
+   * `setup`. Any member can send a request unless the entry has `from`; for signed input, declare a
+   * query instead.
    *
    * @throws If the name already has a responder on this node.
    */
-  onRequest(name: string, responder: RequestResponder): void;
-  offRequest(name: string): void;
+  readonly onRequest: Requests['onRequest'];
+  readonly offRequest: Requests['offRequest'];
   /**
    * The live member that owns a key, as in `Cluster.ownerOf`. This node owns nothing during its
    * agent's first `setup`, nor afterward until its first attempt to join has ended.

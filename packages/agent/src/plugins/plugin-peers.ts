@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { RequestResponder } from '@tserf/core';
+import { withDeclarations } from '@tserf/core/internal';
 import type { Peers } from '../node/peers.js';
 import { jsonPayload } from './handle-event.js';
 import type { PeerFunctions } from './handler-context.js';
@@ -23,11 +24,11 @@ export class PluginPeers {
    *   calls `responders`.
    */
   constructor(peers: Peers, route: RequestResponder) {
-    this.functions = {
-      request: async (member, name, payload, options) =>
-        peers.request(member, name, jsonPayload(payload), options),
-      requestStream: (member, name, payload, options) =>
-        peers.requestStream(member, name, jsonPayload(payload), options),
+    const requests = withDeclarations({
+      request: async (target, name, payload, options) =>
+        peers.request(target, name, jsonPayload(payload), options),
+      requestStream: (target, name, payload, options) =>
+        peers.requestStream(target, name, jsonPayload(payload), options),
       onRequest: (name, responder) => {
         if (this.#isClosed) return;
         if (!this.#claimed.has(name)) peers.onRequest(name, route);
@@ -38,6 +39,9 @@ export class PluginPeers {
         this.responders.remove(name);
         if (this.#claimed.delete(name)) peers.offRequest(name);
       },
+    });
+    this.functions = {
+      ...requests,
       ownerOf: (key, options) => peers.ownerOf(key, options),
       ownersOf: (key, options) => peers.ownersOf(key, options),
       watchOwners: (options, listener) => {

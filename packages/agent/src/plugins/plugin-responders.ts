@@ -1,5 +1,5 @@
 import { IncomingRequest, type Payload } from '@tserf/core';
-import { isStream, RequestRefusal, ResponseStream } from '@tserf/core/internal';
+import { isStream, mappedStream, RequestRefusal } from '@tserf/core/internal';
 import { jsonPayload } from './handle-event.js';
 
 /** A member's request as plain data, which can be passed to a thread. */
@@ -7,23 +7,6 @@ export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'd
 
 /** What a plugin has responded with. */
 export type PluginResponse = Payload | AsyncIterable<Payload>;
-
-/** Reads a stream one item at a time, which is how it crosses from one thread to another. */
-export interface ItemSource<Item> {
-  next(): Promise<IteratorResult<Item>>;
-  close(): Promise<void>;
-}
-
-/** Unlike a generator, the result closes its source even while that is producing an item. */
-export function streamOf<Item>(source: ItemSource<Item>): AsyncIterableIterator<Item> {
-  return {
-    next: () => source.next(),
-    return: () => source.close().then(() => ({ done: true, value: undefined })),
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
-}
 
 /**
  * `limit` is aborted when the entry's `timeout` expires or the plugin stops. Unlike
@@ -68,13 +51,6 @@ export class PluginResponders {
       limit,
     );
     if (!isStream(result)) return jsonPayload(result, 'the response');
-    const stream = new ResponseStream(result);
-    return streamOf({
-      async next() {
-        const { done, value } = await stream.next();
-        return done ? { done, value: undefined } : { value: jsonPayload(value, 'an item') };
-      },
-      close: () => stream.close(),
-    });
+    return mappedStream(result, (item) => jsonPayload(item, 'an item'));
   }
 }

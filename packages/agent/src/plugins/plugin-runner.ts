@@ -8,6 +8,7 @@ import {
   printable,
   RequestRefusal,
   ResponseStream,
+  streamOf,
   within,
   withSignal,
 } from '@tserf/core/internal';
@@ -31,7 +32,7 @@ import { eventIdOf, handleEvent } from './handle-event.js';
 import { eventContext } from './handler-context.js';
 import type { LoadedPlugin } from './load-plugin.js';
 import { PluginResources, type ResourceHost, type ResourceProblem } from './plugin-resources.js';
-import { type PluginResponse, streamOf } from './plugin-responders.js';
+import type { PluginResponse } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { problemText } from './problem-text.js';
 import { withErrorListener } from './process-guard.js';

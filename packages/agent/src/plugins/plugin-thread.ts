@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { QueryEvent, QueryResponse, UserEvent } from '@tserf/core';
-import { Ownership, RunningQuery } from '@tserf/core/internal';
+import { failureOf, Ownership, RunningQuery, withDeclarations } from '@tserf/core/internal';
 import { createBirpc } from 'birpc';
 import type { PoolReader } from '../health/pools/pool.js';
 import { checkedReading } from '../health/pools/protocol.js';
@@ -147,6 +147,8 @@ async function resultOf(work: () => Promise<unknown>): Promise<Result> {
     await agent.flush();
     return { value };
   } catch (thrown) {
+    const failure = failureOf(thrown);
+    if (failure.outcome !== 'REMOTE_ERROR') return { failure };
     const error = new Error(reasonOf(withPlace(thrown, plugin.file)));
     if (thrown instanceof Error && thrown.stack) error.stack = thrown.stack;
     return { error };
@@ -293,15 +295,17 @@ const context: HandlerContext = {
   },
   event: (name, payload, options) =>
     limited(() => agent.event(name, jsonPayload(payload), options)),
-  ...requestsThrough(agent),
-  onRequest(name, responder) {
-    responders.add(name, responder);
-    send(() => agent.onRequest(name));
-  },
-  offRequest(name) {
-    responders.remove(name);
-    send(() => agent.offRequest(name));
-  },
+  ...withDeclarations({
+    ...requestsThrough(agent),
+    onRequest(name, responder) {
+      responders.add(name, responder);
+      send(() => agent.onRequest(name));
+    },
+    offRequest(name) {
+      responders.remove(name);
+      send(() => agent.offRequest(name));
+    },
+  }),
   ownerOf: (key, options) => ownership.ownerOf(key, options),
   ownersOf: (key, options) => ownership.ownersOf(key, options),
   watchOwners: (options, listener) => ownership.watchOwners(options, listener),

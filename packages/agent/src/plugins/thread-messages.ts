@@ -4,11 +4,14 @@ import type {
   EventOptions,
   Payload,
   QueryOptions,
+  QueryResponse,
   QueryUpdate,
   RequestError,
   RequestOptions,
+  RequestTarget,
   SerfMember,
 } from '@tserf/core';
+import type { Failure } from '@tserf/core/internal';
 import type { CheckResult } from '../health/check.js';
 import type { PoolReading, ReadOccasion } from '../health/pools/pool.js';
 import type { Routing } from '../health/pools/routing.js';
@@ -55,14 +58,23 @@ export type Work =
  * RequestError would lose its code.
  */
 export type RequestResult =
-  | { readonly status: 'ok'; readonly payload: Uint8Array | undefined }
+  | ({ readonly status: 'ok' } & Pick<QueryResponse, 'from' | 'payload'>)
   | { readonly status: 'done' }
-  | ({ readonly status: 'error' } & Pick<RequestError, 'code' | 'message' | 'mayHaveRun'>);
+  | ({ readonly status: 'error' } & Pick<
+      RequestError,
+      'code' | 'message' | 'member' | 'mayHaveRun'
+    >)
+  | {
+      readonly status: 'coded';
+      readonly code: string;
+      readonly message: string;
+      readonly member: string;
+    };
 
 /** A request that a thread sends, under an ID that it chose. */
 export interface ThreadRequest {
   readonly id: number;
-  readonly member: string;
+  readonly target: RequestTarget;
   readonly name: string;
   readonly payload: Payload;
   readonly options: RequestOptions;
@@ -77,6 +89,8 @@ export interface Task {
 export interface Result {
   readonly value?: unknown;
   readonly error?: Error;
+  /** In place of an `error` whose code must reach the caller of a request. */
+  readonly failure?: Failure;
 }
 
 export type Loaded =

@@ -3,8 +3,10 @@ import type { IncomingRequest, Payload, Query, QueryEvent, RequestResponder } fr
 import {
   after,
   errorCode,
+  errorOfFailure,
   formatGoDuration,
   isTimeout,
+  streamOf,
   type Timer,
   within,
 } from '@tserf/core/internal';
@@ -15,7 +17,7 @@ import { reasonOf } from '../system/reason-of.js';
 import type { CallHooks, IncomingCall, Outcome } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
 import type { PluginConfig } from './load-plugin.js';
-import { type PluginResponder, streamOf } from './plugin-responders.js';
+import type { PluginResponder } from './plugin-responders.js';
 import type {
   AgentFunctions,
   Result,
@@ -345,7 +347,8 @@ export function endReason(error: unknown): string {
   return errorCode(error) === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : reasonOf(error);
 }
 
-function unwrapped({ value, error }: Result): unknown {
+function unwrapped({ value, error, failure }: Result): unknown {
+  if (failure !== undefined) throw errorOfFailure(failure);
   if (error !== undefined) throw error;
   return value;
 }

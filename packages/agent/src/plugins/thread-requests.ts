@@ -1,12 +1,11 @@
 // The requests that a threaded plugin sends. The agent makes them on the thread's behalf.
 
-import { QueryResponse, RequestError, type RequestOptions } from '@tserf/core';
-import { abortable } from '@tserf/core/internal';
+import { QueryResponse, RequestError, type RequestOptions, ResponderError } from '@tserf/core';
+import { abortable, type NamedRequests } from '@tserf/core/internal';
 import { jsonPayload } from './handle-event.js';
-import type { PeerFunctions } from './handler-context.js';
 import type { AgentFunctions, RequestResult, ThreadRequest } from './thread-messages.js';
 
-type Requests = Pick<PeerFunctions, 'request' | 'requestStream'>;
+type Requests = Pick<NamedRequests, 'request' | 'requestStream'>;
 type Calls = Pick<AgentFunctions, 'request' | 'requestStream' | 'nextItem' | 'cancelRequest'>;
 type RemoteCalls = Omit<Calls, 'cancelRequest'> & { cancelRequest(id: number): Promise<void> };
 
@@ -20,15 +19,16 @@ export function requestsThrough(agent: RemoteCalls): Requests {
 
   async function* responses(
     send: 'request' | 'requestStream',
-    ...[member, name, payload, { signal, ...options } = {}]: Parameters<Requests['request']>
+    ...[target, name, payload, { signal, ...options } = {}]: Parameters<Requests['request']>
   ) {
     if (open >= openLimit) {
-      const text = `request '${name}' to '${member}' failed: ${openLimit} others are in progress`;
+      const member = typeof target === 'string' ? target : '';
+      const text = `request '${name}' failed: ${openLimit} others are in progress`;
       throw new RequestError('REFUSED', member, text);
     }
     lastId += 1;
     const id = lastId;
-    const request = { id, member, name, payload: jsonPayload(payload), options };
+    const request = { id, target, name, payload: jsonPayload(payload), options };
     let isOver = false;
     // The loop may be paused, and the responder should hear of this at once.
     const cancel = () => void agent.cancelRequest(id);
@@ -38,11 +38,13 @@ export function requestsThrough(agent: RemoteCalls): Requests {
       let result = await abortable(signal, () => agent[send](request));
       for (; result.status === 'ok'; result = await abortable(signal, () => agent.nextItem(id))) {
         isOver = send === 'request';
-        yield new QueryResponse({ from: member, payload: result.payload });
+        yield new QueryResponse(result);
       }
       isOver = true;
       if (result.status === 'error')
-        throw new RequestError(result.code, member, result.message, result.mayHaveRun);
+        throw new RequestError(result.code, result.member, result.message, result.mayHaveRun);
+      if (result.status === 'coded')
+        throw new ResponderError(result.code, result.message, { member: result.member });
     } finally {
       open -= 1;
       signal?.removeEventListener('abort', cancel);
@@ -64,11 +66,11 @@ export function requestsFor(context: Requests): { readonly calls: Calls; close()
   const aborters = new Map<number, AbortController>();
   const streams = new Map<number, AsyncIterator<QueryResponse>>();
 
-  function argumentsOf({ id, member, name, payload, options }: ThreadRequest) {
+  function argumentsOf({ id, target, name, payload, options }: ThreadRequest) {
     const aborter = new AbortController();
     aborters.set(id, aborter);
     const all: RequestOptions = { ...options, signal: aborter.signal };
-    return [member, name, payload, all] as const;
+    return [target, name, payload, all] as const;
   }
 
   function forget(id: number): void {
@@ -120,10 +122,14 @@ async function resultOf(
     const response = await pending;
     return response === undefined
       ? { status: 'done' }
-      : { status: 'ok', payload: response.payload };
+      : { status: 'ok', from: response.from, payload: response.payload };
   } catch (error) {
+    if (error instanceof ResponderError) {
+      const { code, message, member = '' } = error;
+      return { status: 'coded', code, message, member };
+    }
     if (!(error instanceof RequestError)) throw error;
-    const { code, message, mayHaveRun } = error;
-    return { status: 'error', code, message, mayHaveRun };
+    const { code, message, member, mayHaveRun } = error;
+    return { status: 'error', code, message, member, mayHaveRun };
   }
 }

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import type { Tags } from '@tserf/core';
+import type { ClusterOptions, Tags } from '@tserf/core';
+import { TestNetwork } from '@tserf/core/testing';
 import type { HandlerDefinition } from '../plugins/define-handler.js';
 import { moduleUrl, registerPlugin } from '../plugins/load-plugin.js';
 import { forbidExit } from '../plugins/process-guard.js';
@@ -62,6 +63,11 @@ export interface TestClusterOptions<Input = unknown> {
  * ```
  */
 export class TestCluster<Input = unknown> {
+  /**
+   * Crashes nodes, partitions and delays the network, and loses responses. Its `start` adds a member
+   * that embeds the library.
+   */
+  readonly network: TestNetwork;
   readonly #nodes = new Map<string, TestNode>();
   readonly #options: TestClusterOptions<Input>;
   readonly #plugin: { readonly use: string; release(): void };
@@ -127,6 +133,8 @@ export class TestCluster<Input = unknown> {
       }),
       ...config,
     };
+    const { encrypt_key: encryptionKey, cluster: label = '' } = this.#settings;
+    this.network = new TestNetwork({ encryptionKey, label } as ClusterOptions);
   }
 
   /** All nodes, including stopped ones, in the order in which they were added. */
@@ -161,7 +169,7 @@ export class TestCluster<Input = unknown> {
       tags,
       entry: hasPlugin ? pluginEntry() : undefined,
       settings: this.#settings,
-      peers: () => this.nodes.filter(({ isRunning }) => isRunning),
+      network: this.network,
     });
     this.#nodes.set(name, node);
     await node.start();
@@ -182,6 +190,7 @@ export class TestCluster<Input = unknown> {
     try {
       await Promise.all(this.nodes.map((node) => node.stop()));
     } finally {
+      await this.network.stop();
       this.#plugin.release();
       this.#allowExit();
       // Retry, because the agent may still be writing the result of an interrupted command to the

@@ -27,14 +27,19 @@ import {
 import {
   type ClusterEvent,
   type RequestOptions as CoreRequestOptions,
+  type DeclaredCall,
+  type DeclaredStream,
   type Json,
   type MemberEventType,
   type MemberStatus,
+  type Parsed,
   type Payload,
   QueryEvent,
   type QueryResponse,
+  type Schema,
   type SerfMember,
   type Tags,
+  type Unparsed,
   UserEvent,
 } from '@tserf/core';
 import { queryForEvent } from '@tserf/core/internal';
@@ -320,23 +325,41 @@ export class TestHandler {
   /**
    * Delivers a member's request to an `onRequest` responder. Resolves to the response.
    *
-   * @throws {RequestError} The error that the sender would receive.
+   * @throws {RequestError} Or a `ResponderError`: the error that the sender would receive.
    */
+  request<Input extends Schema, Output extends Schema>(
+    call: DeclaredCall<Input, Output>,
+    input?: Unparsed<Input>,
+    options?: ArrivingRequestOptions,
+  ): Promise<Parsed<Output>>;
   request(
     name: string,
     payload?: Payload | Json,
-    { from = 'asker', ...options }: ArrivingRequestOptions = {},
-  ): Promise<QueryResponse> {
-    return this.#peers.receive(from, name, payload, options);
+    options?: ArrivingRequestOptions,
+  ): Promise<QueryResponse>;
+  request(call: unknown, input?: unknown, given: ArrivingRequestOptions = {}): unknown {
+    const { from = 'asker', ...options } = given;
+    return this.#peers
+      .requestsOf(from)
+      .request(this.#peers.node, call as string, input as Json, options);
   }
 
   /** Like `request`, for a responder that returns an async iterable. */
+  requestStream<Input extends Schema, Item extends Schema>(
+    call: DeclaredStream<Input, Item>,
+    input?: Unparsed<Input>,
+    options?: ArrivingRequestOptions,
+  ): AsyncIterableIterator<Parsed<Item>>;
   requestStream(
     name: string,
     payload?: Payload | Json,
-    { from = 'asker', ...options }: ArrivingRequestOptions = {},
-  ): AsyncIterableIterator<QueryResponse> {
-    return this.#peers.receiveForStream(from, name, payload, options);
+    options?: ArrivingRequestOptions,
+  ): AsyncIterableIterator<QueryResponse>;
+  requestStream(call: unknown, input?: unknown, given: ArrivingRequestOptions = {}): unknown {
+    const { from = 'asker', ...options } = given;
+    return this.#peers
+      .requestsOf(from)
+      .requestStream(this.#peers.node, call as string, input as Json, options);
   }
 
   /**

@@ -12,8 +12,9 @@ import {
   type RequestOptions,
   type TwoWayQuery,
 } from '@tserf/client';
-import type { Cluster, SerfMember, Tags } from '@tserf/core';
-import { byCodePoint, joinHostPort } from '@tserf/core/internal';
+import type { Cluster, Requests, SerfMember, Tags } from '@tserf/core';
+import { byCodePoint, joinHostPort, withDeclarations } from '@tserf/core/internal';
+import type { TestNetwork } from '@tserf/core/testing';
 import type { AuditRecord } from '@tserf/signing';
 import { type ServiceStatus, servicesQuery } from '../health/protocol.js';
 import type { AgentConfig } from '../main/config/agent-config.js';
@@ -36,8 +37,7 @@ export interface NodeParts {
   readonly entry: object | undefined;
   /** Additional keys for the configuration file. */
   readonly settings: Readonly<Record<string, unknown>> & { readonly rpc_auth: string };
-  /** The other nodes that are running. */
-  peers(): readonly TestNode[];
+  readonly network: TestNetwork;
 }
 
 interface Running {
@@ -69,6 +69,12 @@ export class TestNode {
    */
   #gossipPort = 0;
   #running: Running | undefined;
+  readonly #requests = withDeclarations({
+    request: async (...args) => this.#current.agent.peers.request(...args),
+    requestStream: (...args) => this.#current.agent.peers.requestStream(...args),
+    onRequest: (...args) => this.#current.agent.peers.onRequest(...args),
+    offRequest: (name) => this.#current.agent.peers.offRequest(name),
+  });
 
   constructor(parts: NodeParts) {
     this.name = parts.name;
@@ -158,12 +164,10 @@ export class TestNode {
   }
 
   /** Sends a request from this node to a member's responder, as `context.request` does. */
-  readonly request: Cluster['request'] = async (...args) =>
-    this.#current.agent.peers.request(...args);
+  readonly request: Requests['request'] = this.#requests.request;
 
   /** Like `request`, for a responder that returns an async iterable. */
-  readonly requestStream: Cluster['requestStream'] = (...args) =>
-    this.#current.agent.peers.requestStream(...args);
+  readonly requestStream: Requests['requestStream'] = this.#requests.requestStream;
 
   /** The owner of a key, as this node sees it. */
   readonly ownerOf: Cluster['ownerOf'] = (...args) => this.#current.agent.peers.ownerOf(...args);
@@ -223,13 +227,17 @@ export class TestNode {
    */
   async start(): Promise<void> {
     if (this.isRunning) throw new Error(`the node '${this.name}' is already running`);
+    const { network } = this.#parts;
     const agent = await startAgent(await this.#configWith(this.#entry), {
+      // The agent takes only the network's hook from these.
+      ...network.options({ node: this.name }, () => this.stop()),
       onLog: ({ level, text }) => void this.log.push(`${level} ${text}`),
     });
     try {
       this.#gossipPort = agent.bindAddress.port;
       await this.#awaitSetup(agent);
-      await this.#join(agent);
+      await agent.online;
+      await network.agreement();
       const authKey = this.#parts.settings.rpc_auth;
       const client = await Client.connect({ address: rpcAddressOf(agent), authKey });
       this.#running = { agent, client };
@@ -295,24 +303,6 @@ export class TestNode {
     const failed = agent.handlers().find(({ state }) => state === 'setup failed');
     if (failed !== undefined)
       throw new Error(`setup of '${failed.name}' failed on '${this.name}': ${failed.problem}`);
-  }
-
-  /** Joins every running node directly, which is much faster than waiting for gossip. */
-  async #join(agent: Agent): Promise<void> {
-    const peers = this.#parts.peers();
-    if (peers.length === 0) return;
-    const isAlive = (members: readonly SerfMember[], name: string) =>
-      members.some((member) => member.name === name && member.status === 'alive');
-    // Retry, because a connection can time out on a busy machine, and a restarted node must first
-    // refute its own failure.
-    await waitFor(async () => {
-      const unjoined = peers.filter(
-        (peer) => !isAlive(peer.members, this.name) || !isAlive(agent.members(), peer.name),
-      );
-      if (unjoined.length === 0) return true;
-      await agent.join(unjoined.map(({ member }) => joinHostPort(member.address, member.port)));
-      return false;
-    });
   }
 }
 

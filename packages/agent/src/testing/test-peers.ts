@@ -3,12 +3,19 @@ import {
   type IncomingRequest,
   type Json,
   type Payload,
-  type QueryResponse,
-  type RequestOptions,
+  type Requests,
+  type RequestTarget,
   type SerfMember,
   serfDefaults,
 } from '@tserf/core';
-import { Calls, Ownership, withJson } from '@tserf/core/internal';
+import {
+  Calls,
+  Metrics,
+  nodeMetrics,
+  Ownership,
+  withDeclarations,
+  withJson,
+} from '@tserf/core/internal';
 import type { Peers } from '../node/peers.js';
 
 /** A request that the plugin has sent. */
@@ -52,13 +59,17 @@ export class TestPeers implements Peers {
     });
   }
 
-  readonly request: Peers['request'] = (member, name, payload, options) => {
-    this.sent.push({ member, name, payload: withJson(payload) });
-    return this.#own.sent.send(member, name, payload, options);
+  get node(): string {
+    return this.#parts.node;
+  }
+
+  readonly request: Peers['request'] = (target, name, payload, options) => {
+    this.#record(target, name, payload);
+    return this.#own.sent.send(target, name, payload, options);
   };
-  readonly requestStream: Peers['requestStream'] = (member, name, payload, options) => {
-    this.sent.push({ member, name, payload: withJson(payload) });
-    return this.#own.sent.stream(member, name, payload, options);
+  readonly requestStream: Peers['requestStream'] = (target, name, payload, options) => {
+    this.#record(target, name, payload);
+    return this.#own.sent.stream(target, name, payload, options);
   };
   readonly onRequest: Peers['onRequest'] = (...args) => this.#own.received.add(...args);
   readonly offRequest: Peers['offRequest'] = (name) => this.#own.received.remove(name);
@@ -66,18 +77,9 @@ export class TestPeers implements Peers {
   readonly ownersOf: Peers['ownersOf'] = (...args) => this.#ownership.ownersOf(...args);
   readonly watchOwners: Peers['watchOwners'] = (...args) => this.#ownership.watchOwners(...args);
 
-  /** Delivers a request from another member to this node. */
-  receive(
-    from: string,
-    name: string,
-    payload: Payload | Json,
-    options: RequestOptions,
-  ): Promise<QueryResponse> {
-    return this.#callsOf(from).sent.send(this.#parts.node, name, payload, options);
-  }
-
-  receiveForStream(from: string, name: string, payload: Payload | Json, options: RequestOptions) {
-    return this.#callsOf(from).sent.stream(this.#parts.node, name, payload, options);
+  /** Returns the functions with which another member sends requests. */
+  requestsOf(member: string): Requests {
+    return withDeclarations(this.#callsOf(member).named);
   }
 
   /** Ends the requests that are still in progress, whose timers would keep the process alive. */
@@ -101,6 +103,13 @@ export class TestPeers implements Peers {
     void this.#ownership.membersChanged();
   }
 
+  #record(target: RequestTarget, name: string, payload: Payload | Json): void {
+    const ownerOf = ({ key, ...options }: Exclude<RequestTarget, string>) =>
+      this.#ownership.ownerOf(key, options)?.name;
+    const member = typeof target === 'string' ? target : ownerOf(target);
+    if (member !== undefined) this.sent.push({ member, name, payload: withJson(payload) });
+  }
+
   get #own(): Calls {
     return this.#callsOf(this.#parts.node);
   }
@@ -115,6 +124,9 @@ export class TestPeers implements Peers {
     const calls: Calls = new Calls({
       responseLimitBytes: serfDefaults.queryResponseStreamLimit,
       member: (name) => members().find((member) => member.name === name),
+      owners: this.#ownership,
+      metrics: new Metrics(nodeMetrics),
+      tracing: false,
       assertRunning() {},
       afterTurn: queueMicrotask,
       debug() {},

@@ -1,9 +1,10 @@
 // @module-tag ci
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster } from '@tserf/core';
+import { Cluster, defineCall, ResponderError } from '@tserf/core';
 import { describe, expect, test, vi } from 'vitest';
+import { z } from 'zod';
 import { HandlerCluster } from '../handlers/handler-cluster.js';
 
 const plugin = `
@@ -40,8 +41,8 @@ const patient = { timeoutMs: 60_000 };
 const soon = { timeout: 30_000 };
 
 /** Starts an agent with the plugin, and an application that embeds the library. */
-async function start(cluster: HandlerCluster, entry: object) {
-  writeFileSync(join(cluster.dir, 'shard.mjs'), plugin);
+async function start(cluster: HandlerCluster, entry: object, source = plugin) {
+  writeFileSync(join(cluster.dir, 'shard.mjs'), source);
   const agent = await cluster.start('agent', [{ use: './shard.mjs', ...entry }]);
   await vi.waitFor(() => expect(agent.handlers()[0]?.state).not.toBe('starting'), soon);
   const app = await Cluster.start({
@@ -60,7 +61,56 @@ async function start(cluster: HandlerCluster, entry: object) {
   };
 }
 
+const declaring = `
+  import { defineCall, ResponderError, z } from '@tserf/agent/plugin';
+  const half = defineCall({ name: 'half', input: z.int(), output: z.int() });
+  const countTo = defineCall({ name: 'count', input: z.int(), item: z.int() });
+  export default {
+    name: 'declaring',
+    setup({ onRequest, request, requestStream }) {
+      const app = { key: 'k', tags: { role: 'app' } };
+      onRequest(half, (value) => request(app, half, value).catch((error) => {
+        throw error instanceof ResponderError ? error : new ResponderError('SAW_' + error.code);
+      }));
+      onRequest(countTo, (to) => requestStream(app, countTo, to));
+    },
+  };`;
+
 describe('a plugin', { timeout: 120_000 }, () => {
+  test.each([false, true])(
+    'shares declared calls with an application (thread: %s)',
+    async (thread) => {
+      await using cluster = new HandlerCluster();
+      symlinkSync(
+        join(import.meta.dirname, '../../../../node_modules'),
+        join(cluster.dir, 'node_modules'),
+      );
+      await using started = await start(cluster, { thread }, declaring);
+      const { agent, app } = started;
+      const half = defineCall({ name: 'half', input: z.number(), output: z.number() });
+      const countTo = defineCall({ name: 'count', input: z.int(), item: z.int() });
+      app.onRequest(half, (value) => {
+        if (value < 0) throw new ResponderError('NEGATIVE', 'below zero');
+        return value / 2;
+      });
+      app.onRequest(countTo, async function* (to) {
+        yield* [1, 2];
+        if (to > 2) throw new ResponderError('TOO_FAR');
+      });
+      const halfOf = (value: number) => app.request('agent', half, value, patient);
+      const count = (to: number) =>
+        Array.fromAsync(app.requestStream('agent', countTo, to, patient));
+
+      expect(await halfOf(4)).toBe(2);
+      await expect(halfOf(-4)).rejects.toMatchObject({ code: 'NEGATIVE', message: 'below zero' });
+      await expect(halfOf(3)).rejects.toMatchObject({ code: 'SAW_INVALID_RESPONSE' });
+      await expect(halfOf(0.5)).rejects.toMatchObject({ code: 'INVALID_INPUT', mayHaveRun: false });
+      expect(await count(2)).toEqual([1, 2]);
+      await expect(count(3)).rejects.toMatchObject({ code: 'TOO_FAR' });
+      expect(agent.handlers()[0]?.failed).toBe(0);
+    },
+  );
+
   test.each([false, true])(
     'works with an application that embeds the library (thread: %s)',
     async (thread) => {

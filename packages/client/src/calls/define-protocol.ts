@@ -1,32 +1,7 @@
-/**
- * The subset of Standard Schema (https://standardschema.dev) that protocols use. Zod, Valibot and
- * ArkType schemas all implement it.
- */
-export interface Schema<Input = unknown, Output = Input> {
-  readonly '~standard': {
-    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
-    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
-  };
-}
+import type { Parsed, Schema, Unparsed } from '@tserf/core';
+import { isSchema } from '@tserf/core/schema';
 
-type Validation<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] };
-
-interface SchemaIssue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
-
-/** A schema's output type, which the receiver works with. */
-export type Parsed<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
-
-/** A schema's input type, which the sender provides. The value is sent as JSON. */
-export type Unparsed<S> = S extends Schema
-  ? DeepReadonly<NonNullable<S['~standard']['types']>['input']>
-  : never;
-
-type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
+export type { Parsed, Schema, Unparsed };
 
 /**
  * The permission that an RPC or HTTP client needs to send a request or query. Cluster members can
@@ -236,8 +211,4 @@ function specProblem(spec: CallSpec): string | undefined {
   if (unknownInSigned !== undefined) return `unknown key 'signed.${unknownInSigned}'`;
   const isValid = signed.resource === undefined || typeof signed.resource === 'function';
   return isValid ? undefined : "'signed.resource' must be a function";
-}
-
-function isSchema(value: Schema | undefined): boolean {
-  return typeof value?.['~standard']?.validate === 'function';
 }

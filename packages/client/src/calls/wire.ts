@@ -9,6 +9,7 @@
  * the plugin. The receiving agent responds only if the permission matches the plugin's declaration.
  * The version is omitted if it is 1. A request carries the same parts as fields of `handler-request`.
  */
+import { validate } from '@tserf/core/schema';
 import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
 import {
   type CallAddress,
@@ -271,27 +272,6 @@ export async function decodeReply(
 function invalidReply(problem: string): Failure {
   const message = `invalid reply: ${problem} (is the node running a different version of the plugin?)`;
   return { status: 'error', code: 'INVALID_REPLY', message };
-}
-
-/** Limits on the number of issues in a validation error, and on its length. */
-const problemLimits = { issues: 5, length: 500 };
-
-async function validate(
-  schema: Schema,
-  value: unknown,
-): Promise<{ readonly value: unknown } | { readonly problem: string }> {
-  try {
-    const result = await schema['~standard'].validate(value);
-    if (result.issues === undefined) return { value: result.value };
-    const issues = result.issues.slice(0, problemLimits.issues).map(({ path = [], message }) => {
-      const keys = path.map((step) => String(typeof step === 'object' ? step.key : step));
-      return keys.length === 0 ? message : `${keys.join('.')}: ${message}`;
-    });
-    return { problem: issues.join('; ').slice(0, problemLimits.length) };
-  } catch (error) {
-    // A refinement can throw, and deeply nested input can overflow the stack.
-    return { problem: String(error).slice(0, problemLimits.length) };
-  }
 }
 
 function splitLine(bytes: Uint8Array): { line: Uint8Array; rest: Uint8Array } | undefined {

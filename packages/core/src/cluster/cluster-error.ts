@@ -57,6 +57,12 @@ export type RequestErrorCode =
    * is not allowed.
    */
   | 'REFUSED'
+  /** The key has no owner: no live member has the `tags`, or fewer than `quorum` do. */
+  | 'NO_OWNER'
+  /** The input doesn't match the responder's declaration, so the responder was not called. */
+  | 'INVALID_INPUT'
+  /** The response, or an item of a stream, doesn't match the caller's declaration. */
+  | 'INVALID_RESPONSE'
   /** The responder threw an error (its message is included), or the response is too large. */
   | 'REMOTE_ERROR'
   /** No response arrived in time. Members that run Serf never respond to requests. */
@@ -80,7 +86,7 @@ export class ClusterError extends Error {
 export class RequestError extends ClusterError {
   override readonly name = 'RequestError';
   declare readonly code: RequestErrorCode;
-  /** The name of the member that the request was sent to. */
+  /** The name of the member that the request was sent to. It is empty for `NO_OWNER`. */
   readonly member: string;
   /** False if the responder certainly was not called, and never will be for this request. */
   readonly mayHaveRun: boolean;
@@ -91,6 +97,41 @@ export class RequestError extends ClusterError {
     this.member = member;
     this.mayHaveRun = mayHaveRun ?? ['UNREACHABLE', 'REMOTE_ERROR', 'TIMEOUT'].includes(code);
   }
+}
+
+/** Marks a `ResponderError` for other copies of this package, such as the agent's for a plugin's. */
+export const responderErrorBrand = Symbol.for('tserf.ResponderError');
+
+/**
+ * An error that a responder throws on purpose. The caller's request rejects with one that has the
+ * same `code` and message, whereas any other error arrives as a `RequestError`.
+ *
+ * @example
+ * ```ts
+ * cluster.onRequest(take, ({ amount }) => {
+ *   if (amount > left) throw new ResponderError('OVER_QUOTA', `only ${left} are left`);
+ * });
+ * ```
+ */
+export class ResponderError extends Error {
+  override readonly name: string = 'ResponderError';
+  readonly code: string;
+  /** On the caller's side, the name of the member that responded. */
+  readonly member: string | undefined;
+
+  /** @param code Up to 64 letters, digits, dashes and underscores. */
+  constructor(code: string, message?: string, options?: ErrorOptions & { member?: string }) {
+    super(message ?? code, options);
+    if (!isResponderCode(code))
+      throw new TypeError('a code must be 1 to 64 letters, digits, dashes or underscores');
+    this.code = code;
+    this.member = options?.member;
+    Object.defineProperty(this, responderErrorBrand, { value: true });
+  }
+}
+
+export function isResponderCode(code: unknown): code is string {
+  return typeof code === 'string' && /^[\w-]{1,64}$/.test(code);
 }
 
 /**

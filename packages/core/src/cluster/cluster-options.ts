@@ -15,6 +15,7 @@ import { badArgument, booleanOf, refuseUnknown, tagsOf, textOf, textsOf } from '
 import { ClusterError } from './cluster-error.js';
 import type { Logger } from './listeners.js';
 import { followAddress } from './own-address.js';
+import { testHook } from './test-hook.js';
 
 /** Options for a node. The defaults are suitable for a LAN. */
 export interface NodeOptions {
@@ -105,6 +106,10 @@ export interface NodeOptions {
    * winston logger. Messages match Serf's where Serf has an equivalent.
    */
   readonly logger?: Logger;
+  /**
+   * Whether requests are traced if the process has registered an OpenTelemetry SDK. Default: true.
+   */
+  readonly tracing?: boolean;
   /** Aborts startup. `Cluster.start` then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /**
@@ -145,6 +150,7 @@ const checks: {
   maxBlockedMs: blockedLimitOf,
   onEvent: functionOf,
   logger: loggerOf,
+  tracing: booleanOf,
   signal: signalOf,
   thread: booleanOf,
   swim: (value) => refuseUnknown(value, profiles.lan, 'swim', 'swim.'),
@@ -191,7 +197,8 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,
-    maxBlockedMs: maxBlockedMsOf(options),
+    // Under the test kit, the engine has no thread from which to watch this one.
+    maxBlockedMs: testHook in options ? 0 : maxBlockedMsOf(options),
   };
   if (!options.trustedNetwork) refuseOpenCluster(resolved);
   return resolved;

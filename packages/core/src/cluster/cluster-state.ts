@@ -1,6 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import { withRemedy } from '../common/remedy.js';
 import { abortable } from '../common/timer.js';
+import type { Intercept } from '../engine/world.js';
 import { type JoinState, mayOwn } from '../serf/join-state.js';
 import type { SerfMember } from '../serf/member.js';
 import { programPrefix } from '../serf/queries/query-names.js';
@@ -41,6 +42,14 @@ const eventChannel = channel('tserf:event');
 /** Maximum number of queries that wait for startup. One more releases them all. */
 const heldLimit = 1_024;
 
+interface StateOptions {
+  /** Whether the engine runs in a worker thread. */
+  readonly thread: boolean;
+  readonly intercept: Intercept | undefined;
+  readonly tracing: boolean;
+  readonly responseLimitBytes: number;
+}
+
 /**
  * The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them
  * to listeners, queries and responders.
@@ -53,7 +62,7 @@ export class ClusterState {
   readonly calls: Calls;
   readonly ownership = new Ownership({
     members: () => this.members,
-    excluded: () => (mayOwn(this.#joinState) && !this.#isEnding ? undefined : this.#name),
+    excluded: () => (mayOwn(this.#joinState) && !this.#stoppedOwning ? undefined : this.#name),
     listenerFailed: (error) => this.listeners.failed('watchOwners', error),
   });
   readonly metrics = new Metrics(nodeMetrics);
@@ -71,20 +80,29 @@ export class ClusterState {
   #bind: { readonly host: string; readonly port: number } | undefined;
   readonly #name: string;
   #joinState: JoinState = 'joining';
-  #isEnding = false;
+  #stoppedOwning: Promise<void> | undefined;
   /** The queries that wait for startup, or `undefined` once it is over. */
   #held: (() => void)[] | undefined = [];
 
-  /** @param thread Whether the engine runs in a worker thread. */
-  constructor(name: string, listeners: Listeners, thread: boolean, responseLimitBytes: number) {
+  constructor(
+    name: string,
+    listeners: Listeners,
+    { thread, intercept, ...callOptions }: StateOptions,
+  ) {
     this.#name = name;
     this.listeners = listeners;
-    this.link = new EngineLink(thread, {
-      notice: (notice) => this.#handleNotice(notice),
-      ended: (end) => this.#ended(end),
-    });
+    this.link = new EngineLink(
+      thread,
+      {
+        notice: (notice) => this.#handleNotice(notice),
+        ended: (end) => this.#ended(end),
+      },
+      intercept,
+    );
     this.calls = new Calls({
-      responseLimitBytes,
+      ...callOptions,
+      owners: this.ownership,
+      metrics: this.metrics,
       member: (member) => this.member(member),
       assertRunning: () => this.link.assertRunning(),
       send: (batches) => this.link.sendBatches(batches),
@@ -119,10 +137,10 @@ export class ClusterState {
     this.calls.received.open();
   }
 
-  /** Gives up this node's keys for good. */
-  stopOwning(): void {
-    this.#isEnding = true;
-    void this.ownership.membersChanged();
+  /** Gives up this node's keys for good. Resolves when the listeners have dealt with that. */
+  stopOwning(): Promise<void> {
+    this.#stoppedOwning ??= this.ownership.membersChanged();
+    return this.#stoppedOwning;
   }
 
   /** Sends a query and routes its responses to the returned object. */
@@ -189,7 +207,7 @@ export class ClusterState {
       case 'conflictLost': {
         const text = `another member is also named '${this.#name}' and won the cluster's vote`;
         const remedy = 'give each member a unique name';
-        this.stopOwning();
+        void this.stopOwning();
         this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
         break;
       }
@@ -257,7 +275,7 @@ export class ClusterState {
   }
 
   #ended(end: ClusterError): void {
-    this.stopOwning();
+    void this.stopOwning();
     this.#held = undefined;
     const hasCrashed = end.code === 'ENGINE_DIED';
     if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);

@@ -1,17 +1,31 @@
 import { EventEmitter } from 'node:events';
+import { errorText } from '../common/error-text.js';
 import { printable } from '../common/printable.js';
 import { withRemedy } from '../common/remedy.js';
+import type { Parsed, Schema } from '../common/schema.js';
 import { abortable, within } from '../common/timer.js';
 import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
-import type { SerfMember } from '../serf/member.js';
+import { nodeFamilies } from '../prometheus/node-families.js';
+import { addNodeMetrics } from '../prometheus/node-page.js';
+import { MetricsPage } from '../prometheus/page.js';
+import { released, type SerfMember, unfitTag } from '../serf/member.js';
 import { serfDefaults } from '../serf/options.js';
 import type { KeyReport } from '../serf/output.js';
 import { unsavedKeyMessage } from '../serf/queries/received-key-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
 import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
-import { closeLimitMs } from './calls/limits.js';
+import { withDeclarations } from './calls/declared-calls.js';
+import type { DeclaredCall, DeclaredStream } from './calls/define-call.js';
+import type { RequestTarget } from './calls/key-route.js';
+import { closeLimitMs, handOverLimitMs } from './calls/limits.js';
+import type {
+  CallResponder,
+  InputAndOptions,
+  Requests,
+  StreamResponder,
+} from './calls/requests.js';
 import type { RequestResponder } from './calls/responder.js';
 import type { RequestOptions } from './calls/sent-requests.js';
 import { ClusterError, JoinError, KeysError, keysProblem } from './cluster-error.js';
@@ -35,6 +49,7 @@ import { type OwnDiscovery, type OwnDiscoveryOption, ownDiscovery } from './own-
 import type { OwnerOptions, OwnersListener, ReplicaOptions } from './ownership.js';
 import type { Query, QueryOptions } from './query.js';
 import type { QueryResponder } from './responders.js';
+import { type TestHookOption, testHook } from './test-hook.js';
 
 /** How long startup waits for the other addresses, once this node has met a member. */
 const joinGraceMs = 250;
@@ -76,21 +91,35 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   readonly closed: Promise<void>;
   readonly #state: ClusterState;
+  readonly #requests: Requests;
   #entering: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
+  #closing: Promise<void> | undefined;
   /** The `join` option of a node that is still offline. */
   #deferredJoin: readonly string[] = [];
   readonly #discovery: Omit<OwnDiscovery, 'changed'>;
 
   private constructor(
     name: string,
-    options: ClusterOptions & OwnDiscoveryOption & LostEventsOption,
+    options: ClusterOptions & OwnDiscoveryOption & LostEventsOption & TestHookOption<Cluster>,
   ) {
     super();
-    const { thread = true, onEvent, logger, serf, [ownDiscovery]: discovery } = options;
+    const {
+      thread = true,
+      tracing = true,
+      onEvent,
+      logger,
+      serf,
+      [ownDiscovery]: discovery,
+    } = options;
     this.name = name;
-    const limitBytes = serf?.queryResponseStreamLimit ?? serfDefaults.queryResponseStreamLimit;
-    this.#state = new ClusterState(name, new Listeners(this, logger), thread, limitBytes);
+    this.#state = new ClusterState(name, new Listeners(this, logger), {
+      thread,
+      tracing,
+      intercept: options[testHook]?.intercept,
+      responseLimitBytes: serf?.queryResponseStreamLimit ?? serfDefaults.queryResponseStreamLimit,
+    });
+    this.#requests = withDeclarations(this.#state.calls.named);
     this.closed = this.#state.link.closed;
     const triesSeeds = !serf?.seeds?.length;
     this.#discovery = discovery ?? { firstAttempt: undefined, triesSeeds, discovers: false };
@@ -118,6 +147,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     if (follow !== undefined) cluster.#state.onOwnAddress = follow;
     try {
       await abortable(signal, () => startEngine(cluster.#state, resolved));
+      (options as TestHookOption<Cluster>)[testHook]?.started(cluster);
       if (resolved.startOffline) cluster.#deferredJoin = join;
       else await cluster.#enter(join, signal);
     } catch (error) {
@@ -228,12 +258,25 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
+   * Gives up this node's keys for good, while it stays alive and answers requests. It announces that
+   * with the tag `unfit=released`. Resolves once the listeners of `watchOwners` have finished with the
+   * change, so an `async` one can hand over state. `close` does this too, for a limited time.
+   *
+   * @throws {ClusterError} With `code` `REFUSED` if there is no room for the tag.
+   */
+  async releaseKeys(): Promise<void> {
+    const handedOver = this.#state.stopOwning();
+    await this.updateTags({ set: { [unfitTag]: released } });
+    await handedOver;
+  }
+
+  /**
    * Leaves the cluster gracefully. Resolves once the leave has been broadcast, after about a
    * second. The node keeps responding until `shutdown`. Idempotent. Most applications should call
    * `close` instead.
    */
   leave(): Promise<void> {
-    this.#state.stopOwning();
+    void this.#state.stopOwning();
     this.#leaving ??= this.#state.link.expectOk({ type: 'leave' });
     return this.#leaving;
   }
@@ -331,68 +374,113 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   /**
    * Sends a request to one member, which may be this node, and waits for the response. Both are
    * sent over TCP. Requests to the same member reach its responders in the order in which they were
-   * made, unless one of them fails. They are never retried. While many are in progress to one member,
-   * further ones wait for their turn, which counts toward their timeout.
+   * made, unless one of them fails. While many are in progress to one member, further ones wait for
+   * their turn, which counts toward their timeout.
    *
-   * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
-   * @returns The response, up to 1 MiB. It has no payload if the responder returned nothing.
-   * @throws {RequestError} As soon as the cause is known, with `code` `UNKNOWN_MEMBER`,
-   *   `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`. It is safe to repeat
-   *   the request unless `mayHaveRun` is set.
+   * @param target A member's name, or `{ key, tags }` for the owner of a key. If that owner has just
+   *   gone, and certainly hasn't run the request, it goes to the next. Nothing else is retried.
+   * @param call A declaration from `defineCall`, or a name.
+   * @param rest The input, up to 59 kB, and the options.
+   * @returns The validated output, up to 1 MiB.
+   * @throws {RequestError} As soon as the cause is known. It is safe to repeat the request unless
+   *   `mayHaveRun` is set.
+   * @throws {ResponderError} If the responder has thrown one.
+   * @example
+   * ```ts
+   * const left = await cluster.request({ key: customer, tags }, take, { customer });
+   * ```
+   */
+  request<Input extends Schema, Output extends Schema>(
+    target: RequestTarget,
+    call: DeclaredCall<Input, Output>,
+    ...rest: InputAndOptions<Input>
+  ): Promise<Parsed<Output>>;
+  /**
+   * Sends a request without a declaration. Objects and numbers are sent as JSON. The response has no
+   * payload if the responder returned nothing.
+   *
    * @example
    * ```ts
    * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
    * ```
    */
   request(
-    member: string,
+    target: RequestTarget,
     name: string,
     payload?: Payload | Json,
     options?: RequestOptions,
-  ): Promise<QueryResponse> {
-    return this.#state.calls.sent.send(member, name, payload, options);
+  ): Promise<QueryResponse>;
+  request(target: RequestTarget, call: unknown, input?: unknown, options?: RequestOptions) {
+    return this.#requests.request(target, call as string, input as Json, options) as unknown;
   }
 
   /**
    * Like `request`, for a responder that returns an async iterable. The request is sent when the
    * loop starts, and the responder produces items at the pace of the loop. Leaving the loop cancels
-   * it. If the responder returns anything else, that is the only item.
+   * it.
    *
-   * @param options `timeoutMs` limits each wait for an item, but not the time between the waits.
-   * @returns Any number of items, each up to 1 MiB.
+   * @param rest The input and the options. `timeoutMs` limits each wait for an item, but not the time
+   *   between the waits.
+   * @returns Any number of validated items, each up to 1 MiB.
    * @throws {RequestError} In the loop, after the items that have arrived.
    * @example
    * ```ts
-   * for await (const row of cluster.requestStream('db-1', 'export')) console.log(row.json());
+   * for await (const order of cluster.requestStream('db-1', orders)) console.log(order.id);
    * ```
    */
+  requestStream<Input extends Schema, Item extends Schema>(
+    target: RequestTarget,
+    call: DeclaredStream<Input, Item>,
+    ...rest: InputAndOptions<Input>
+  ): AsyncIterableIterator<Parsed<Item>>;
+  /** Reads a stream without a declaration. Any other response is its only item. */
   requestStream(
-    member: string,
+    target: RequestTarget,
     name: string,
     payload?: Payload | Json,
     options?: RequestOptions,
-  ): AsyncIterableIterator<QueryResponse> {
-    return this.#state.calls.sent.stream(member, name, payload, options);
+  ): AsyncIterableIterator<QueryResponse>;
+  requestStream(target: RequestTarget, call: unknown, input?: unknown, options?: RequestOptions) {
+    return this.#requests.requestStream(target, call as string, input as Json, options) as unknown;
   }
 
+  /** Registers the responder for a declared stream. It returns an iterable, which may be async. */
+  onRequest<Input extends Schema, Item extends Schema>(
+    call: DeclaredStream<Input, Item>,
+    responder: StreamResponder<Input, Item>,
+  ): this;
   /**
-   * Registers the responder for requests with this name. Its return value is sent as the response,
-   * or as a stream if it is an async iterable. If it throws, the sender receives the error message.
+   * Registers the responder for a declared call. It is called with the validated input, and its
+   * return value is the response. If it throws, the sender receives the error's message, and the
+   * `code` of a `ResponderError`.
    *
    * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
+   * @example
+   * ```ts
+   * cluster.onRequest(price, (product, { signal }) => database.priceOf(product, { signal }));
+   * ```
+   */
+  onRequest<Input extends Schema, Output extends Schema>(
+    call: DeclaredCall<Input, Output>,
+    responder: CallResponder<Input, Output>,
+  ): this;
+  /**
+   * Registers the responder for requests with this name. An async iterable is sent as a stream.
+   *
    * @example
    * ```ts
    * cluster.onRequest('get', ({ text }) => values.get(text));
    * ```
    */
-  onRequest(name: string, responder: RequestResponder): this {
-    this.#state.calls.received.add(name, responder);
+  onRequest(name: string, responder: RequestResponder): this;
+  onRequest(call: unknown, responder: unknown): this {
+    this.#requests.onRequest(call as string, responder as RequestResponder);
     return this;
   }
 
-  /** Removes the responder for requests with this name, if there is one. */
-  offRequest(name: string): this {
-    this.#state.calls.received.remove(name);
+  /** Removes the responder for a declaration or a name, if there is one. */
+  offRequest(call: string | DeclaredCall | DeclaredStream): this {
+    this.#requests.offRequest(call);
     return this;
   }
 
@@ -430,7 +518,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   /**
    * Calls `listener` with the current owners, soon after this call has returned, and again whenever
    * keys may have changed owners. That includes this node's own leave or shutdown. The listener is
-   * not awaited, and its errors are logged.
+   * awaited only by `releaseKeys` and `close`, and its errors are logged.
    *
    * @returns A function that stops watching.
    * @example
@@ -506,6 +594,21 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
+   * Returns this node's metrics in Prometheus's text format, under the names that an agent serves.
+   *
+   * @example
+   * ```ts
+   * response.setHeader('content-type', 'text/plain; version=0.0.4');
+   * response.end(await cluster.metricsText());
+   * ```
+   */
+  async metricsText(): Promise<string> {
+    const page = new MetricsPage(nodeFamilies);
+    addNodeMetrics(page, this.members, await this.metrics());
+    return page.text();
+  }
+
+  /**
    * Returns the statistics that Serf reports, under the same names, plus counters of rejected and
    * dropped messages. All values are strings.
    */
@@ -538,19 +641,44 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Leaves the cluster gracefully and finishes the requests that are in progress, both incoming and
-   * outgoing. It waits up to five seconds in total, and then calls `shutdown`. Call it on SIGINT and
-   * SIGTERM. It is idempotent and never rejects.
+   * Releases this node's keys, leaves the cluster gracefully, and finishes the requests that are in
+   * progress, both incoming and outgoing. It waits up to five seconds in total, and then calls
+   * `shutdown`. Call it on SIGINT and SIGTERM. It is idempotent and never rejects.
    */
-  async close(): Promise<void> {
-    const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const untilMs = performance.now() + closeLimitMs;
+    const isRunning = () => this.#state.link.end === undefined;
+    if (isRunning() && this.#leaving === undefined) await this.#handOver();
+    const leaving = isRunning() ? this.leave() : Promise.resolve();
     const drained = leaving.catch(() => undefined).then(() => this.#state.calls.idle());
-    await within(closeLimitMs, drained, undefined);
+    await within(untilMs - performance.now(), drained, undefined);
     if (!this.#state.calls.received.isIdle) {
       const text = `cluster: Abandoning the requests that were not answered within ${closeLimitMs / 1_000} s of close()`;
       this.#state.listeners.report('WARN', text);
     }
     await this.shutdown();
+  }
+
+  /** If the listeners need no time, the leave itself tells the others soon enough. */
+  async #handOver(): Promise<void> {
+    const handedOver = this.#state.stopOwning().then(() => true);
+    if (await within(0, handedOver, false)) return;
+    const warn = (text: string) => this.#state.listeners.report('WARN', `cluster: ${text}`);
+    const announced = this.releaseKeys().catch((error) => {
+      if (this.#leaving === undefined) warn(`The keys could not be released: ${errorText(error)}`);
+    });
+    if (
+      await within(handOverLimitMs, Promise.race([handedOver, announced.then(() => true)]), false)
+    )
+      return;
+    warn(
+      `Leaving although a listener of watchOwners has not finished within ${handOverLimitMs / 1_000} s of close(). To give it more time, await releaseKeys() first`,
+    );
   }
 
   /** Calls `close`, for `await using`. */
@@ -563,7 +691,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * After a leave, it waits up to a second for its last responses to arrive. Idempotent.
    */
   shutdown(): Promise<void> {
-    this.#state.stopOwning();
+    void this.#state.stopOwning();
     this.#state.calls.close();
     return this.#state.link.shutdown();
   }

@@ -8,7 +8,13 @@ import {
   type EngineResult,
   shutdownRequest,
 } from '../engine/protocol.js';
-import { type EngineHost, inlineHost, workerHost } from '../engine/thread/host.js';
+import {
+  type EngineHost,
+  type HostListener,
+  inlineHost,
+  workerHost,
+} from '../engine/thread/host.js';
+import type { Intercept } from '../engine/world.js';
 import { ClusterError, type ClusterErrorCode } from './cluster-error.js';
 
 /** How long the engine may take to close its sockets before its thread is terminated. */
@@ -65,7 +71,7 @@ export class EngineLink {
   #end: ClusterError | undefined;
   #eviction: ClusterError | undefined;
 
-  constructor(inThread: boolean, listener: EngineListener) {
+  constructor(inThread: boolean, listener: EngineListener, intercept?: Intercept) {
     this.#listener = listener;
     this.#settleClosed = { resolve: () => undefined, reject: () => undefined };
     this.closed = new Promise((resolve, reject) => {
@@ -73,12 +79,14 @@ export class EngineLink {
     });
     // Prevents an unhandled rejection from crashing the process.
     this.closed.catch(() => undefined);
-    this.#host = (inThread ? workerHost : inlineHost)({
+    const hostListener: HostListener = {
       notices: (batch) => {
         for (const notice of batch) this.#handleNotice(notice);
       },
       ended: (cause) => this.#engineEnded(cause),
-    });
+    };
+    this.#host =
+      inThread && !intercept ? workerHost(hostListener) : inlineHost(hostListener, intercept);
   }
 
   /** Why the engine stopped, or `undefined` while it is running. */

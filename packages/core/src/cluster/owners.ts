@@ -18,6 +18,7 @@ export class Owners<Member extends { readonly name: string; readonly tags?: Tags
   /** Sorted by name. */
   readonly members: readonly Member[];
   readonly #hashed: readonly Candidate<Member>[];
+  #fingerprint: string | undefined;
 
   constructor(members: readonly Member[]) {
     this.members = Object.freeze([...members].sort((a, b) => byCodePoint(a.name, b.name)));
@@ -26,6 +27,18 @@ export class Owners<Member extends { readonly name: string; readonly tags?: Tags
       hash: hashOf(member.name),
       handicap: handicapOf(member) * scoreLimit,
     }));
+  }
+
+  /**
+   * A short text that is equal, on any member, for two sets of owners that rank the same members
+   * alike. Send it along to learn whether another member agrees on who owns what.
+   */
+  get fingerprint(): string {
+    if (this.#fingerprint === undefined) {
+      const ranking = this.members.map((member) => [member.name, handicapOf(member)]);
+      this.#fingerprint = digestOf(JSON.stringify(ranking)).toString('base64url', 0, 12);
+    }
+    return this.#fingerprint;
   }
 
   /** Returns the owner of a key, or `undefined` if there are no members. */
@@ -75,10 +88,13 @@ interface Hash {
 }
 
 function hashOf(text: string): Hash {
-  // Loaded lazily, because every CLI command imports this module and most don't need `node:crypto`.
-  const { createHash } = process.getBuiltinModule('node:crypto');
-  const digest = createHash('sha256').update(text).digest();
+  const digest = digestOf(text);
   return { high: digest.readUInt32BE(0), low: digest.readUInt32BE(4) };
+}
+
+function digestOf(text: string): Buffer {
+  // Loaded lazily, because every CLI command imports this module and most don't need `node:crypto`.
+  return process.getBuiltinModule('node:crypto').hash('sha256', text, 'buffer');
 }
 
 /**

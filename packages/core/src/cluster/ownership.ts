@@ -1,4 +1,4 @@
-import { handicapOf, type SerfMember, type Tags } from '../serf/member.js';
+import { handicapOf, released, type SerfMember, type Tags, unfitTag } from '../serf/member.js';
 import { badArgument, integerOf, refuseUnknown, tagsOf } from './arguments.js';
 import { Owners } from './owners.js';
 
@@ -123,6 +123,7 @@ export class Ownership {
       (member) =>
         member.status === 'alive' &&
         member.name !== excluded &&
+        member.tags[unfitTag] !== released &&
         wanted.every(([tag, value]) => member.tags[tag] === value),
     );
     const owners = candidates.length < quorum ? nobody : new Owners(candidates);

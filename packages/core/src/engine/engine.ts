@@ -30,7 +30,7 @@ import type { EngineCommand, EngineNotice, EngineOptions, EngineResult } from '.
 import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
 import { TimerQueue } from './timer-queue.js';
-import type { Application } from './world.js';
+import type { Application, Intercept, World } from './world.js';
 
 /** How long a node that has left may take to deliver its last responses. */
 const flushLimitMs = 1_000;
@@ -62,17 +62,25 @@ export class Engine {
    * Binds the sockets and starts the node. On failure, it releases the ports and rejects with an
    * EngineStartError.
    */
-  static async start(options: EngineOptions, application: Application): Promise<Engine> {
+  static async start(
+    options: EngineOptions,
+    application: Application,
+    intercept: Intercept = (world) => world,
+  ): Promise<Engine> {
     const parts = await prepare(options);
     try {
-      return new Engine(parts, application);
+      return new Engine(parts, application, intercept);
     } catch (error) {
       await Promise.all([parts.transport.close(), parts.snapshot?.close()]);
       throw error;
     }
   }
 
-  private constructor(parts: EngineParts, { notify, hasRoomFor }: Application) {
+  private constructor(
+    parts: EngineParts,
+    { notify, hasRoomFor }: Application,
+    intercept: Intercept,
+  ) {
     const { options, serf, seal, transport, choice, snapshot } = parts;
     this.#parts = parts;
     this.#notify = notify;
@@ -89,6 +97,18 @@ export class Engine {
     const { keys, keyringFile } = options;
     const persistsKeys = keyringFile !== undefined;
     this.#node = new SerfNode(serf, this.#random, snapshot?.restored, keys, persistsKeys);
+    const world: World = {
+      nowMs: () => performance.now(),
+      wallClockMs: () => Date.now(),
+      at: (atMs, run) => this.#timers.at(atMs, run),
+      send: (packet, to, failed) =>
+        transport.udp.send(packet, to, failed && ((error) => this.#guard(() => failed(error)))),
+      dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
+      lookUp: (address) => this.#lookUp(address),
+      stalledMs: () => this.#timers.stalledMs(),
+      notify,
+      hasRoomFor,
+    };
     this.#shell = new Shell(
       {
         node: options.node,
@@ -104,18 +124,11 @@ export class Engine {
           options.allowedNetworks.length === 0 ? undefined : new Networks(options.allowedNetworks),
       },
       snapshot === undefined ? this.#node : recorded(this.#node, snapshot),
-      {
-        nowMs: () => performance.now(),
-        wallClockMs: () => Date.now(),
-        at: (atMs, run) => this.#timers.at(atMs, run),
-        send: (packet, to, failed) =>
-          transport.udp.send(packet, to, failed && ((error) => this.#guard(() => failed(error)))),
-        dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
-        lookUp: (address) => this.#lookUp(address),
-        stalledMs: () => this.#timers.stalledMs(),
-        notify,
-        hasRoomFor,
-      },
+      intercept(world, {
+        name: options.node,
+        node: this.#node,
+        feed: (input) => this.#guard(() => this.#shell.feed(input)),
+      }),
       (error) => this.#die(error),
     );
     observeNode(this.#node, transport.udp);

@@ -1,4 +1,6 @@
 import type { Connection } from '../net/connection.js';
+import type { SerfInput } from '../serf/input.js';
+import type { SerfNode } from '../serf/serf-node.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { EngineNotice } from './protocol.js';
 
@@ -21,6 +23,15 @@ export interface World extends Application {
   lookUp(address: string): Promise<readonly Endpoint[]>;
   /** How long what is read now may have been waiting, because this thread wasn't running. */
   stalledMs(): number;
+}
+
+/** Lets a test change a node's world. The engine must then run in the application's thread. */
+export type Intercept = (world: World, node: InterceptedNode) => World;
+
+export interface InterceptedNode {
+  readonly name: string;
+  readonly node: SerfNode;
+  feed(input: SerfInput): void;
 }
 
 /** The engine's way to the application's thread. */

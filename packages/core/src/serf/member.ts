@@ -26,6 +26,9 @@ export interface SerfMember {
 /** A member that has this tag, with any value, ranks last among the candidates for a key. */
 export const unfitTag = 'unfit';
 
+/** The value of that tag on a member that has released its keys, and is no candidate at all. */
+export const released = 'released';
+
 /** The values that a node gives its own `unfit` tag. */
 export type Unfitness =
   /** The application's thread is blocked, or recently was. */

@@ -3,7 +3,7 @@ import { changeTags, encodeTags, metaLimitBytes, type TagChanges } from '../wire
 import type { SerfContext } from './context.js';
 import type { RequestId } from './input.js';
 import { withMarker } from './marker.js';
-import { type Tags, type Unfitness, unfitTag } from './member.js';
+import { released, type Tags, type Unfitness, unfitTag } from './member.js';
 import { tagsProblem } from './options-problem.js';
 
 /** The token of an update that no request waits for. Requests have positive IDs. */
@@ -30,6 +30,7 @@ export class OwnTags {
   get tags(): Tags {
     const { protocol } = this.#context.options;
     if (this.#unfitness === undefined || protocol < firstProtocolWithTags) return this.#tags;
+    if (this.#tags[unfitTag] === released) return this.#tags;
     const tags = changeTags(this.#tags, { set: { [unfitTag]: this.#unfitness } });
     // The marker needs the last byte.
     return encodeTags(tags, protocol).length < metaLimitBytes ? tags : this.#tags;
@@ -43,7 +44,7 @@ export class OwnTags {
     const timeoutMs = this.#context.options.broadcastTimeoutMs;
     if (after !== before)
       this.#context.feedSwim({ type: 'updateMeta', token: unrequested, timeoutMs });
-    return unfitness === undefined || after === unfitness;
+    return unfitness === undefined || after === unfitness || after === released;
   }
 
   /** Encodes the tags as metadata for the membership layer. */

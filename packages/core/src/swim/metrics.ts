@@ -7,8 +7,16 @@ const keptValues = 64;
  */
 const labelLimit = 1_000;
 
-/** A counter accumulates, a gauge has a current value, and a sample measures sizes or durations. */
-type MetricType = 'counter' | 'gauge' | 'sample';
+/** The upper bounds of a histogram's buckets. */
+const bucketBoundsMs: readonly number[] = [
+  1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000,
+];
+
+/**
+ * A counter accumulates, a gauge has a current value, and a sample measures sizes or durations. A
+ * histogram is a sample of durations that also has `buckets`.
+ */
+type MetricType = 'counter' | 'gauge' | 'sample' | 'histogram';
 
 /** The metrics that a registry knows, by name. */
 export type MetricTable = Readonly<Record<string, MetricType>>;
@@ -19,6 +27,8 @@ export interface Measured {
   readonly sum: number;
   /** The most recent values, oldest first. */
   readonly newest: readonly number[];
+  /** For the durations of requests, how many were up to each bound and above the one before. */
+  readonly buckets?: readonly { readonly upToMs: number; readonly count: number }[];
 }
 
 /**
@@ -42,6 +52,7 @@ interface Series {
   sum: number;
   /** A ring buffer. The next value goes to index `count % keptValues`. */
   readonly values: number[];
+  readonly buckets: { readonly upToMs: number; count: number }[] | undefined;
 }
 
 /**
@@ -59,12 +70,14 @@ export class Metrics<Table extends MetricTable> {
   }
 
   /** Increments a counter or records a sample. */
-  add(name: NameOf<Table, 'counter' | 'sample'>, value = 1, label?: string): void {
+  add(name: NameOf<Table, 'counter' | 'sample' | 'histogram'>, value = 1, label?: string): void {
     const series = this.#series.get(name)?.get(label) ?? this.#create(name, label);
     if (series === undefined) return;
     series.values[series.count % keptValues] = value;
     series.count += 1;
     series.sum += value;
+    const bucket = series.buckets?.find(({ upToMs }) => value <= upToMs);
+    if (bucket !== undefined) bucket.count += 1;
   }
 
   /** Sets a gauge. */
@@ -91,7 +104,7 @@ export class Metrics<Table extends MetricTable> {
       return { type: 'counter', name, label, count: value, sum: value, newest: [1] };
     });
     const all = [...this.#series.values()].flatMap((labeled) => [...labeled.values()]);
-    const added = all.map(({ values, ...series }): Metric => {
+    const added = all.map(({ values, buckets, ...series }): Metric => {
       const { name, label, sum } = series;
       const type = this.#table[name] ?? 'counter';
       if (type === 'gauge') return { type, name, label, value: sum };
@@ -100,7 +113,13 @@ export class Metrics<Table extends MetricTable> {
         series.count <= keptValues
           ? [...values]
           : [...values.slice(oldest), ...values.slice(0, oldest)];
-      return { type, ...series, newest };
+      if (type !== 'histogram') return { type, ...series, newest };
+      return {
+        type: 'sample',
+        ...series,
+        newest,
+        buckets: buckets?.map((each) => ({ ...each })) ?? [],
+      };
     });
     return [...observed, ...added];
   }
@@ -108,7 +127,11 @@ export class Metrics<Table extends MetricTable> {
   #create(name: string, label: string | undefined): Series | undefined {
     const labeled = this.#series.get(name) ?? new Map<string | undefined, Series>();
     if (label !== undefined && labeled.size >= labelLimit) return undefined;
-    const series = { name, label, count: 0, sum: 0, values: [] };
+    const isHistogram = this.#table[name] === 'histogram';
+    const buckets = isHistogram
+      ? bucketBoundsMs.map((upToMs) => ({ upToMs, count: 0 }))
+      : undefined;
+    const series = { name, label, count: 0, sum: 0, values: [], buckets };
     labeled.set(label, series);
     this.#series.set(name, labeled);
     return series;

@@ -172,6 +172,16 @@ export const nodeMetrics = {
   /** Failed writes to the keyring file. */
   failed_keyring_writes: 'counter',
 
+  // Requests
+  /** Duration of a request that this node sent, in milliseconds, with its name as a suffix. */
+  'tserf.requests.sent': 'histogram',
+  /** Requests of this node that failed, with the name and the error's code as suffixes. */
+  'tserf.requests.sent.errors': 'counter',
+  /** Duration of a request that this node received, in milliseconds, with its name as a suffix. */
+  'tserf.requests.received': 'histogram',
+  /** Requests to this node that failed, with the name and the error's code as suffixes. */
+  'tserf.requests.received.errors': 'counter',
+
   // Delivery to the application
   /** Events dropped because the main thread was too busy to receive them. */
   dropped_events: 'counter',

@@ -14,10 +14,24 @@ import { bool, type Codec, lossyText, messageStruct, optional, u32, uint } from 
 /** Maximum size of a call's name and payload together. */
 export const callLimitBytes = 60_000;
 
-/** The position in this list is sent on the wire. */
-const outcomes = ['ok', 'NO_RESPONDER', 'REFUSED', 'REMOTE_ERROR', 'UNREACHABLE'] as const;
+/** Maximum size of a call's `trace`. */
+export const traceLimitBytes = 8_192;
 
-/** How a call has ended. Unless it is `ok`, the payload of the reply is the reason as text. */
+/** The position in this list is sent on the wire. */
+const outcomes = [
+  'ok',
+  'NO_RESPONDER',
+  'REFUSED',
+  'REMOTE_ERROR',
+  'UNREACHABLE',
+  'INVALID_INPUT',
+  'coded',
+] as const;
+
+/**
+ * How a call has ended. Unless it is `ok`, the payload of the reply is the reason as text. That of
+ * `coded` starts with the responder's own code and a colon.
+ */
 export type Outcome = (typeof outcomes)[number];
 
 type Payload = Uint8Array | undefined;
@@ -33,6 +47,8 @@ export type CallerMessage =
        * knows no messages other than `call` and `reply`.
        */
       readonly limit: number | undefined;
+      /** The headers of OpenTelemetry's propagators, as a JSON object. */
+      readonly trace: string | undefined;
       readonly payload: Payload;
     }
   /** The responder may start an item while all earlier ones together weigh less than `limit`. */
@@ -83,6 +99,7 @@ export const callCodecs: {
     name: ['Name', lossyText],
     timeoutMs: ['Timeout', count],
     limit: ['Limit', optional(count)],
+    trace: ['Trace', optional(lossyText)],
   }),
   pull: messageStruct('pull', { id, limit: ['Limit', count] }),
   cancel: messageStruct('cancel', { id, isExpired: ['Expired', bool] }),

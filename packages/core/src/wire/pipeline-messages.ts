@@ -9,7 +9,7 @@
  *                                       ←    goodbye, if the acceptor wants to close the stream
  */
 
-import { type CallMessage, callCodecs, callLimitBytes } from './call-messages.js';
+import { type CallMessage, callCodecs, callLimitBytes, traceLimitBytes } from './call-messages.js';
 import { compressedIfShorter, decodeCompressed, isCompressible } from './compression.js';
 import { DecodeError } from './decode-error.js';
 import { MsgpackReader } from './msgpack-reader.js';
@@ -179,6 +179,8 @@ function readMessage(reader: MsgpackReader): PipelineMessage | undefined {
   }
   if (message.type === 'call' && message.name.length + (length ?? 0) > callLimitBytes)
     throw new DecodeError('TOO_LARGE', `request larger than ${callLimitBytes} bytes`);
+  if (message.type === 'call' && (message.trace?.length ?? 0) > traceLimitBytes)
+    throw new DecodeError('TOO_LARGE', `trace larger than ${traceLimitBytes} bytes`);
   if (message.type === 'call' || message.type === 'reply' || message.type === 'item')
     (message as { payload: Uint8Array | undefined }).payload = payload;
   return message;

@@ -1,14 +1,21 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { z } from 'zod';
 import { Calls } from '../../src/cluster/calls/calls.js';
-import { ClusterError } from '../../src/cluster/cluster-error.js';
+import { withDeclarations } from '../../src/cluster/calls/declared-calls.js';
+import { defineCall } from '../../src/cluster/calls/define-call.js';
+import { ClusterError, ResponderError } from '../../src/cluster/cluster-error.js';
 import type { CallCommand } from '../../src/engine/protocol.js';
 import type { SerfMember } from '../../src/serf/member.js';
+import { Metrics } from '../../src/swim/metrics.js';
+import { nodeMetrics } from '../../src/swim/node-metrics.js';
 import { DecodeError } from '../../src/wire/decode-error.js';
 import {
   decodePipelineMessages,
   encodeMessages,
   type PipelineMessage,
 } from '../../src/wire/pipeline-messages.js';
+
+const declared = defineCall({ name: 'declared', input: z.object({ count: z.int() }) });
 
 /**
  * Gives a batch to a node that has a request and a stream open to its sender. Nothing may throw,
@@ -50,6 +57,9 @@ function newCalls(send: (batches: readonly CallCommand[]) => void): Calls {
   const calls = new Calls({
     responseLimitBytes: 1_024,
     member: () => ({ status: 'alive' }) as SerfMember,
+    owners: { ownerOf: () => undefined, ownersOf: () => [] },
+    metrics: new Metrics(nodeMetrics),
+    tracing: true,
     assertRunning() {},
     afterTurn: queueMicrotask,
     debug() {},
@@ -62,11 +72,13 @@ function newCalls(send: (batches: readonly CallCommand[]) => void): Calls {
   calls.received.add('list', async function* () {
     yield* 'abc';
   });
+  withDeclarations(calls.named).onRequest(declared, () => {});
   calls.received.open();
   return calls;
 }
 
 function codeOf(error: unknown): string {
+  if (error instanceof ResponderError) return 'coded';
   if (!(error instanceof ClusterError)) throw error;
   return error.code;
 }

@@ -88,7 +88,14 @@ export const answers = [...streams, ...newestStreams]
 
 const someBytes = Uint8Array.of(1, 2, 3);
 
-const call = { type: 'call', id: 1, timeoutMs: 5_000, limit: 2_000, payload: someBytes } as const;
+const call = {
+  type: 'call',
+  id: 1,
+  timeoutMs: 5_000,
+  limit: 2_000,
+  trace: '{"traceparent":"00-1-2-01"}',
+  payload: someBytes,
+} as const;
 
 /** The calls that `CallIntake` has open have the IDs 1 and 2. */
 const callMessages: PipelineMessage[][] = [
@@ -100,6 +107,8 @@ const callMessages: PipelineMessage[][] = [
     { ...call, name, id: 2 },
   ]),
   [{ type: 'reply', id: 1, outcome: 'REFUSED', payload: someBytes }],
+  [{ type: 'reply', id: 1, outcome: 'coded', payload: Buffer.from('FULL: no room') }],
+  [{ ...call, name: 'declared', payload: Buffer.from('{"count":1}') }],
   [
     { type: 'item', id: 2, index: 0, payload: someBytes },
     { type: 'ask', id: 2 },
@@ -118,6 +127,7 @@ export const frames = [
     name: 'get',
     timeoutMs: 5_000,
     limit: undefined,
+    trace: undefined,
     payload: someBytes,
   }),
   ...callMessages.map((messages) => frameOf(...messages)),

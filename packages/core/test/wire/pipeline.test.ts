@@ -28,6 +28,7 @@ const message: fc.Arbitrary<PipelineMessage> = fc.oneof(
     name: fc.string(),
     timeoutMs: id,
     limit: fc.option(id, { nil: undefined }),
+    trace: fc.option(fc.string(), { nil: undefined }),
     payload,
   }),
   fc.record({ type: fc.constant('item'), id, index: id, payload }),
@@ -113,10 +114,16 @@ const oversized = {
   name: 'a',
   timeoutMs: 1,
   limit: 0,
+  trace: undefined,
   payload: new Uint8Array(60_000),
 } as const;
 
 test.each([
+  [
+    'TOO_LARGE',
+    plainSeal,
+    frameOf([{ ...oversized, payload: undefined, trace: 'x'.repeat(8_193) }]),
+  ],
   ['NOT_ENCRYPTED', encryptedSeal, frameOf([ack])],
   ['NO_KEYRING', plainSeal, frameOf([ack], encryptedSeal)],
   ['WRONG_KEY', { ...encryptedSeal, label: 'other' }, frameOf([ack], encryptedSeal)],

@@ -1,6 +1,7 @@
-import type { Cluster, IncomingRequest, SerfMember } from '@tserf/core';
+import type { IncomingRequest, SerfMember } from '@tserf/core';
 import { handicapOf } from '@tserf/core/internal';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
+import type { Peers } from '../../node/peers.js';
 import type { Log } from '../../system/log/log-record.js';
 import type { Supervise } from '../../system/supervisor.js';
 import { askWitness, progressRequest } from '../single/witnesses.js';
@@ -26,7 +27,7 @@ export interface ScheduledHandler {
 interface SchedulesHost {
   self(): { readonly name: string };
   members(): readonly Pick<SerfMember, 'name' | 'tags'>[];
-  readonly peers: Pick<Cluster, 'request'>;
+  readonly peers: Pick<Peers, 'request'>;
   readonly log: Log;
   readonly supervise: Supervise;
 }

@@ -1,8 +1,9 @@
 // What events and schedules share when they run on one member: whom that member tells about its
 // work, and how. See docs/internals/protocol/single.md.
 
-import { type Cluster, ClusterError } from '@tserf/core';
+import { ClusterError } from '@tserf/core';
 import { reachesLeaving } from '@tserf/core/internal';
+import type { Peers } from '../../node/peers.js';
 
 /** The request with which the candidates for a handler tell each other what they have done. */
 export const progressRequest = '_tserf_schedule';
@@ -39,7 +40,7 @@ export type WitnessReply =
 
 /** Never rejects. */
 export async function askWitness(
-  peers: Pick<Cluster, 'request'>,
+  peers: Pick<Peers, 'request'>,
   member: string,
   request: string,
   payload: object,

@@ -62,7 +62,7 @@ class World {
       self: () => ({ name: member }),
       members: () => [...this.unfit].map((name) => ({ name, tags: { unfit: 'blocked' } })),
       log: (_, text) => this.log.push(`${member}: ${text}`),
-      peers: { request: (to, name, payload) => this.#request(member, to, name, payload) },
+      peers: { request: (to, name, payload) => this.#request(member, String(to), name, payload) },
     });
     this.#running.set(member, schedules);
     const save = async (value: unknown) => {

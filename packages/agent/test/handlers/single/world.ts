@@ -174,7 +174,7 @@ export class Process {
       peers: {
         ownersOf: (key) => this.#ownership.ownersOf(key),
         watchOwners: (options, listener) => this.#ownership.watchOwners(options, listener),
-        request: (to, _name, payload, options) => world.request(this, to, payload, options),
+        request: (to, _name, payload, options) => world.request(this, String(to), payload, options),
       },
     });
   }

@@ -2,11 +2,17 @@ import { randomInt } from 'node:crypto';
 import { printable } from '../../common/printable.js';
 import { after, type Timer } from '../../common/timer.js';
 import type { BatchFailure } from '../../engine/protocol.js';
-import { type CallerMessage, type ResponderMessage, weightOf } from '../../wire/call-messages.js';
+import {
+  type CallerMessage,
+  type Outcome,
+  type ResponderMessage,
+  weightOf,
+} from '../../wire/call-messages.js';
 import { utf8Text } from '../../wire/utf8.js';
 import { RequestError, type RequestErrorCode } from '../cluster-error.js';
 import { type Batches, keptPayload, type Lane, type Settled } from './batches.js';
 import { Budget, callerLimits, checkIntervalMs, reasonLimit } from './limits.js';
+import { responderErrorOf } from './responder.js';
 
 type Bytes = Uint8Array | undefined;
 
@@ -31,6 +37,7 @@ export interface NewCall {
   /** It is copied. */
   readonly payload: Bytes;
   readonly timeoutMs: number;
+  readonly trace: string | undefined;
   readonly signal: AbortSignal | undefined;
   readonly reader: Reader;
 }
@@ -101,8 +108,8 @@ export class Callee {
   }
 
   /** Throws a RequestError if too many calls are waiting. */
-  start({ name, payload, timeoutMs, signal, reader }: NewCall): SentCall {
-    const weight = name.length + weightOf(payload);
+  start({ name, payload, timeoutMs, trace, signal, reader }: NewCall): SentCall {
+    const weight = name.length + (trace?.length ?? 0) + weightOf(payload);
     const mustWait = this.#waiting.size > 0 || !this.#hasRoomFor(weight);
     if (mustWait && !this.#waitingBudget.hasRoomFor(weight)) {
       const reason = `${this.#waiting.size} other requests to this member are waiting to be sent`;
@@ -112,6 +119,7 @@ export class Callee {
       id: randomInt(idLimit),
       name,
       timeoutMs,
+      trace,
       reader,
       weight,
       state: 'waiting',
@@ -229,13 +237,13 @@ export class Callee {
   }
 
   #send(call: SentCall, payload: Bytes): void {
-    const { id, name, deadline, reader } = call;
+    const { id, name, deadline, trace, reader } = call;
     call.state = 'open';
     this.#open.set(id, call);
     this.#openBudget.take(call.weight);
     const timeoutMs = Math.max(0, Math.ceil(deadline - this.#batches.madeOf(this.#lane)));
     const limit = reader.stream?.limit ?? 0;
-    const message = { type: 'call', id, name, timeoutMs, limit, payload } as const;
+    const message = { type: 'call', id, name, timeoutMs, limit, trace, payload } as const;
     this.#batches.add(this.#lane, message, deadline, call);
   }
 
@@ -245,7 +253,7 @@ export class Callee {
 
   #takeReply(call: SentCall, { outcome, payload }: ResponderMessage & { type: 'reply' }): void {
     const reason = () => utf8Text(payload?.subarray(0, 3 * reasonLimit) ?? new Uint8Array());
-    const error = outcome === 'ok' ? undefined : this.#error(call, outcome, reason());
+    const error = outcome === 'ok' ? undefined : this.#remoteError(call, outcome, reason());
     this.#end(call);
     if (error === undefined) call.reader.respond(keptPayload(payload));
     else call.reader.fail(error);
@@ -312,11 +320,16 @@ export class Callee {
     return requestError(subject, 'TIMEOUT', reason);
   }
 
+  #remoteError(call: SentCall, outcome: Exclude<Outcome, 'ok'>, reason: string): Error {
+    if (outcome !== 'coded') return this.#error(call, outcome, reason);
+    return responderErrorOf(reason, this.#member) ?? this.#error(call, 'REMOTE_ERROR', reason);
+  }
+
   #error(call: SentCall, code: RequestErrorCode, reason: string, wasSent = call.state === 'open') {
     // A call that has expired on its way, or on the responder, is reported as lost.
     const isLate = call.timeout !== undefined && Date.now() >= call.deadline - 1;
     if (code === 'UNREACHABLE' && isLate) return this.#timeoutError(call);
-    const mayHaveRun = wasSent && code !== 'NO_RESPONDER' && code !== 'REFUSED';
+    const mayHaveRun = wasSent && ['UNREACHABLE', 'REMOTE_ERROR'].includes(code);
     return requestError({ member: this.#member, name: call.name, mayHaveRun }, code, reason);
   }
 

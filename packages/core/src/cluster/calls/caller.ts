@@ -15,7 +15,7 @@ import { IncomingRequest, type Json, type Payload, withJson } from '../cluster-e
 import type { Batches, Lane, Settled } from './batches.js';
 import { Budget, checkIntervalMs, reasonLimit, responderLimits } from './limits.js';
 import { type Arrival, ReceivedCall } from './received-call.js';
-import { failureOf, isStream, type RequestResponder, ResponseStream } from './responder.js';
+import { codeIn, failureOf, isStream, type RequestResponder, ResponseStream } from './responder.js';
 
 /** What all callers share. */
 export interface CallerHost {
@@ -25,11 +25,13 @@ export interface CallerHost {
   readonly responseLimitBytes: number;
   /** Whether responders may be called. */
   isOpen(): boolean;
-  responderFor(name: string): RequestResponder | undefined;
+  /** Calls `run` with the call's responder, in its context. Returns false if there is none. */
+  withResponder(call: ReceivedCall, run: (respond: RequestResponder) => void): boolean;
   debug(text: string): void;
   /** Called for a responder that goes on after its deadline. */
   overran(name: string): void;
-  callEnded(): void;
+  /** Called once for each call, also for one that was refused. */
+  callEnded(call: ReceivedCall, errorCode: string | undefined): void;
   /** Nothing is in progress with the member any more, and its `Caller` is not to be used again. */
   closed(member: string): void;
 }
@@ -125,6 +127,7 @@ export class Caller {
     const { total } = this.#host;
     if (!this.#budget.hasRoomFor(call.weight) || !total.hasRoomFor(call.weight)) {
       this.#refuse(call.id, 'REFUSED', 'the member is handling too many requests');
+      this.#host.callEnded(call, 'REFUSED');
       return;
     }
     this.#budget.take(call.weight);
@@ -135,20 +138,19 @@ export class Caller {
   }
 
   #start(call: ReceivedCall): void {
-    const respond = this.#host.responderFor(call.name);
     this.#queue.delete(call);
     call.state = 'running';
-    if (respond === undefined) {
+    const hasResponder = this.#host.withResponder(call, (respond) => {
+      try {
+        const result = respond(new IncomingRequest(call));
+        if (typeof Object(result).then === 'function') void this.#await(call, result);
+        else this.#respond(call, result);
+      } catch (error) {
+        this.#threw(call, error);
+      }
+    });
+    if (!hasResponder)
       this.#fail(call, 'NO_RESPONDER', 'the member has no responder for this request');
-      return;
-    }
-    try {
-      const result = respond(new IncomingRequest(call));
-      if (typeof Object(result).then === 'function') void this.#await(call, result);
-      else this.#respond(call, result);
-    } catch (error) {
-      this.#threw(call, error);
-    }
   }
 
   async #await(call: ReceivedCall, result: unknown): Promise<void> {
@@ -237,9 +239,9 @@ export class Caller {
   }
 
   #threw(call: ReceivedCall, error: unknown): void {
-    const { code, reason } = failureOf(error);
-    if (code === 'REMOTE_ERROR') this.#logError(call, error);
-    this.#fail(call, code, reason);
+    const { outcome, reason } = failureOf(error);
+    if (outcome === 'REMOTE_ERROR') this.#logError(call, error);
+    this.#fail(call, outcome, reason);
   }
 
   /** The sender reports the error, so only the stack trace is worth logging here. */
@@ -255,8 +257,9 @@ export class Caller {
     if (call.state === 'streaming')
       this.#send('streams', reply, Date.now() + deliveryMs.item, call);
     else this.#send('replies', reply, call.deadline, call);
-    if (call.stream === undefined) this.#enter(call, 'ended');
-    else this.#abort(call, false);
+    const errorCode = outcome === 'coded' ? codeIn(reason) : outcome;
+    if (call.stream === undefined) this.#enter(call, 'ended', errorCode);
+    else this.#abort(call, false, errorCode);
   }
 
   /** Replies to a call that has no place. A member that reads none of its replies gets no more. */
@@ -265,10 +268,10 @@ export class Caller {
       this.#send('replies', failure(id, outcome, reason), Date.now() + deliveryMs.ask);
   }
 
-  #abort(call: ReceivedCall, isExpired: boolean): void {
+  #abort(call: ReceivedCall, isExpired: boolean, errorCode = abortCodeOf(call, isExpired)): void {
     if (!call.isOpen) return;
     const hasStarted = !this.#queue.delete(call);
-    this.#enter(call, isExpired && call.state === 'running' ? 'overdue' : 'ended');
+    this.#enter(call, isExpired && call.state === 'running' ? 'overdue' : 'ended', errorCode);
     if (hasStarted) call.abort(isExpired);
     this.#closeStream(call);
   }
@@ -278,7 +281,7 @@ export class Caller {
     call.stream?.close().catch((error) => this.#logError(call, error));
   }
 
-  #enter(call: ReceivedCall, state: 'overdue' | 'ended'): void {
+  #enter(call: ReceivedCall, state: 'overdue' | 'ended', errorCode?: string): void {
     const wasOpen = call.isOpen;
     call.state = state;
     this.#forgetIfDone(call);
@@ -287,7 +290,7 @@ export class Caller {
     if (call.stream !== undefined) this.#streams.delete(call);
     this.#budget.free(call.weight);
     this.#host.total.free(call.weight);
-    this.#host.callEnded();
+    this.#host.callEnded(call, errorCode);
   }
 
   /** Until the caller has the response, it must not be told that the call is unknown. */
@@ -337,6 +340,12 @@ export class Caller {
     this.#checkTimer.cancel();
     this.#host.closed(this.#member);
   }
+}
+
+/** A reader may leave a stream whenever it has had enough. */
+function abortCodeOf({ state }: ReceivedCall, isExpired: boolean): string | undefined {
+  if (isExpired) return 'TIMEOUT';
+  return state === 'streaming' ? undefined : 'ABORTED';
 }
 
 function failure(id: number, outcome: Outcome, reason: string): ResponderMessage {

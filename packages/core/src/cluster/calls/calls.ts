@@ -1,17 +1,28 @@
 import type { CallNotice } from '../../engine/protocol.js';
+import type { NodeMetrics } from '../../swim/node-metrics.js';
 import type { CallerMessage, ResponderMessage } from '../../wire/call-messages.js';
 import { decodePipelineMessages } from '../../wire/pipeline-messages.js';
 import { Batches, type BatchesHost } from './batches.js';
+import { CallMetrics } from './call-metrics.js';
 import { closeLimitMs } from './limits.js';
 import { ReceivedRequests, type ReceivedRequestsHost } from './received-requests.js';
+import type { NamedRequests } from './requests.js';
 import { SentRequests, type SentRequestsHost } from './sent-requests.js';
 
-export interface CallsHost extends BatchesHost, SentRequestsHost, ReceivedRequestsHost {}
+export interface CallsHost extends BatchesHost, SentRequestsHost, ReceivedRequestsHost {
+  readonly metrics: NodeMetrics;
+}
 
 /** One node's requests in both directions (protocol/wire §10.6). */
 export class Calls {
   readonly sent: SentRequests;
   readonly received: ReceivedRequests;
+  readonly named: NamedRequests = {
+    request: (target, name, payload, options) => this.sent.send(target, name, payload, options),
+    requestStream: (...args) => this.sent.stream(...args),
+    onRequest: (name, responder) => this.received.add(name, responder),
+    offRequest: (name) => this.received.remove(name),
+  };
   readonly #batches: Batches;
   readonly #waitingForIdle: (() => void)[] = [];
   #hasEnded = false;
@@ -22,8 +33,18 @@ export class Calls {
       for (const resolve of this.#waitingForIdle.splice(0)) resolve();
     };
     this.#batches = new Batches(host);
-    this.sent = new SentRequests(host, this.#batches, callEnded);
-    this.received = new ReceivedRequests(host, this.#batches, callEnded);
+    this.sent = new SentRequests(
+      host,
+      this.#batches,
+      new CallMetrics(host.metrics, 'sent'),
+      callEnded,
+    );
+    this.received = new ReceivedRequests(
+      host,
+      this.#batches,
+      new CallMetrics(host.metrics, 'received'),
+      callEnded,
+    );
   }
 
   /** Resolves as soon as no request is in progress. */

@@ -2,6 +2,7 @@ import { type Timer, timeoutReason } from '../../common/timer.js';
 import { type CallerMessage, weightOf } from '../../wire/call-messages.js';
 import { keptPayload } from './batches.js';
 import type { ResponseStream } from './responder.js';
+import type { Span } from './tracing.js';
 
 /**
  *   doubtful → queued → running → streaming → ended
@@ -24,7 +25,9 @@ export class ReceivedCall {
   readonly from: string;
   readonly name: string;
   readonly payload: Uint8Array | undefined;
+  readonly trace: string | undefined;
   readonly weight: number;
+  readonly startMs = performance.now();
   /** In milliseconds since the epoch. */
   readonly deadline: number;
   /** See the messages `call` and `pull`. */
@@ -32,6 +35,7 @@ export class ReceivedCall {
   state: CallState;
   deadlineTimer: Timer | undefined;
   stream: ResponseStream | undefined;
+  span: Span | undefined;
   /** Resumes a stream that waits for room. */
   wake: (() => void) | undefined;
   /** The number of its messages that the caller hasn't acknowledged yet. */
@@ -39,12 +43,13 @@ export class ReceivedCall {
   #controller: AbortController | undefined;
 
   constructor(message: CallerMessage & { type: 'call' }, { from, arrived, stalledMs }: Arrival) {
-    const { id, name, payload, timeoutMs, limit } = message;
+    const { id, name, payload, timeoutMs, limit, trace } = message;
     this.id = id;
     this.from = from;
     this.name = name;
     this.payload = keptPayload(payload);
-    this.weight = name.length + weightOf(payload);
+    this.trace = trace;
+    this.weight = name.length + (trace?.length ?? 0) + weightOf(payload);
     this.deadline = arrived + timeoutMs;
     this.limit = limit;
     this.state = limit !== undefined && stalledMs > timeoutMs ? 'doubtful' : 'queued';

@@ -5,14 +5,26 @@ import type { CallerMessage } from '../../wire/call-messages.js';
 import { sameEndpoint } from '../../wire/endpoint.js';
 import { badArgument, textOf } from '../arguments.js';
 import type { Batches, BatchesHost } from './batches.js';
+import { type CallMetrics, isOwnRequest } from './call-metrics.js';
 import { Caller, type CallerHost } from './caller.js';
 import { Budget, receivedLimitBytes } from './limits.js';
+import type { ReceivedCall } from './received-call.js';
 import type { RequestResponder } from './responder.js';
+import { endSpan, inServerSpan, type Span } from './tracing.js';
 
 export interface ReceivedRequestsHost
   extends Pick<CallerHost, 'responseLimitBytes' | 'debug'>,
     Pick<BatchesHost, 'afterTurn'> {
+  /** Whether calls are traced if the process has an OpenTelemetry SDK. */
+  readonly tracing: boolean;
   warn(text: string): void;
+}
+
+interface Registration {
+  readonly respond: RequestResponder;
+  /** Without it, a context that one responder enters would leak into the calls that follow. */
+  readonly scope: AsyncResource;
+  warnedMs?: number;
 }
 
 /** How often a responder that doesn't finish is reported. */
@@ -22,15 +34,17 @@ const warningIntervalMs = 60_000;
 export class ReceivedRequests {
   readonly #host: ReceivedRequestsHost;
   readonly #shared: CallerHost;
-  readonly #responders = new Map<
-    string,
-    { readonly respond: RequestResponder; warnedMs?: number }
-  >();
+  readonly #responders = new Map<string, Registration>();
   /** Only the members with which something is in progress. */
   readonly #callers = new Map<string, Caller>();
   #isOpen = false;
 
-  constructor(host: ReceivedRequestsHost, batches: Batches, callEnded: () => void) {
+  constructor(
+    host: ReceivedRequestsHost,
+    batches: Batches,
+    metrics: CallMetrics,
+    callEnded: () => void,
+  ) {
     this.#host = host;
     this.#shared = {
       batches,
@@ -38,10 +52,16 @@ export class ReceivedRequests {
       total: new Budget({ calls: Number.POSITIVE_INFINITY, bytes: receivedLimitBytes }),
       responseLimitBytes: host.responseLimitBytes,
       isOpen: () => this.#isOpen,
-      responderFor: (name) => this.#responders.get(name)?.respond,
+      withResponder: (call, run) => this.#withResponder(call, run),
       debug: (text) => host.debug(text),
       overran: (name) => this.#warnOfOverrun(name),
-      callEnded,
+      callEnded: ({ name, from, startMs, span }, errorCode) => {
+        // Other members must not be able to use up the labels.
+        const label = this.#responders.has(name) ? name : undefined;
+        if (!isOwnRequest(name)) metrics.add(label, startMs, errorCode);
+        if (span !== undefined) endSpan(span, from, errorCode);
+        callEnded();
+      },
       closed: (member) => this.#callers.delete(member),
     };
   }
@@ -54,8 +74,7 @@ export class ReceivedRequests {
     if (typeof respond !== 'function') throw badArgument('responder must be a function');
     if (this.#responders.has(textOf(name, 'name')))
       throw badArgument(`the request '${name}' already has a responder`);
-    // Otherwise, a context that one responder enters would leak into the calls that follow it.
-    this.#responders.set(name, { respond: AsyncResource.bind(respond) });
+    this.#responders.set(name, { respond, scope: new AsyncResource('tserf.request') });
   }
 
   remove(name: string): void {
@@ -91,6 +110,18 @@ export class ReceivedRequests {
   /** Called when the node stops. Aborts the running calls. */
   end(): void {
     for (const caller of this.#callers.values()) caller.end();
+  }
+
+  #withResponder(call: ReceivedCall, run: (respond: RequestResponder) => void): boolean {
+    const registration = this.#responders.get(call.name);
+    if (registration === undefined) return false;
+    const start = (span?: Span) => {
+      call.span = span;
+      run(registration.respond);
+    };
+    const isTraced = this.#host.tracing && !isOwnRequest(call.name);
+    registration.scope.runInAsyncScope(isTraced ? () => inServerSpan(call, start) : start);
+    return true;
   }
 
   #warnOfOverrun(name: string): void {

@@ -1,5 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { errorText } from '../../common/error-text.js';
+import { printable } from '../../common/printable.js';
+import { isResponderCode, ResponderError, responderErrorBrand } from '../cluster-error.js';
 import type { IncomingRequest } from '../cluster-events.js';
 
 /**
@@ -14,7 +16,7 @@ export type RequestResponder = (request: IncomingRequest) => unknown;
  * would be ambiguous, because a responder may be propagating the failure of its own nested request.
  */
 export class RequestRefusal extends Error {
-  readonly code: 'NO_RESPONDER' | 'REFUSED';
+  readonly code: 'NO_RESPONDER' | 'REFUSED' | 'INVALID_INPUT';
 
   constructor(code: RequestRefusal['code'], message: string) {
     super(message);
@@ -51,6 +53,34 @@ export class ResponseStream<Item = unknown> {
   }
 }
 
+/** Reads a stream one item at a time, which is how it crosses from one thread to another. */
+export interface ItemSource<Item> {
+  next(): Promise<IteratorResult<Item>>;
+  close(): Promise<void>;
+}
+
+/** Unlike a generator, the result closes its source even while that is producing an item. */
+export function streamOf<Item>(source: ItemSource<Item>): AsyncIterableIterator<Item> {
+  return {
+    next: () => source.next(),
+    return: () => source.close().then(() => ({ done: true, value: undefined })),
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}
+
+export function mappedStream<Item>(source: AsyncIterable<unknown>, map: (item: unknown) => Item) {
+  const stream = new ResponseStream(source);
+  return streamOf<Item>({
+    async next() {
+      const { done, value } = await stream.next();
+      return done ? { done, value: undefined } : { value: map(value) };
+    },
+    close: () => stream.close(),
+  });
+}
+
 /** Unlike a web stream's own iterator, this cancels it even while an item is awaited. */
 function readerOf<Item>(source: ReadableStream<Item>): AsyncIterator<Item> {
   const reader = source.getReader();
@@ -60,18 +90,44 @@ function readerOf<Item>(source: ReadableStream<Item>): AsyncIterator<Item> {
   };
 }
 
+/** What a caller is told of an error. */
+export interface Failure {
+  readonly outcome: RequestRefusal['code'] | 'coded' | 'REMOTE_ERROR';
+  readonly reason: string;
+}
+
 /** Describes what a responder has thrown, which may be any value. */
-export function failureOf(error: unknown) {
+export function failureOf(error: unknown): Failure & { readonly trace: string } {
   try {
-    const code = error instanceof RequestRefusal ? error.code : 'REMOTE_ERROR';
+    if (responderErrorBrand in Object(error)) {
+      const { code, message } = error as ResponderError;
+      return { outcome: 'coded', reason: `${code}: ${message}`, trace: '' };
+    }
+    const outcome = error instanceof RequestRefusal ? error.code : 'REMOTE_ERROR';
     const reason = String(errorText(error));
-    return {
-      code,
-      reason,
-      trace: String((error instanceof Error && error.stack) || reason),
-    } as const;
+    return { outcome, reason, trace: String((error instanceof Error && error.stack) || reason) };
   } catch {
     const reason = 'it threw a value that cannot be converted to text';
-    return { code: 'REMOTE_ERROR', reason, trace: reason } as const;
+    return { outcome: 'REMOTE_ERROR', reason, trace: reason };
   }
+}
+
+/** The inverse of `failureOf`, for an error that has to cross from one thread to another. */
+export function errorOfFailure({ outcome, reason }: Failure): Error {
+  if (outcome !== 'coded' && outcome !== 'REMOTE_ERROR') return new RequestRefusal(outcome, reason);
+  return (outcome === 'coded' && responderErrorOf(reason)) || new Error(reason);
+}
+
+/** Reads the reason of a `coded` outcome. Returns `undefined` if it is malformed. */
+export function responderErrorOf(reason: string, member?: string): ResponderError | undefined {
+  const code = codeIn(reason);
+  if (code === undefined) return undefined;
+  const message = reason.slice(`${code}: `.length);
+  if (member === undefined) return new ResponderError(code, message);
+  return new ResponderError(code, printable(message), { member });
+}
+
+export function codeIn(reason: string): string | undefined {
+  const [code] = reason.split(': ', 1);
+  return isResponderCode(code) ? code : undefined;
 }

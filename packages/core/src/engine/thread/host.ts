@@ -1,6 +1,7 @@
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import { largeBuffer } from '../../wire/free-bytes.js';
 import type { EngineCommand, EngineNotice } from '../protocol.js';
+import type { Intercept } from '../world.js';
 import { openThread } from './open-thread.js';
 
 /** The application's side of the engine. */
@@ -80,7 +81,7 @@ function movedBytes(command: EngineCommand): ArrayBuffer[] {
  * Runs an engine in the application's own thread. It needs less memory, but a busy application
  * blocks it.
  */
-export function inlineHost(listener: HostListener): EngineHost {
+export function inlineHost(listener: HostListener, intercept?: Intercept): EngineHost {
   let isEnded = false;
   const end = (cause: Error | undefined): void => {
     if (isEnded) return;
@@ -89,13 +90,16 @@ export function inlineHost(listener: HostListener): EngineHost {
   };
   // Loaded lazily, because applications that run the engine in a worker don't need this code.
   const starting = import('./serve.js').then(({ EngineServer }) => {
-    const server = new EngineServer({
-      post: (batch) => {
-        listener.notices(batch);
-        server.receive([{ type: 'received', batches: 1 }]);
+    const server = new EngineServer(
+      {
+        post: (batch) => {
+          listener.notices(batch);
+          server.receive([{ type: 'received', batches: 1 }]);
+        },
+        close: () => end(undefined),
       },
-      close: () => end(undefined),
-    });
+      intercept,
+    );
     return server;
   });
   const fail = (error: unknown): void =>

@@ -3,6 +3,7 @@ import { after, type Timer } from '../../common/timer.js';
 import { Engine } from '../engine.js';
 import { EngineStartError } from '../engine-parts.js';
 import { type EngineCommand, type EngineNotice, shutdownRequest } from '../protocol.js';
+import type { Application, Intercept } from '../world.js';
 import { gatherMs, LoadMeter } from './load-meter.js';
 import { Outbox } from './outbox.js';
 import { Watchdog } from './watchdog.js';
@@ -29,6 +30,7 @@ const noticesPerBatch = 512;
 /** Connects an engine to a port, either in a worker thread or in the application's thread. */
 export class EngineServer {
   readonly #port: EnginePort;
+  readonly #intercept: Intercept | undefined;
   readonly #outbox = new Outbox();
   readonly #load = new LoadMeter();
   #engine: Engine | undefined;
@@ -39,7 +41,8 @@ export class EngineServer {
   #gathering: Timer | undefined;
   #isStopping = false;
 
-  constructor(port: EnginePort) {
+  constructor(port: EnginePort, intercept?: Intercept) {
+    this.#intercept = intercept;
     this.#port = port;
   }
 
@@ -67,10 +70,11 @@ export class EngineServer {
 
   async #start({ options }: Extract<EngineCommand, { type: 'start' }>): Promise<void> {
     try {
-      this.#engine = await Engine.start(options, {
+      const application: Application = {
         notify: (notice) => this.#notify(notice),
         hasRoomFor: (member) => this.#outbox.hasRoomFor(member),
-      });
+      };
+      this.#engine = await Engine.start(options, application, this.#intercept);
       const { metrics } = this.#engine;
       metrics.observe('dropped_events', () => this.#outbox.eventsDropped);
       metrics.observe('dropped_log_lines', () => this.#outbox.logsDropped);

@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { callerLimits, responderLimits } from '../../../src/cluster/calls/limits.js';
 import type { IncomingRequest } from '../../../src/cluster/cluster-events.js';
+import type { SerfMember } from '../../../src/serf/member.js';
 import { delay, type Fate, Network, run, watch } from './network.js';
 
 let network: Network;
@@ -349,6 +350,72 @@ describe('a call', () => {
     await run(10);
 
     expect(answered).toEqual(['start 0', 'reply 0', 'start 1', 'reply 1']);
+  });
+});
+
+describe('a call by key', () => {
+  const byKey = { key: 'k' };
+  beforeEach(() => {
+    network.ranking = ['b', 'c', 'd'].map((name) => ({ name }) as SerfMember);
+  });
+
+  test('goes to the next owner whose process is there, with the payload that it had', async () => {
+    const a = network.start('a');
+    network.start('d', { get: echo });
+    const payload = Buffer.from('x');
+
+    const single = watch(a.sent.send(byKey, 'get', payload));
+    const items = watch(Array.fromAsync(a.sent.stream(byKey, 'get', 'y')));
+    payload.fill(0);
+    await run(20);
+
+    expect(single.value).toMatchObject({ from: 'd', text: 'x' });
+    expect(items.value).toMatchObject([{ from: 'd', text: 'y' }]);
+  });
+
+  test.for([
+    ['may have run', 'UNREACHABLE', { get: never }],
+    ['has no responder', 'NO_RESPONDER', {}],
+    ['throws', 'REMOTE_ERROR', { get: () => Promise.reject(new Error('no')) }],
+  ] as const)('that %s goes to nobody else', async ([, code, responders]) => {
+    const a = network.start('a');
+    const respond = vi.fn();
+    network.start('b', responders);
+    network.start('c', { get: respond });
+
+    const outcome = watch(a.sent.send(byKey, 'get'));
+    await run(10);
+    network.kill('b');
+    await run(1_000);
+
+    expect(outcome.error).toMatchObject({ code, member: 'b' });
+    expect(respond).not.toHaveBeenCalled();
+  });
+
+  test('has one deadline for all of its attempts', async () => {
+    const a = network.start('a');
+    network.start('b');
+    network.start('c', { get: never });
+    inject('calls', 'held', 'held', 'held', 'held', 'refused');
+
+    const outcome = watch(a.sent.send(byKey, 'get', '', { timeoutMs: 300 }));
+    await run(310);
+
+    expect(outcome.error).toMatchObject({ code: 'TIMEOUT', member: 'c' });
+  });
+
+  test('has not run if all owners are gone, or if there is none', async () => {
+    const a = network.start('a');
+
+    const allGone = watch(a.sent.send(byKey, 'get'));
+    await run(20);
+    network.ranking = [];
+    const none = watch(a.sent.send({ key: 'k', tags: { role: 'db' }, quorum: 2 }, 'get'));
+    await run(1);
+
+    expect(allGone.error).toMatchObject({ code: 'UNREACHABLE', member: 'd', mayHaveRun: false });
+    expect(none.error).toMatchObject({ code: 'NO_OWNER', mayHaveRun: false });
+    expect(none.error?.message).toContain('fewer than 2 members with the tags {"role":"db"}');
   });
 });
 

@@ -4,6 +4,8 @@ import type { RequestResponder } from '../../../src/cluster/calls/responder.js';
 import { ClusterError, type RequestError } from '../../../src/cluster/cluster-error.js';
 import type { CallCommand, CallLane } from '../../../src/engine/protocol.js';
 import type { SerfMember } from '../../../src/serf/member.js';
+import { Metrics } from '../../../src/swim/metrics.js';
+import { nodeMetrics } from '../../../src/swim/node-metrics.js';
 
 export const run = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
@@ -16,6 +18,8 @@ export class Network {
   fate = (_batch: CallCommand, _from: string): Fate => 'arrives';
   /** How long the receiver says that its engine was stalled. */
   stalledMs = 0;
+  /** The owner of every key, and its successors. */
+  ranking: SerfMember[] = [];
   readonly #processes = new Map<string, Calls>();
   readonly #lanes = new Map<`${string} ${string} ${CallLane}`, Promise<void>>();
 
@@ -25,6 +29,9 @@ export class Network {
     const calls: Calls = new Calls({
       responseLimitBytes: 2 ** 20,
       member: () => ({ status: 'alive' }) as SerfMember,
+      owners: { ownerOf: () => this.ranking[0], ownersOf: () => this.ranking },
+      metrics: new Metrics(nodeMetrics),
+      tracing: false,
       assertRunning() {},
       afterTurn: queueMicrotask,
       debug() {},

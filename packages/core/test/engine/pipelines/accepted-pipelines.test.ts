@@ -10,7 +10,15 @@ import { FakeConnection, remote } from '../recorder-world.js';
 import { answersOn, frameOf, ShellUnderTest, sentOn } from '../shell-under-test.js';
 
 const call = (id: number) =>
-  ({ type: 'call', id, name: 'get', timeoutMs: 500, limit: 0, payload: undefined }) as const;
+  ({
+    type: 'call',
+    id,
+    name: 'get',
+    timeoutMs: 500,
+    limit: 0,
+    trace: undefined,
+    payload: undefined,
+  }) as const;
 const elsewhere = { address: Uint8Array.of(10, 6, 6, 6) };
 const idsIn = ({ notices }: ShellUnderTest) =>
   notices

@@ -16,7 +16,10 @@ class Caller extends ShellUnderTest {
 
   start(id: number, { node = 'n9', bytes = 1, timeoutMs = 30_000 } = {}): void {
     const payload = new Uint8Array(bytes);
-    this.sendBatch({ type: 'call', id, name: 'get', timeoutMs, limit: 0, payload }, { node });
+    this.sendBatch(
+      { type: 'call', id, name: 'get', timeoutMs, limit: 0, trace: undefined, payload },
+      { node },
+    );
   }
 
   /** Resolves to the encoded reply. */
