@@ -106,6 +106,40 @@ test('metrics follow Prometheus conventions', async () => {
   });
 });
 
+test("Prometheus scrapes a service's requests, which follow its conventions too", async () => {
+  const server = join(root, 'examples/quota/server.ts');
+  const service = new Running(process.execPath, [server, '--port=0', '--gossip=127.0.0.1:0']);
+  const [, http = ''] = await service.printed(/serves http:\/\/(\S+)/);
+  for (const amount of [1, 1_000])
+    await fetch(`http://${http}/take/ada?amount=${amount}`, { method: 'POST' });
+  const scrape = {
+    job_name: 'quota',
+    scrape_interval: '1s',
+    static_configs: [{ targets: [http] }],
+  };
+  const address = `127.0.0.1:${await freePort()}`;
+  new Running('prometheus', [
+    `--config.file=${writeConfig('service.yml', { scrape_configs: [scrape] })}`,
+    `--storage.tsdb.path=${dir}/service-data`,
+    `--web.listen-address=${address}`,
+  ]);
+  const valuesOf = async (query: string) => {
+    const response = await fetch(
+      `http://${address}/api/v1/query?query=${encodeURIComponent(query)}`,
+    );
+    const { data } = (await response.json()) as { data: { result: { value: [number, string] }[] } };
+    return data.result.map(({ value }) => Number(value[1]));
+  };
+
+  const errors = 'tserf_sent_request_errors_total{request="quota.take",code="OVER_QUOTA"}';
+  await eventually(async () => expect(await valuesOf(errors)).toEqual([1]), generous);
+  const [median] = await valuesOf('histogram_quantile(0.5, tserf_received_request_seconds_bucket)');
+  expect(median).toBeGreaterThan(0);
+  writeFileSync(join(dir, 'service'), await (await fetch(`http://${http}/metrics`)).text());
+  const checked = await run('sh', ['-c', `promtool check metrics < ${dir}/service`]);
+  expect(checked).toMatchObject({ code: 0, stderr: '' });
+});
+
 test('the first failed rollout fires an alert, which later resolves', async () => {
   const series = 'tserf_handler_counts_total{handler="deploy",what="failed"}';
   const expr = 'count(ALERTS{alertname="RolloutFailed"})';

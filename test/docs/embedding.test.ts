@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { blocksOf, root } from '../harness/pages.ts';
+import { freePort } from '../harness/ports.ts';
 import { killAll, Running, run } from '../harness/processes.ts';
 
 let home = '';
@@ -14,7 +15,14 @@ beforeAll(() => {
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 afterEach(killAll);
 
-const programs = ['docs/guides/embedding.md', 'docs/reference/library.md']
+const programs = [
+  'guides/embedding',
+  'guides/embedding-recipes',
+  'guides/calls',
+  'guides/testing-services',
+  'reference/library',
+]
+  .map((page) => `docs/${page}.md`)
   .flatMap(blocksOf)
   .filter(({ language }) => language === 'ts');
 
@@ -23,8 +31,12 @@ const printed: Readonly<Record<string, RegExp>> = {
   Members: /changed: web-1 \[ '127\.0\.0\.1:\d+' \]/,
   'Events: broadcast to all members': /^deploy v1\.2\n100$/m,
   'Events for some members': /^invalidate user:42 from cache-1$/m,
-  'Requests: call one member': /^400\nREMOTE_ERROR .*: we don't sell gold$/m,
-  'Streams: a response of any size': /^order 1\norder 2\norder 3\n$/,
+  'Requests by name': /^400\nREMOTE_ERROR .*: we don't sell gold$/m,
+  'Declare a call': /^800\nNOT_SOLD we don't sell gold\n$/,
+  'Call the owner of a key': /^(counter-\d) has counted 1\n\1 has counted 2\n$/,
+  'Serve metrics': /^tserf_sent_request_seconds_count\{request="ping"\} 1$/m,
+  'Test a partition': /pass 1\n.*fail 0/,
+  'Stream a long response': /^order 1\norder 2\norder 3\n$/,
   'Owners: share keys among members': /(^new owners for: \[ '\w+'[\s\S]*){3}/m,
   'Keep long-running work on one instance': /^started\nstopped\n$/,
   'Invalidate a cache on all instances': /^400\n450\n$/,
@@ -43,7 +55,7 @@ test('the pages have all of these programs', () => {
 
 test.each(programs)('the program under "$heading" runs as printed', async ({ heading, text }) => {
   const file = join(home, 'try.mts');
-  writeFileSync(file, text);
+  writeFileSync(file, text.replaceAll('9464', String(await freePort())));
 
   const finished = await run(process.execPath, [file]);
 
@@ -68,4 +80,11 @@ test('two services of the embedding example exchange events and queries, and one
 
   expect(await second.exited).toBe(0);
   await first.printed(/member-leave api-2/);
+});
+
+test("the quota example's tests pass under node:test, and leave nothing open", async () => {
+  const finished = await run(process.execPath, [join(root, 'examples/quota/quota.test.ts')]);
+
+  expect(finished.code, finished.stdout + finished.stderr).toBe(0);
+  expect(finished.stdout).toMatch(/pass [1-9]/);
 });

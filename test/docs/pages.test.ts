@@ -238,6 +238,9 @@ const testedElsewhere = {
   'packages/signing/README.md': 'test/packaging/install.test.ts',
   'packages/command/README.md': 'test/packaging/install.test.ts',
   'docs/guides/embedding.md': 'test/docs/embedding.test.ts',
+  'docs/guides/embedding-recipes.md': 'test/docs/embedding.test.ts',
+  'docs/guides/calls.md': 'test/docs/embedding.test.ts',
+  'docs/guides/testing-services.md': 'test/docs/embedding.test.ts',
   'docs/reference/library.md': 'test/docs/embedding.test.ts',
   'docs/guides/dashboard.md': 'test/dashboard/real-agent.test.ts',
   'packages/dashboard/README.md': 'test/packaging/install.test.ts',
@@ -260,7 +263,7 @@ const testedElsewhere = {
   'examples/load-balancer/README.md': 'test/docs/examples.test.ts',
   'examples/observability/README.md': 'test/docs/examples.test.ts',
   'examples/notes/README.md': 'has no blocks',
-  'examples/sharded-cache/README.md': 'test/docs/examples.test.ts',
+  'examples/quota/README.md': 'test/docs/examples.test.ts',
   'examples/service-discovery/README.md': 'test/docs/examples.test.ts',
 };
 

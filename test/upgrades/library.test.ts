@@ -4,8 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '@tserf/core';
+import { type Cluster, defineCall, ResponderError } from '@tserf/core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { z } from 'zod';
 import { eventually } from '../harness/eventually.ts';
 import { type Clone, newestReleasedCommit, releasedClone, thisClone } from '../harness/released.ts';
 
@@ -99,4 +100,21 @@ test('both agree on the owner of each key', () => {
 
   expect(ownersFor(members.current)).toEqual(ownersFor(members.released));
   expect(new Set(ownersFor(members.current))).toEqual(new Set(['released', 'current']));
+});
+
+test('a released caller reaches a declared responder, and gets its errors as REMOTE_ERROR', async () => {
+  const half = defineCall({ name: 'half', input: z.int(), output: z.number() });
+  members.current.onRequest(half, (value) => {
+    if (value < 0) throw new ResponderError('NEGATIVE', 'below zero');
+    return value / 2;
+  });
+  const failure = (text: string) => ({
+    code: 'REMOTE_ERROR',
+    message: expect.stringContaining(text),
+  });
+  const send = (value: number) => members.released.request('current', 'half', value);
+
+  expect((await send(4)).json()).toBe(2);
+  await expect(send(-4)).rejects.toMatchObject(failure('NEGATIVE: below zero'));
+  await expect(send(0.5)).rejects.toMatchObject(failure('invalid input'));
 });

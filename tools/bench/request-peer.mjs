@@ -12,12 +12,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { isInstalled } from '../build/setup.mjs';
-import { fetchRequest, patternOf } from './peers/service.mjs';
+import { fetchRequest, parseOrder, patternOf } from './peers/service.mjs';
 
 const transports = ['tserf', 'nats', 'moleculer', 'https'];
 const rows = {
   latency: { measure: measureEcho, bytes: 100, inFlight: 1, seconds: 1.5 },
   small: { measure: measureEcho, bytes: 100, inFlight: 32, seconds: 1.5 },
+  typed: { measure: measureTyped, bytes: 100, inFlight: 32, seconds: 1.5 },
   medium: { measure: measureEcho, bytes: 50_000, inFlight: 8, seconds: 1.5 },
   large: { measure: measureFetch, bytes: 1_000_000, inFlight: 4, seconds: 1.5 },
   stream: { measure: measureStream, bytes: 1_000_000_000, chunkBytes: 65_536, seconds: 30 },
@@ -29,7 +30,8 @@ const warmUpStreamBytes = 32_000_000;
 const usage = `Usage: node tools/bench/request-peer.mjs TRANSPORT ROW... [OPTION]...
 
 Transports: ${transports.join(', ')}
-Rows:       latency, small, medium (echoes); large (a small request, a large response); stream
+Rows:       latency, small, medium (echoes); typed (an object, validated on both sides);
+            large (a small request, a large response); stream
 
   --bytes=N        The size of the echo, the large response or the whole stream
   --in-flight=N    Concurrent calls (not for the stream)
@@ -94,20 +96,34 @@ function installPeers() {
 }
 
 function measureEcho(settings) {
-  return measureCalls('echo', patternOf(settings.bytes), settings);
+  return measureBytes('echo', patternOf(settings.bytes), settings);
 }
 
 function measureFetch(settings) {
-  return measureCalls('fetch', fetchRequest(settings.bytes), settings);
+  return measureBytes('fetch', fetchRequest(settings.bytes), settings);
 }
 
-async function measureCalls(name, request, { bytes, inFlight, seconds, warmUpSeconds }) {
-  const pattern = patternOf(bytes);
-  async function call() {
+function measureBytes(name, request, settings) {
+  const pattern = patternOf(settings.bytes);
+  return measureCalls(settings, async () => {
     const response = await client.call(name, request);
-    checkLength(response.length, bytes);
+    checkLength(response.length, settings.bytes);
     checkEnds(response, pattern, 0);
-  }
+  });
+}
+
+function measureTyped(settings) {
+  const order = { customer: 'ada', count: 1, note: '' };
+  order.note = 'x'.repeat(Math.max(0, settings.bytes - JSON.stringify(order).length));
+  const byHand = async (value) =>
+    parseOrder(await client.call('validate', Buffer.from(JSON.stringify(value))));
+  const { typed = byHand } = client;
+  return measureCalls(settings, async () =>
+    checkLength((await typed(order)).note.length, order.note.length),
+  );
+}
+
+async function measureCalls({ inFlight, seconds, warmUpSeconds }, call) {
   await latenciesOf(call, inFlight, warmUpSeconds);
 
   const cpuBefore = await bothCpuMicros();

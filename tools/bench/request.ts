@@ -33,6 +33,7 @@ interface StreamResult {
 interface Rows {
   readonly latency: CallResult;
   readonly small: CallResult;
+  readonly typed: CallResult;
   readonly medium: CallResult;
   readonly large: CallResult;
   readonly stream: StreamResult;
@@ -43,6 +44,7 @@ interface Rows {
  * HTTPS. One process calls another on loopback, with bytes as payloads. `peers/` has the setup of
  * each transport, and `request-peer.mjs` runs one of them alone.
  *
+ * - A typed call is an object that Zod validates on both sides: by hand, except with tserf.
  * - CPU time is that of the caller and the responder. The NATS server's isn't counted.
  * - Core NATS has no stream with flow control, so its reader requests one chunk after another, with
  *   eight in flight. Moleculer returns a `Readable`, and HTTPS a response body.
@@ -54,7 +56,7 @@ export const request: Benchmark = async () => {
   for (let round = 0; round < rounds; round += 1) {
     for (const transport of transports) {
       // `small` makes the most calls, so it goes first, and warms up the JIT for the others.
-      const calls = await measure(transport, ['small', 'latency', 'medium', 'large']);
+      const calls = await measure(transport, ['small', 'latency', 'typed', 'medium', 'large']);
       // The stream gets new processes, so that the peak memory is its own.
       const stream = await measure(transport, ['stream']);
       results[transport].push({ ...calls, ...stream });
@@ -80,6 +82,7 @@ export const request: Benchmark = async () => {
       'µs',
       (rows) => rows.small.cpuMicros,
     ),
+    figures('typed call, 100 B, 32 in flight: rate', '/s', (rows) => rows.typed.perSecond),
     figures('request, 50 kB, 8 in flight: rate', '/s', (rows) => rows.medium.perSecond),
     figures('response of 1 MB, 4 in flight: rate', '/s', (rows) => rows.large.perSecond),
     figures('stream of 1 GB: throughput', 'MB/s', (rows) => rows.stream.megabytesPerSecond),

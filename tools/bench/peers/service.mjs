@@ -6,6 +6,9 @@
 //   address for `connect`. `dir` is a temporary directory.
 // - `connect(address)` runs in the caller. It returns `call(name, bytes)`, which resolves to the
 //   response's bytes, and `stream(totalBytes, chunkBytes)`, which is an async iterable of bytes.
+//   A transport with typed calls of its own also returns `typed(order)`.
+
+import { z } from 'zod';
 
 /** Long enough that no call fails because the machine is busy. */
 export const timeoutMs = 120_000;
@@ -15,12 +18,21 @@ export const messageLimitBytes = 32 * 1024 * 1024;
 
 export const responders = {
   echo: (bytes) => bytes,
+  /** What a typed call takes without support for it. */
+  validate: (bytes) => Buffer.from(JSON.stringify(parseOrder(bytes))),
   /** The request is the size of the response, as a decimal number. */
   fetch: (bytes) => patternOf(Number(decoder.decode(bytes))),
 };
 
 const decoder = new TextDecoder();
 const patterns = new Map();
+
+/** The input and the output of the typed call. */
+export const orderSchema = z.object({ customer: z.string(), count: z.int(), note: z.string() });
+
+export function parseOrder(bytes) {
+  return orderSchema.parse(JSON.parse(decoder.decode(bytes)));
+}
 
 export function fetchRequest(responseBytes) {
   return Buffer.from(String(responseBytes));

@@ -1,15 +1,17 @@
 // tserf with encryption, and otherwise its defaults.
-import { Cluster } from '@tserf/core';
-import { chunksFor, responders, streamRequest, timeoutMs } from './service.mjs';
+import { Cluster, defineCall } from '@tserf/core';
+import { chunksFor, orderSchema, responders, streamRequest, timeoutMs } from './service.mjs';
 
 const options = { bind: '127.0.0.1:0', encryptionKey: Buffer.alloc(32, 1).toString('base64') };
 const patience = { timeoutMs };
+const typedEcho = defineCall({ name: 'typed', input: orderSchema, output: orderSchema });
 
 export async function listen() {
   const cluster = await Cluster.start({ ...options, node: 'responder' });
   for (const [name, respond] of Object.entries(responders)) {
     cluster.onRequest(name, ({ payload }) => respond(payload));
   }
+  cluster.onRequest(typedEcho, (order) => order);
   cluster.onRequest('stream', async function* ({ payload }) {
     yield* chunksFor(payload);
   });
@@ -22,6 +24,7 @@ export async function connect(address) {
     async call(name, bytes) {
       return (await cluster.request('responder', name, bytes, patience)).payload;
     },
+    typed: (order) => cluster.request('responder', typedEcho, order, patience),
     async *stream(totalBytes, chunkBytes) {
       const request = streamRequest(totalBytes, chunkBytes);
       const chunks = cluster.requestStream('responder', 'stream', request, patience);

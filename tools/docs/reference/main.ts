@@ -5,6 +5,7 @@ import { commandIndex, commandPages, commonFlagTable } from './commands.ts';
 import { configSchema } from './config-schema.ts';
 import { entryPointSections } from './entry-points.ts';
 import { errorSections } from './error-codes.ts';
+import { librarySections } from './library.ts';
 import { fillSections, type Sections } from './markdown.ts';
 import { metricSections } from './metrics.ts';
 import { pluginSections } from './plugins.ts';
@@ -23,6 +24,7 @@ const files = new Map([
   filled('docs/reference/plugin-options.md', pluginSections()),
   filled('docs/reference/http.md', routeSections()),
   filled('docs/reference/metrics.md', metricSections()),
+  filled('docs/reference/library.md', librarySections()),
   filled('docs/reference/errors.md', errorSections()),
   filled('docs/reference/stability.md', entryPointSections()),
   ['packages/cli/tserf.schema.json', `${JSON.stringify(configSchema(), undefined, 2)}\n`],

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { Owners } from '../../src/experimental.js';
-import { defineHandler } from '../../src/plugin.js';
+import { defineCall, defineHandler, z } from '../../src/plugin.js';
 import { TestHandler, testMember } from '../../src/testing/index.js';
 
 const tags = { role: 'cache' };
@@ -34,6 +34,22 @@ test("requests are delivered, and simulated members respond to the plugin's", as
   expect((await handler.request('get', keyOf('self'), { from: 'x' })).text).toBe('own for x');
   expect((await handler.request('get', keyOf('other'))).text).toBe('from other');
   expect(handler.requests).toEqual([{ member: 'other', name: 'get', payload: keyOf('other') }]);
+});
+
+test('a declared call is delivered, and one by key reaches a simulated owner', async () => {
+  const size = defineCall({ name: 'size', input: z.string(), output: z.int() });
+  const relay = defineHandler({
+    name: 'relay',
+    setup({ request, onRequest }) {
+      onRequest(size, async (key) => 1 + (await request({ key, tags }, size, key)));
+      return {};
+    },
+  });
+  await using handler = await TestHandler.start(relay, { members, responders: { size: () => 4 } });
+
+  expect(await handler.request(size, 'k')).toBe(5);
+  expect(handler.requests).toEqual([{ member: 'other', name: 'size', payload: '"k"' }]);
+  await expect(handler.request(size, 7 as never)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
 });
 
 test('requests fail as in a cluster', async () => {

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { defineHandler } from '../../src/plugin.js';
+import { defineCall, defineHandler, z } from '../../src/plugin.js';
 import { TestCluster, TestOperator, waitFor } from '../../src/testing/index.js';
 import { backup, protocol } from './backup.js';
 
@@ -142,4 +142,35 @@ test('OpenSSH reads the key of a test operator', () => {
 test('waitFor fails with the last error of its check', async () => {
   await expect(waitFor(() => Promise.reject(new Error('not yet')), 20)).rejects.toThrow('not yet');
   await expect(waitFor(() => false, 20)).rejects.toThrow('still false after 20 ms');
+});
+
+test("plugins and services share a network's faults", async () => {
+  const whoAmI = defineCall({ name: 'who', output: z.string() });
+  const stopped: string[] = [];
+  const plugin = defineHandler({
+    name: 'who',
+    setup({ self, onRequest }) {
+      onRequest(whoAmI, () => self.name);
+      return { stop: () => void stopped.push(self.name) };
+    },
+  });
+  await using cluster = await TestCluster.start(plugin, { nodes: ['a', 'b'] });
+  const { network } = cluster;
+  const a = cluster.node('a');
+  const service = await network.start({ node: 'service' });
+  const statusOfB = () => a.members.find(({ name }) => name === 'b')?.status;
+
+  void network.loseNextResponse({ request: whoAmI });
+  await expect(service.request('b', whoAmI)).rejects.toMatchObject({ mayHaveRun: true });
+  await network.partition(['b']);
+  expect(statusOfB()).toBe('failed');
+  await network.heal();
+  expect(await a.request('b', whoAmI)).toBe('b');
+  await network.crash('b');
+  expect([statusOfB(), cluster.node('b').isRunning, stopped]).toEqual(['failed', false, ['b']]);
+  await cluster.node('b').start();
+  expect(await service.request('b', whoAmI)).toBe('b');
+
+  await cluster.stop();
+  await service.closed;
 });

@@ -29,6 +29,15 @@ test('a node is unfit while its thread is blocked, and for 30 s afterward', () =
   ).toMatchObject([{ cause: 'blocked' }, { cause: undefined }]);
 });
 
+test('a node that has released its keys goes on saying so while it is blocked', () => {
+  const { alpha, tagsAfter } = pair();
+
+  alpha.feed({ type: 'updateTags', request: 1, changes: { set: { unfit: 'released' } } });
+  alpha.feed({ type: 'threadChanged', state: 'blocked' });
+
+  expect(tagsAfter(1_000)).toEqual({ unfit: 'released' });
+});
+
 test('a node is unfit while it has no file descriptors, and for 30 s afterward', () => {
   const { alpha, tagsAfter } = pair();
 

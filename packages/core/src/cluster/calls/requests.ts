@@ -26,7 +26,7 @@ export type StreamResponder<Input, Item> = (
 ) => Items<Item> | Promise<Items<Item>>;
 
 /** The signatures of `request`: with a declaration, or with a name. */
-export interface SendRequest {
+interface SendRequest {
   <Input extends Schema, Output extends Schema>(
     target: RequestTarget,
     call: DeclaredCall<Input, Output>,
@@ -41,7 +41,7 @@ export interface SendRequest {
 }
 
 /** The signatures of `requestStream`: with a declaration, or with a name. */
-export interface SendStreamRequest {
+interface SendStreamRequest {
   <Input extends Schema, Item extends Schema>(
     target: RequestTarget,
     call: DeclaredStream<Input, Item>,
@@ -56,7 +56,7 @@ export interface SendStreamRequest {
 }
 
 /** The signatures of `onRequest`: with a declaration, or with a name. */
-export interface AddResponder {
+interface AddResponder {
   <Input extends Schema, Item extends Schema>(
     call: DeclaredStream<Input, Item>,
     responder: StreamResponder<Input, Item>,
@@ -69,7 +69,7 @@ export interface AddResponder {
 }
 
 /** The signature of `offRequest`. */
-export type RemoveResponder = (call: string | DeclaredCall | DeclaredStream) => void;
+type RemoveResponder = (call: string | DeclaredCall | DeclaredStream) => void;
 
 /** The functions for requests that a `Cluster` and a plugin's context have in common. */
 export interface Requests {
