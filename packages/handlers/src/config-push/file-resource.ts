@@ -369,7 +369,9 @@ export class FileResource implements Resource {
 
   /** Returns a new mode for a file that is pushed for the first time, if it has too many readers. */
   async #limitedMode(path: string, limit: number): Promise<number | undefined> {
-    if (this.#files.state.applied?.files[path] !== undefined) return undefined;
+    // A push can arrive before this node has acted on a `forget`.
+    const isManaged = this.#files.state.applied?.files[path] !== undefined;
+    if (isManaged && !this.#host.isForgotten(this.#name)) return undefined;
     const found = await this.#files.read(path);
     if (found === undefined || limitReaders(found.mode, limit) === found.mode) return undefined;
     if (![0, found.uid].includes(process.geteuid?.() ?? 0))

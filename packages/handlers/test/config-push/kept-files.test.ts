@@ -60,7 +60,7 @@ test('a copy that the operator has removed stays removed, and the rollback is re
 test('a pushed file that was forgotten does not take the place of the original', async () => {
   const node = await testNode(rules, { a: 'mine' });
   await node.push(version('1'));
-  await node.open(version('1')).prune([]);
+  await node.open(version('1'), { isForgotten: true }).prune([]);
   await node.push(specFor('/etc/', { a: '2' }));
 
   await node.push(originalOf('/etc/'));

@@ -157,7 +157,7 @@ test('a file belongs to one push until that push is forgotten', async () => {
 
   for (const other of [directory, specFor(pair, oldPair)])
     await expect(node.push(other)).rejects.toThrow('/etc/tls.key was pushed on its own');
-  await node.open(single).prune([]);
+  await node.open(single, { isForgotten: true }).prune([]);
   await node.push(directory);
 
   await expect(node.push(single)).rejects.toThrow('belongs to the push of /etc/');

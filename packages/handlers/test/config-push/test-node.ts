@@ -60,10 +60,9 @@ export async function testNode(
   let states = await openStates(dir);
 
   /** @throws {Error} If the node refuses the resource. */
-  function open({ resource: name }: Pick<VersionSpec, 'resource'>) {
+  function open({ resource: name }: Pick<VersionSpec, 'resource'>, { isForgotten = false } = {}) {
     const host = { context, states, kept, members, key, files: store.files, specs: () => [] };
-    // Tests prune a file only to forget it.
-    const resource = new FileResource(name, { ...host, isForgotten: () => true });
+    const resource = new FileResource(name, { ...host, isForgotten: () => isForgotten });
     return manageResource(resource, kind, store);
   }
 
