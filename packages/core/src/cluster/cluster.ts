@@ -1,6 +1,4 @@
 import { EventEmitter } from 'node:events';
-import { errorText } from '../common/error-text.js';
-import { printable } from '../common/printable.js';
 import { withRemedy } from '../common/remedy.js';
 import type { Parsed, Schema } from '../common/schema.js';
 import { abortable, within } from '../common/timer.js';
@@ -12,14 +10,12 @@ import { MetricsPage } from '../prometheus/page.js';
 import { released, type SerfMember, unfitTag } from '../serf/member.js';
 import { serfDefaults } from '../serf/options.js';
 import type { KeyReport } from '../serf/output.js';
-import { unsavedKeyMessage } from '../serf/queries/received-key-queries.js';
 import { type Metric, statsOf } from '../swim/metrics.js';
 import type { TagChanges } from '../wire/tags.js';
-import { keyOf, payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
+import { payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.js';
 import { withDeclarations } from './calls/declared-calls.js';
 import type { DeclaredCall, DeclaredStream } from './calls/define-call.js';
 import type { RequestTarget } from './calls/key-route.js';
-import { closeLimitMs, handOverLimitMs } from './calls/limits.js';
 import type {
   CallResponder,
   InputAndOptions,
@@ -28,7 +24,8 @@ import type {
 } from './calls/requests.js';
 import type { RequestResponder } from './calls/responder.js';
 import type { RequestOptions } from './calls/sent-requests.js';
-import { ClusterError, JoinError, KeysError, keysProblem } from './cluster-error.js';
+import { closeGracefully } from './closing.js';
+import { ClusterError, JoinError } from './cluster-error.js';
 import {
   type ClusterEvent,
   type ClusterEvents,
@@ -40,8 +37,9 @@ import {
 import { type NodeOptions, resolveOptions } from './cluster-options.js';
 import { ClusterState } from './cluster-state.js';
 import { startEngine } from './collisions.js';
-import { type Command, unexpected } from './engine-link.js';
+import { unexpected } from './engine-link.js';
 import { checkEventOptions, type EventOptions, queryForEvent } from './event-targets.js';
+import { changeKeys } from './key-changes.js';
 import { Listeners } from './listeners.js';
 import { type LostEventsOption, onLostEvents } from './lost-events.js';
 import { type FollowAddressOption, followAddress } from './own-address.js';
@@ -542,7 +540,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * @throws {KeysError} If the operation failed on some members.
    */
   installKey(key: Uint8Array | string): Promise<KeyReport> {
-    return this.#changeKeys('install', key);
+    return changeKeys(this.#state, 'install', key);
   }
 
   /**
@@ -552,16 +550,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    *
    * @throws {KeysError} If the operation failed on some members.
    */
-  async useKey(key: Uint8Array | string): Promise<KeyReport> {
-    const report = await this.#changeKeys('use', key);
-    const forgetful = [...report.messages].flatMap(([name, text]) =>
-      text === unsavedKeyMessage ? [printable(name)] : [],
-    );
-    if (forgetful.length > 0) {
-      const text = `serf: ${forgetful.sort().join(', ')}: ${unsavedKeyMessage}`;
-      this.#state.listeners.report('WARN', text);
-    }
-    return report;
+  useKey(key: Uint8Array | string): Promise<KeyReport> {
+    return changeKeys(this.#state, 'use', key);
   }
 
   /**
@@ -570,7 +560,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * @throws {KeysError} If the operation failed on some members.
    */
   removeKey(key: Uint8Array | string): Promise<KeyReport> {
-    return this.#changeKeys('remove', key);
+    return changeKeys(this.#state, 'remove', key);
   }
 
   /**
@@ -580,7 +570,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * @throws {KeysError} If some members failed or did not respond.
    */
   listKeys(): Promise<KeyReport> {
-    return this.#changeKeys('list', undefined);
+    return changeKeys(this.#state, 'list', undefined);
   }
 
   /**
@@ -646,39 +636,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * `shutdown`. Call it on SIGINT and SIGTERM. It is idempotent and never rejects.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= closeGracefully(this, this.#state, () => this.#leaving !== undefined);
     return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    const untilMs = performance.now() + closeLimitMs;
-    const isRunning = () => this.#state.link.end === undefined;
-    if (isRunning() && this.#leaving === undefined) await this.#handOver();
-    const leaving = isRunning() ? this.leave() : Promise.resolve();
-    const drained = leaving.catch(() => undefined).then(() => this.#state.calls.idle());
-    await within(untilMs - performance.now(), drained, undefined);
-    if (!this.#state.calls.received.isIdle) {
-      const text = `cluster: Abandoning the requests that were not answered within ${closeLimitMs / 1_000} s of close()`;
-      this.#state.listeners.report('WARN', text);
-    }
-    await this.shutdown();
-  }
-
-  /** If the listeners need no time, the leave itself tells the others soon enough. */
-  async #handOver(): Promise<void> {
-    const handedOver = this.#state.stopOwning().then(() => true);
-    if (await within(0, handedOver, false)) return;
-    const warn = (text: string) => this.#state.listeners.report('WARN', `cluster: ${text}`);
-    const announced = this.releaseKeys().catch((error) => {
-      if (this.#leaving === undefined) warn(`The keys could not be released: ${errorText(error)}`);
-    });
-    if (
-      await within(handOverLimitMs, Promise.race([handedOver, announced.then(() => true)]), false)
-    )
-      return;
-    warn(
-      `Leaving although a listener of watchOwners has not finished within ${handOverLimitMs / 1_000} s of close(). To give it more time, await releaseKeys() first`,
-    );
   }
 
   /** Calls `close`, for `await using`. */
@@ -708,21 +667,5 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   /** Same as `events()`, for `for await (const event of cluster)`. */
   [Symbol.asyncIterator](): AsyncIterator<ClusterEvent> {
     return this.events();
-  }
-
-  async #changeKeys(
-    operation: Extract<Command, { type: 'keys' }>['operation'],
-    key: Uint8Array | string | undefined,
-  ): Promise<KeyReport> {
-    const bytes = operation === 'list' ? undefined : keyOf(key);
-    const result = await this.#state.link.request({
-      type: 'keys',
-      operation,
-      key: bytes,
-      relayFactor: 0,
-    });
-    if (result.type !== 'keys') throw unexpected(result);
-    if (keysProblem(result.report) !== undefined) throw new KeysError(result.report);
-    return result.report;
   }
 }

@@ -40,8 +40,8 @@ test.each(['gauge', 'counter', 'sample'] as const)(
 
     // The member count is only reported per state, so the bare name never appears.
     names.delete('memberlist.node.instances');
-    // Serf has no such metric.
-    names.delete('tserf.rtt');
+    // Serf has no such metrics.
+    for (const name of names) if (name.startsWith('tserf.')) names.delete(name);
     expect([...names].filter((name) => name.includes('.')).sort()).toEqual(
       [...serfMetrics[type]].sort(),
     );

@@ -107,6 +107,7 @@ test('decodes both directions of a pipeline, also if its hello was not captured'
     name: 'get',
     timeoutMs: 5,
     limit: 0,
+    trace: undefined,
     payload: undefined,
   });
   const streams = new GossipStreams(keyring);

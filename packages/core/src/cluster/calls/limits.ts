@@ -42,9 +42,6 @@ export const checkIntervalMs = 1_000;
 /** How long a closing member keeps answering the requests that it has already received. */
 export const closeLimitMs = 5_000;
 
-/** How much of that time the listeners of `watchOwners` get to hand over their keys. */
-export const handOverLimitMs = 3_000;
-
 /** Maximum length of the reason in a reply. */
 export const reasonLimit = 2_000;
 
