@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from '@tserf/core';
 import { TestNetwork } from '@tserf/core/testing';
+import { afterHandoff, ownedValues } from './handoff.ts';
 import { serveQuota, tags, take, takeQuota } from './quota.ts';
 
 const limit = 1_000_000;
-/** Enough for several pages in each handoff. */
-const customers = Array.from({ length: 900 }, (_, index) => `customer-${index}`);
+const customers = Array.from({ length: 300 }, (_, index) => `customer-${index}`);
 
 async function startServer(network: TestNetwork, node: string): Promise<Cluster> {
   const cluster = await network.start({ node, tags });
@@ -70,6 +70,7 @@ test('nor in a rolling restart on a slow network', async () => {
 
   await underLoad(async () => {
     for (const server of servers) {
+      await server.releaseKeys();
       await server.close();
       await startServer(network, server.name);
     }
@@ -85,6 +86,24 @@ test('nor if responses of the handoff are lost', async () => {
     await Promise.all([lose(), lose(), lose(), lose(), startServer(network, 'c')]);
     await Promise.all([lose(), lose(), lose(), lose(), servers[0]?.close()]);
   });
+});
+
+test('large values move in pages, of which any may be lost, and deleted ones stay away', async () => {
+  await using network = new TestNetwork();
+  const first = await network.start({ node: 'a', tags });
+  const before = ownedValues<string>(first, 'texts', tags);
+  const textOf = (key: string) => key.padEnd(12_000, '€');
+  for (const key of [...customers, 'deleted'])
+    await afterHandoff(async () => before.update(key, () => textOf(key)));
+  before.update('deleted', () => undefined);
+  const after = ownedValues<string>(await network.start({ node: 'b', tags }), 'texts', tags);
+  const lossy = setInterval(() => network.loseNextResponse({ from: 'a' }), 40);
+
+  await first.releaseKeys().finally(() => clearInterval(lossy));
+
+  for (const key of customers)
+    assert.equal(await afterHandoff(async () => after.get(key)), textOf(key));
+  assert.equal(after.get('deleted'), undefined);
 });
 
 test('a take whose response is lost fails, and counts once', async () => {

@@ -1,4 +1,4 @@
-// node server.ts --name quota-1 --port 3001 --gossip 127.0.0.1:7951 [--join 127.0.0.1:7952]
+// node server.ts --name quota-1 --port 3001 --gossip 127.0.0.1:7951 --join 127.0.0.1:7951,127.0.0.1:7952
 import { parseArgs } from 'node:util';
 import { Cluster, RequestError, ResponderError } from '@tserf/core';
 import Fastify from 'fastify';
@@ -9,7 +9,7 @@ const { values: flags } = parseArgs({
     name: { type: 'string', default: 'quota-1' },
     port: { type: 'string', default: '3001' },
     gossip: { type: 'string', default: '127.0.0.1:7951' },
-    join: { type: 'string', multiple: true, default: [] },
+    join: { type: 'string' },
   },
 });
 
@@ -17,7 +17,7 @@ const app = Fastify({ logger: { level: 'warn' } });
 const cluster = await Cluster.start({
   node: flags.name,
   bind: flags.gossip,
-  join: flags.join,
+  join: flags.join?.split(',') ?? [],
   encryptionKey: process.env['CLUSTER_KEY'], // Required beyond 127.0.0.1.
   tags,
   logger: app.log,
@@ -46,7 +46,11 @@ app.get('/metrics', (_, reply) => {
   return cluster.metricsText();
 });
 
-app.addHook('onClose', () => cluster.close());
+app.addHook('onClose', async () => {
+  // Unlike `close`, this waits for as long as the handoff takes.
+  await cluster.releaseKeys();
+  await cluster.close();
+});
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => app.close());
 const url = await app.listen({ host: '127.0.0.1', port: Number(flags.port) });
 console.log(`${cluster.name} serves ${url} and gossips on port ${cluster.bind.port}`);

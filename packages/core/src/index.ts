@@ -1,6 +1,6 @@
 export { type DeclaredCall, type DeclaredStream, defineCall } from './cluster/calls/define-call.js';
 export type { RequestTarget } from './cluster/calls/key-route.js';
-export type { CallResponder, Requests, StreamResponder } from './cluster/calls/requests.js';
+export type { Requests, ResponderOf, ResponseOf } from './cluster/calls/requests.js';
 export type { RequestResponder } from './cluster/calls/responder.js';
 export type { RequestOptions } from './cluster/calls/sent-requests.js';
 export { Cluster, type ClusterOptions } from './cluster/cluster.js';

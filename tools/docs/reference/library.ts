@@ -40,7 +40,7 @@ export function librarySections(): Sections {
     ["A trace's headers, with its baggage", size(traceLimitBytes), 'Only `traceparent` is sent'],
     [
       "Labels in a node's metrics, for sent and for received requests",
-      `${labelLimits.names} names of up to ${labelLimits.length} characters, and ${labelLimits.codes} error codes`,
+      `${labelLimits.names} names of up to ${labelLimits.length} characters, and ${labelLimits.errors} pairs of a name and an error code`,
       'The rest are counted as `(other)`',
     ],
   ];

@@ -1,6 +1,7 @@
 /** Messages between the agent and the threads of a plugin with `thread: true`. */
 
 import type {
+  ClusterError,
   EventOptions,
   Payload,
   QueryOptions,
@@ -60,6 +61,7 @@ export type Work =
 export type RequestResult =
   | ({ readonly status: 'ok' } & Pick<QueryResponse, 'from' | 'payload'>)
   | { readonly status: 'done' }
+  | ({ readonly status: 'cluster error' } & Pick<ClusterError, 'code' | 'message'>)
   | ({ readonly status: 'error' } & Pick<
       RequestError,
       'code' | 'message' | 'member' | 'mayHaveRun'

@@ -1,6 +1,12 @@
 // The requests that a threaded plugin sends. The agent makes them on the thread's behalf.
 
-import { QueryResponse, RequestError, type RequestOptions, ResponderError } from '@tserf/core';
+import {
+  ClusterError,
+  QueryResponse,
+  RequestError,
+  type RequestOptions,
+  ResponderError,
+} from '@tserf/core';
 import { abortable, type NamedRequests } from '@tserf/core/internal';
 import { jsonPayload } from './handle-event.js';
 import type { AgentFunctions, RequestResult, ThreadRequest } from './thread-messages.js';
@@ -43,6 +49,7 @@ export function requestsThrough(agent: RemoteCalls): Requests {
       isOver = true;
       if (result.status === 'error')
         throw new RequestError(result.code, result.member, result.message, result.mayHaveRun);
+      if (result.status === 'cluster error') throw new ClusterError(result.code, result.message);
       if (result.status === 'coded')
         throw new ResponderError(result.code, result.message, { member: result.member });
     } finally {
@@ -128,7 +135,9 @@ async function resultOf(
       const { code, message, member = '' } = error;
       return { status: 'coded', code, message, member };
     }
-    if (!(error instanceof RequestError)) throw error;
+    if (!(error instanceof ClusterError)) throw error;
+    if (!(error instanceof RequestError))
+      return { status: 'cluster error', code: error.code, message: error.message };
     const { code, message, member, mayHaveRun } = error;
     return { status: 'error', code, message, member, mayHaveRun };
   }

@@ -32,11 +32,10 @@ import {
   type Json,
   type MemberEventType,
   type MemberStatus,
-  type Parsed,
   type Payload,
   QueryEvent,
   type QueryResponse,
-  type Schema,
+  type ResponseOf,
   type SerfMember,
   type Tags,
   type Unparsed,
@@ -327,16 +326,16 @@ export class TestHandler {
    *
    * @throws {RequestError} Or a `ResponderError`: the error that the sender would receive.
    */
-  request<Input extends Schema, Output extends Schema>(
-    call: DeclaredCall<Input, Output>,
-    input?: Unparsed<Input>,
-    options?: ArrivingRequestOptions,
-  ): Promise<Parsed<Output>>;
   request(
     name: string,
     payload?: Payload | Json,
     options?: ArrivingRequestOptions,
   ): Promise<QueryResponse>;
+  request<Call extends DeclaredCall>(
+    call: Call,
+    input?: Unparsed<Call['input']>,
+    options?: ArrivingRequestOptions,
+  ): Promise<ResponseOf<Call>>;
   request(call: unknown, input?: unknown, given: ArrivingRequestOptions = {}): unknown {
     const { from = 'asker', ...options } = given;
     return this.#peers
@@ -345,16 +344,16 @@ export class TestHandler {
   }
 
   /** Like `request`, for a responder that returns an async iterable. */
-  requestStream<Input extends Schema, Item extends Schema>(
-    call: DeclaredStream<Input, Item>,
-    input?: Unparsed<Input>,
-    options?: ArrivingRequestOptions,
-  ): AsyncIterableIterator<Parsed<Item>>;
   requestStream(
     name: string,
     payload?: Payload | Json,
     options?: ArrivingRequestOptions,
   ): AsyncIterableIterator<QueryResponse>;
+  requestStream<Call extends DeclaredStream>(
+    call: Call,
+    input?: Unparsed<Call['input']>,
+    options?: ArrivingRequestOptions,
+  ): AsyncIterableIterator<ResponseOf<Call>>;
   requestStream(call: unknown, input?: unknown, given: ArrivingRequestOptions = {}): unknown {
     const { from = 'asker', ...options } = given;
     return this.#peers

@@ -5,7 +5,7 @@ import type { ClusterState } from './cluster-state.js';
 
 type Steps = Record<'releaseKeys' | 'leave' | 'shutdown', () => Promise<void>>;
 
-/** How much of `closeLimitMs` the listeners of `watchOwners` get to hand over their keys. */
+/** How long the listeners of `watchOwners` get to hand over their keys. */
 const handOverLimitMs = 3_000;
 
 /** See `Cluster.close`. */
@@ -14,7 +14,6 @@ export async function closeGracefully(
   state: ClusterState,
   isLeaving: () => boolean,
 ): Promise<void> {
-  const untilMs = performance.now() + closeLimitMs;
   const isRunning = () => state.link.end === undefined;
   const warn = (text: string) => state.listeners.report('WARN', `cluster: ${text}`);
 
@@ -24,7 +23,8 @@ export async function closeGracefully(
     const released = node.releaseKeys().catch((error) => {
       if (isRunning() && !isLeaving()) warn(`The keys could not be released: ${errorText(error)}`);
     });
-    const ended = Promise.race([handedOver, released.then(() => true)]);
+    const stopped = state.link.closed.catch(() => undefined);
+    const ended = Promise.race([handedOver, released, stopped]).then(() => true);
     if (!(await within(handOverLimitMs, ended, false)))
       warn(
         `Leaving although a listener of watchOwners has not finished within ${handOverLimitMs / 1_000} s of close(). To give it more time, await releaseKeys() first`,
@@ -33,7 +33,7 @@ export async function closeGracefully(
 
   const leaving = isRunning() ? node.leave() : Promise.resolve();
   const drained = leaving.catch(() => undefined).then(() => state.calls.idle());
-  await within(untilMs - performance.now(), drained, undefined);
+  await within(closeLimitMs, drained, undefined);
   if (!state.calls.received.isIdle)
     warn(
       `Abandoning the requests that were not answered within ${closeLimitMs / 1_000} s of close()`,

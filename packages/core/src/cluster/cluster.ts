@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events';
 import { withRemedy } from '../common/remedy.js';
-import type { Parsed, Schema } from '../common/schema.js';
 import { abortable, within } from '../common/timer.js';
 import type { Coordinate } from '../coordinates/coordinate.js';
 import { distanceMs } from '../coordinates/distance.js';
@@ -16,12 +15,7 @@ import { payloadOf, refuseUnknown, tagsOf, textOf, textsOf } from './arguments.j
 import { withDeclarations } from './calls/declared-calls.js';
 import type { DeclaredCall, DeclaredStream } from './calls/define-call.js';
 import type { RequestTarget } from './calls/key-route.js';
-import type {
-  CallResponder,
-  InputAndOptions,
-  Requests,
-  StreamResponder,
-} from './calls/requests.js';
+import type { RequestArguments, Requests, ResponderOf, ResponseOf } from './calls/requests.js';
 import type { RequestResponder } from './calls/responder.js';
 import type { RequestOptions } from './calls/sent-requests.js';
 import { closeGracefully } from './closing.js';
@@ -92,6 +86,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   readonly #requests: Requests;
   #entering: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
+  #hasReleased = false;
   #closing: Promise<void> | undefined;
   /** The `join` option of a node that is still offline. */
   #deferredJoin: readonly string[] = [];
@@ -264,7 +259,11 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   async releaseKeys(): Promise<void> {
     const handedOver = this.#state.stopOwning();
-    await this.updateTags({ set: { [unfitTag]: released } });
+    this.#hasReleased = true;
+    await this.updateTags({ set: { [unfitTag]: released } }).catch((error) => {
+      // A broadcast times out if the others are unreachable. They still get the tag later.
+      if (this.local.tags[unfitTag] !== released) throw error;
+    });
     await handedOver;
   }
 
@@ -298,6 +297,9 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     refuseUnknown(changes, { set: true, delete: true }, 'changes');
     const set = tagsOf(changes.set ?? {}, 'set');
     const deleted = textsOf(changes.delete ?? [], 'delete');
+    const unfitness = deleted.includes(unfitTag) ? undefined : (set[unfitTag] ?? released);
+    if (this.#hasReleased && unfitness !== released)
+      throw new ClusterError('REFUSED', `the tag '${unfitTag}' can't change after releaseKeys()`);
     await this.#state.link.expectOk({ type: 'updateTags', changes: { set, delete: deleted } });
   }
 
@@ -370,6 +372,21 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
+   * Sends a request by name, without validation. Objects and numbers are sent as JSON. The response
+   * has no payload if the responder returned nothing.
+   *
+   * @example
+   * ```ts
+   * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
+   * ```
+   */
+  request(
+    target: RequestTarget,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): Promise<QueryResponse>;
+  /**
    * Sends a request to one member, which may be this node, and waits for the response. Both are
    * sent over TCP. Requests to the same member reach its responders in the order in which they were
    * made, unless one of them fails. While many are in progress to one member, further ones wait for
@@ -388,30 +405,22 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * const left = await cluster.request({ key: customer, tags }, take, { customer });
    * ```
    */
-  request<Input extends Schema, Output extends Schema>(
+  request<Call extends DeclaredCall | string>(
     target: RequestTarget,
-    call: DeclaredCall<Input, Output>,
-    ...rest: InputAndOptions<Input>
-  ): Promise<Parsed<Output>>;
-  /**
-   * Sends a request without a declaration. Objects and numbers are sent as JSON. The response has no
-   * payload if the responder returned nothing.
-   *
-   * @example
-   * ```ts
-   * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
-   * ```
-   */
-  request(
-    target: RequestTarget,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): Promise<QueryResponse>;
+    call: Call,
+    ...rest: RequestArguments<Call>
+  ): Promise<ResponseOf<Call>>;
   request(target: RequestTarget, call: unknown, input?: unknown, options?: RequestOptions) {
     return this.#requests.request(target, call as string, input as Json, options) as unknown;
   }
 
+  /** Reads a stream by name. Any other response is its only item. */
+  requestStream(
+    target: RequestTarget,
+    name: string,
+    payload?: Payload | Json,
+    options?: RequestOptions,
+  ): AsyncIterableIterator<QueryResponse>;
   /**
    * Like `request`, for a responder that returns an async iterable. The request is sent when the
    * loop starts, and the responder produces items at the pace of the loop. Leaving the loop cancels
@@ -426,42 +435,15 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * for await (const order of cluster.requestStream('db-1', orders)) console.log(order.id);
    * ```
    */
-  requestStream<Input extends Schema, Item extends Schema>(
+  requestStream<Call extends DeclaredStream | string>(
     target: RequestTarget,
-    call: DeclaredStream<Input, Item>,
-    ...rest: InputAndOptions<Input>
-  ): AsyncIterableIterator<Parsed<Item>>;
-  /** Reads a stream without a declaration. Any other response is its only item. */
-  requestStream(
-    target: RequestTarget,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): AsyncIterableIterator<QueryResponse>;
+    call: Call,
+    ...rest: RequestArguments<Call>
+  ): AsyncIterableIterator<ResponseOf<Call>>;
   requestStream(target: RequestTarget, call: unknown, input?: unknown, options?: RequestOptions) {
     return this.#requests.requestStream(target, call as string, input as Json, options) as unknown;
   }
 
-  /** Registers the responder for a declared stream. It returns an iterable, which may be async. */
-  onRequest<Input extends Schema, Item extends Schema>(
-    call: DeclaredStream<Input, Item>,
-    responder: StreamResponder<Input, Item>,
-  ): this;
-  /**
-   * Registers the responder for a declared call. It is called with the validated input, and its
-   * return value is the response. If it throws, the sender receives the error's message, and the
-   * `code` of a `ResponderError`.
-   *
-   * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
-   * @example
-   * ```ts
-   * cluster.onRequest(price, (product, { signal }) => database.priceOf(product, { signal }));
-   * ```
-   */
-  onRequest<Input extends Schema, Output extends Schema>(
-    call: DeclaredCall<Input, Output>,
-    responder: CallResponder<Input, Output>,
-  ): this;
   /**
    * Registers the responder for requests with this name. An async iterable is sent as a stream.
    *
@@ -471,6 +453,21 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    * ```
    */
   onRequest(name: string, responder: RequestResponder): this;
+  /**
+   * Registers the responder for a declared call. It is called with the validated input, and returns
+   * the output, or for a stream an iterable. If it throws, the sender receives the error's message,
+   * and the `code` of a `ResponderError`.
+   *
+   * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
+   * @example
+   * ```ts
+   * cluster.onRequest(price, (product, { signal }) => database.priceOf(product, { signal }));
+   * ```
+   */
+  onRequest<Call extends DeclaredCall | DeclaredStream>(
+    call: Call,
+    responder: ResponderOf<Call>,
+  ): this;
   onRequest(call: unknown, responder: unknown): this {
     this.#requests.onRequest(call as string, responder as RequestResponder);
     return this;
@@ -632,8 +629,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
 
   /**
    * Releases this node's keys, leaves the cluster gracefully, and finishes the requests that are in
-   * progress, both incoming and outgoing. It waits up to five seconds in total, and then calls
-   * `shutdown`. Call it on SIGINT and SIGTERM. It is idempotent and never rejects.
+   * progress, both incoming and outgoing. It waits up to three seconds for a handoff, as in
+   * `releaseKeys`, and five for the rest, and then calls `shutdown`. Call it on SIGINT and SIGTERM. It is idempotent and never rejects.
    */
   close(): Promise<void> {
     this.#closing ??= closeGracefully(this, this.#state, () => this.#leaving !== undefined);

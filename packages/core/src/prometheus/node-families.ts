@@ -18,7 +18,7 @@ export const nodeFamilies = {
   queries_total: { labels: ['query'], help: 'Queries received.' },
   sent_request_seconds: {
     labels: ['request'],
-    help: 'Histogram of the durations of requests that this node has sent, including failed ones. That of a stream ends with its loop.',
+    help: 'Histogram of the durations of requests that this node has sent, including failed ones. A stream lasts until its loop ends.',
   },
   sent_request_errors_total: {
     labels: ['request', 'code'],

@@ -23,6 +23,7 @@ interface Family {
 export class MetricsPage<Name extends string> {
   readonly #declared: Families<Name>;
   readonly #families = new Map<string, Family>();
+  readonly #gaugeKeys = new Map<string, string>();
 
   constructor(declared: Families<Name>) {
     this.#declared = declared;
@@ -37,7 +38,10 @@ export class MetricsPage<Name extends string> {
 
   /** Sets a gauge that needn't be declared. */
   gauge(name: string, help: string, value: number, labels: Labels): void {
-    this.#family(name, 'gauge', help).series.set(seriesOf(name, labels), value);
+    // The order of the labels must not make two series of one.
+    const sorted = JSON.stringify([name, Object.entries(labels).sort()]);
+    const key = this.#gaugeKeys.getOrInsert(sorted, seriesOf(name, labels));
+    this.#family(name, 'gauge', help).series.set(key, value);
   }
 
   histogram(name: Name, { count, sum, buckets = [] }: Measured, labels: Labels): void {

@@ -20,7 +20,8 @@ export interface TestMemberOptions extends ClusterOptions {
 /** One process of a member. */
 interface Member {
   readonly engine: InterceptedNode;
-  readonly stop: () => unknown;
+  /** Stops the rest of its service. It is undefined once it has been called. */
+  stop: (() => unknown) | undefined;
   /** Set once its ports are open. */
   cluster: Cluster | undefined;
   state: 'offline' | 'online' | 'stopped';
@@ -51,6 +52,8 @@ const timings = {
 export class TestNetwork implements AsyncDisposable {
   readonly #defaults: ClusterOptions;
   readonly #members = new Map<string, Member>();
+  /** Also those that have been replaced by a restart. */
+  readonly #processes: Member[] = [];
   readonly #links = new Links();
   readonly #responses = new LostResponses();
   readonly #stopped = new AbortController();
@@ -108,7 +111,7 @@ export class TestNetwork implements AsyncDisposable {
     const member = this.#members.get(name);
     if (member === undefined || member.state === 'stopped')
       throw badArgument(`the test network has no running member '${name}'`);
-    const stopped = this.#stop(name, member);
+    const stopped = this.#stop(member);
     return Promise.all([stopped, this.#faultNoticed()]).then(() => undefined);
   }
 
@@ -147,6 +150,7 @@ export class TestNetwork implements AsyncDisposable {
    */
   loseNextResponse(filter: ResponseFilter = {}): Promise<void> {
     refuseUnknown(filter, { request: true, from: true, to: true }, 'filter');
+    for (const name of [filter.from, filter.to]) if (name !== undefined) this.#assertKnown(name);
     return this.#responses.loseNext(filter);
   }
 
@@ -184,17 +188,18 @@ export class TestNetwork implements AsyncDisposable {
 
   async #stopAll(): Promise<void> {
     this.#stopped.abort();
-    const stops = [...this.#members].map(([name, member]) => this.#stop(name, member));
+    const stops = this.#processes.map((member) => this.#stop(member));
     this.#links.stop();
     await Promise.all(stops);
   }
 
-  async #stop(name: string, member: Member): Promise<void> {
-    const wasRunning = member.state !== 'stopped';
+  async #stop(member: Member): Promise<void> {
+    const { engine, cluster, stop } = member;
     member.state = 'stopped';
-    this.#links.disconnect(name);
-    await member.cluster?.shutdown();
-    if (wasRunning) await member.stop();
+    member.stop = undefined;
+    this.#links.disconnect(engine.name);
+    await cluster?.shutdown();
+    await stop?.();
   }
 
   #add(world: World, engine: InterceptedNode, stop: () => unknown): World {
@@ -202,6 +207,7 @@ export class TestNetwork implements AsyncDisposable {
     this.#assertFree(name);
     const member: Member = { engine, stop, cluster: undefined, state: 'offline', isJoining: false };
     this.#members.set(name, member);
+    this.#processes.push(member);
     const notify = (notice: EngineNotice): void => {
       if (notice.type === 'joinState' && member.state === 'offline') member.state = 'online';
       if (notice.type !== 'batch') world.notify(notice);

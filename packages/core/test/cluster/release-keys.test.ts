@@ -23,6 +23,7 @@ test('a member that has released its keys is no candidate, and still answers', a
   expect([candidatesOf(a), candidatesOf(b)]).toEqual([['b'], ['b']]);
   expect(b.ownerOf('k', { quorum: 2 })).toBeUndefined();
   expect((await b.request('a', 'get')).text).toBe('x');
+  await expect(a.updateTags({ delete: ['unfit'] })).rejects.toMatchObject({ code: 'REFUSED' });
 });
 
 test.for(['releaseKeys', 'close'] as const)('%s waits for an async listener', async (method) => {
@@ -55,6 +56,19 @@ test('close leaves, and warns, if a listener never finishes', async () => {
 
   expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining('await releaseKeys() first'));
   await expect.poll(() => b.member('a')?.status).toBe('left');
+});
+
+test('a shutdown ends the wait of close', async () => {
+  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  await using network = new TestNetwork();
+  const a = await network.start({ node: 'a', logger });
+  handOverUntil(a, new Promise(() => {}));
+  const closed = a.close();
+  await expect.poll(() => a.local.tags).toEqual({ unfit: 'released' });
+
+  await Promise.all([a.shutdown(), closed]);
+
+  expect(logger.warn).not.toHaveBeenCalledWith(expect.stringContaining('watchOwners'));
 });
 
 test('close changes no tag if the listeners need no time', async () => {

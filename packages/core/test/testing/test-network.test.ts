@@ -26,8 +26,10 @@ test('members that start together, or by their own code, form one cluster', asyn
 
   expect([a, b, c].map((each) => each.member('d')?.tags)).toEqual(Array(3).fill({ role: 'db' }));
   await network.crash('d');
-  await network.stop();
   expect(stop).toHaveBeenCalledOnce();
+  await (await Cluster.start(network.options({ node: 'd' }, stop))).close();
+  await network.stop();
+  expect(stop).toHaveBeenCalledTimes(2);
   await Promise.all([a.closed, b.closed, c.closed]);
 });
 
@@ -112,6 +114,7 @@ test('a mistake is named, instead of testing nothing', async () => {
   expect(() => network.partition(['a', 'x'])).toThrow("no member 'x'");
   expect(() => network.partition('a' as never)).toThrow('must be an array');
   expect(() => network.crash('x')).toThrow("no running member 'x'");
+  expect(() => network.loseNextResponse({ from: 'x' })).toThrow("no member 'x'");
   expect(() => network.delay('a', 'b', -1)).toThrow('delayMs');
   expect(() => network.loseNextResponse({ name: 'x' } as never)).toThrow("unknown option 'name'");
   await expect(network.start({ node: 'a' })).rejects.toThrow("already has a running member 'a'");

@@ -1,7 +1,7 @@
 import type { NodeMetrics } from '../../swim/node-metrics.js';
 
-/** How many request names and error codes get series of their own in each direction. */
-export const labelLimits = { names: 100, codes: 30, length: 100 };
+/** How many names, and pairs of a name and an error code, get series of their own in each direction. */
+export const labelLimits = { names: 100, errors: 500, length: 100 };
 
 /** The label of all names or codes beyond the limits. */
 const otherLabel = '(other)';
@@ -16,7 +16,7 @@ export class CallMetrics {
   readonly #metrics: NodeMetrics;
   readonly #durations: `tserf.requests.${'sent' | 'received'}`;
   readonly #names = new Set<string>();
-  readonly #codes = new Set<string>();
+  readonly #errors = new Set<string>();
 
   constructor(metrics: NodeMetrics, direction: 'sent' | 'received') {
     this.#metrics = metrics;
@@ -25,17 +25,17 @@ export class CallMetrics {
 
   /** @param name Undefined if it must not take up a label. */
   add(name: string | undefined, startMs: number, errorCode: string | undefined): void {
-    const label = name === undefined ? otherLabel : labelOf(name, this.#names, labelLimits.names);
+    const isListed = name !== undefined && name.length <= labelLimits.length;
+    const label = isListed && admits(this.#names, name, labelLimits.names) ? name : otherLabel;
     this.#metrics.add(this.#durations, performance.now() - startMs, label);
     if (errorCode === undefined) return;
-    const code = labelOf(errorCode, this.#codes, labelLimits.codes);
-    this.#metrics.add(`${this.#durations}.errors`, 1, `${label}.${code}`);
+    const pair = `${label}.${errorCode}`;
+    const isAdmitted = admits(this.#errors, pair, labelLimits.errors);
+    this.#metrics.add(`${this.#durations}.errors`, 1, isAdmitted ? pair : `${label}.${otherLabel}`);
   }
 }
 
-function labelOf(text: string, known: Set<string>, limit: number): string {
-  if (known.has(text)) return text;
-  if (known.size >= limit || text.length > labelLimits.length) return otherLabel;
-  known.add(text);
-  return text;
+function admits(known: Set<string>, text: string, limit: number): boolean {
+  if (known.size < limit) known.add(text);
+  return known.has(text);
 }

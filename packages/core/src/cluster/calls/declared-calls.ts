@@ -1,10 +1,11 @@
 // A declared call is a request by name whose payloads are JSON. This file converts between the two.
 
+import { errorText } from '../../common/error-text.js';
 import { isSchema, type Schema, type Verdict, validate } from '../../common/schema.js';
 import { badArgument } from '../arguments.js';
 import type { QueryResponse } from '../cluster-events.js';
 import { requestError } from './callee.js';
-import type { DeclaredCall, DeclaredStream } from './define-call.js';
+import { type DeclaredCall, type DeclaredStream, isLeftOut } from './define-call.js';
 import type { RequestTarget } from './key-route.js';
 import type { NamedRequests, Requests } from './requests.js';
 import { isStream, mappedStream, RequestRefusal, type RequestResponder } from './responder.js';
@@ -22,7 +23,7 @@ export function withDeclarations(named: NamedRequests): Requests {
     options?: RequestOptions,
   ) {
     if ('item' in call) throw badArgument(`'${call.name}' is a stream, so use requestStream`);
-    const response = await named.request(target, call.name, JSON.stringify(input), options);
+    const response = await named.request(target, call.name, encodeInput(call, input), options);
     return outputOf(response, call.name, call.output);
   }
 
@@ -33,7 +34,12 @@ export function withDeclarations(named: NamedRequests): Requests {
     options?: RequestOptions,
   ) {
     if (!('item' in call)) throw badArgument(`'${call.name}' is not a stream, so use request`);
-    for await (const item of named.requestStream(target, call.name, JSON.stringify(input), options))
+    for await (const item of named.requestStream(
+      target,
+      call.name,
+      encodeInput(call, input),
+      options,
+    ))
       yield outputOf(item, call.name, call.item);
   }
 
@@ -68,13 +74,33 @@ function isDeclaration(call: unknown): call is Declaration {
 /** The result stays synchronous if it can, so that responders are called in order. */
 function responderFor(call: Declaration, responder: Responder): RequestResponder {
   if (typeof responder !== 'function') throw badArgument('responder must be a function');
-  const encode = 'item' in call ? encodeItems : encodeOutput;
-  return (request) =>
-    andThen(parse(request, call.input), (input) => {
+  const encode = encoderOf(call);
+  return (request) => {
+    const verdict = parse(request, call.input);
+    return andThen(verdict, (input) => {
       if ('problem' in input)
         throw new RequestRefusal('INVALID_INPUT', `invalid input: ${input.problem}`);
+      // The caller may have given up while an async schema was at work.
+      if (input !== verdict) request.signal.throwIfAborted();
       return andThen(responder(input.value, request), encode);
     });
+  };
+}
+
+function encodeInput({ name, input: schema }: Declaration, input: unknown): string | undefined {
+  if (input !== undefined && isLeftOut(schema))
+    throw badArgument(`'${name}' has no input, so pass undefined before the options`);
+  try {
+    return JSON.stringify(input);
+  } catch (cause) {
+    throw badArgument(`the input of '${name}' can't be sent as JSON: ${errorText(cause)}`, cause);
+  }
+}
+
+/** Without an output, whatever a responder happens to return stays here. */
+function encoderOf(call: Declaration): (result: unknown) => unknown {
+  if ('item' in call) return encodeItems;
+  return isLeftOut(call.output) ? () => undefined : encodeOutput;
 }
 
 function encodeOutput(output: unknown): string | undefined {

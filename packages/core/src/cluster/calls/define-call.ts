@@ -18,7 +18,12 @@ export interface DeclaredStream<Input extends Schema = Schema, Item extends Sche
 /** Stands in for a schema that was left out. Another version of the call may send a value. */
 type Nothing = Schema<void, undefined>;
 
-const nothing: Nothing = { '~standard': { validate: () => ({ value: undefined }) } };
+const nothing = { '~standard': { validate: () => ({ value: undefined }) }, isLeftOut: true };
+
+/** It goes by shape, because the declaration may come from another copy of this package. */
+export function isLeftOut(schema: Schema): boolean {
+  return 'isLeftOut' in schema;
+}
 
 /**
  * Declares a request for `request` and `onRequest`, which infer their types from it. Values travel

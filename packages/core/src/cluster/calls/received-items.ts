@@ -13,6 +13,12 @@ export class ReceivedItems implements Reader {
   #readBytes = 0;
   #end: { readonly type: 'complete' } | { readonly type: 'failed'; error: unknown } | undefined;
   #wake = (): void => {};
+  readonly #failed: (error: unknown) => void;
+
+  /** @param failed Called at once, whereas `take` throws only after the earlier items. */
+  constructor(failed: (error: unknown) => void) {
+    this.#failed = failed;
+  }
 
   get stream(): this {
     return this;
@@ -56,6 +62,7 @@ export class ReceivedItems implements Reader {
 
   fail(error: unknown): void {
     this.#end = { type: 'failed', error };
+    this.#failed(error);
     this.#wake();
   }
 

@@ -1,82 +1,56 @@
-import type { Parsed, Schema, Unparsed } from '../../common/schema.js';
+import type { Parsed, Unparsed } from '../../common/schema.js';
 import type { IncomingRequest, Json, Payload, QueryResponse } from '../cluster-events.js';
 import type { DeclaredCall, DeclaredStream } from './define-call.js';
 import type { RequestTarget } from './key-route.js';
 import type { RequestResponder } from './responder.js';
 import type { RequestOptions } from './sent-requests.js';
 
-/** The input can be left out if its schema allows that. */
-export type InputAndOptions<Input> =
-  undefined extends Unparsed<Input>
-    ? [input?: Unparsed<Input>, options?: RequestOptions]
-    : [input: Unparsed<Input>, options?: RequestOptions];
+type Declaration = DeclaredCall | DeclaredStream;
 
-/** The responder of a declared call. */
-export type CallResponder<Input, Output> = (
-  input: Parsed<Input>,
+/** What follows a declaration or a name. The input can be left out if its schema allows that. */
+export type RequestArguments<Call> = Call extends Declaration
+  ? undefined extends Unparsed<Call['input']>
+    ? [input?: Unparsed<Call['input']>, options?: RequestOptions]
+    : [input: Unparsed<Call['input']>, options?: RequestOptions]
+  : [payload?: Payload | Json, options?: RequestOptions];
+
+/** What the caller gets: a call's output, or an item of a stream. */
+export type ResponseOf<Call> = Call extends DeclaredCall
+  ? Parsed<Call['output']>
+  : Call extends DeclaredStream
+    ? Parsed<Call['item']>
+    : QueryResponse;
+
+type ResultOf<Call> = Call extends DeclaredCall
+  ? Unparsed<Call['output']>
+  : Call extends DeclaredStream
+    ? AsyncIterable<Unparsed<Call['item']>> | Iterable<Unparsed<Call['item']>>
+    : never;
+
+/** The responder of a declared call or stream. */
+export type ResponderOf<Call extends Declaration> = (
+  input: Parsed<Call['input']>,
   request: IncomingRequest,
-) => Unparsed<Output> | Promise<Unparsed<Output>>;
-
-type Items<Item> = AsyncIterable<Unparsed<Item>> | Iterable<Unparsed<Item>>;
-
-/** The responder of a declared stream. */
-export type StreamResponder<Input, Item> = (
-  input: Parsed<Input>,
-  request: IncomingRequest,
-) => Items<Item> | Promise<Items<Item>>;
-
-/** The signatures of `request`: with a declaration, or with a name. */
-interface SendRequest {
-  <Input extends Schema, Output extends Schema>(
-    target: RequestTarget,
-    call: DeclaredCall<Input, Output>,
-    ...rest: InputAndOptions<Input>
-  ): Promise<Parsed<Output>>;
-  (
-    target: RequestTarget,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): Promise<QueryResponse>;
-}
-
-/** The signatures of `requestStream`: with a declaration, or with a name. */
-interface SendStreamRequest {
-  <Input extends Schema, Item extends Schema>(
-    target: RequestTarget,
-    call: DeclaredStream<Input, Item>,
-    ...rest: InputAndOptions<Input>
-  ): AsyncIterableIterator<Parsed<Item>>;
-  (
-    target: RequestTarget,
-    name: string,
-    payload?: Payload | Json,
-    options?: RequestOptions,
-  ): AsyncIterableIterator<QueryResponse>;
-}
-
-/** The signatures of `onRequest`: with a declaration, or with a name. */
-interface AddResponder {
-  <Input extends Schema, Item extends Schema>(
-    call: DeclaredStream<Input, Item>,
-    responder: StreamResponder<Input, Item>,
-  ): void;
-  <Input extends Schema, Output extends Schema>(
-    call: DeclaredCall<Input, Output>,
-    responder: CallResponder<Input, Output>,
-  ): void;
-  (name: string, responder: RequestResponder): void;
-}
-
-/** The signature of `offRequest`. */
-type RemoveResponder = (call: string | DeclaredCall | DeclaredStream) => void;
+) => ResultOf<Call> | Promise<ResultOf<Call>>;
 
 /** The functions for requests that a `Cluster` and a plugin's context have in common. */
 export interface Requests {
-  readonly request: SendRequest;
-  readonly requestStream: SendStreamRequest;
-  readonly onRequest: AddResponder;
-  readonly offRequest: RemoveResponder;
+  // The compiler explains only why the last signature doesn't match, so that one takes names too.
+  readonly request: Sender<Promise<QueryResponse>> &
+    (<Call extends DeclaredCall | string>(
+      target: RequestTarget,
+      call: Call,
+      ...rest: RequestArguments<Call>
+    ) => Promise<ResponseOf<Call>>);
+  readonly requestStream: Sender<AsyncIterableIterator<QueryResponse>> &
+    (<Call extends DeclaredStream | string>(
+      target: RequestTarget,
+      call: Call,
+      ...rest: RequestArguments<Call>
+    ) => AsyncIterableIterator<ResponseOf<Call>>);
+  readonly onRequest: ((name: string, responder: RequestResponder) => void) &
+    (<Call extends Declaration>(call: Call, responder: ResponderOf<Call>) => void);
+  readonly offRequest: (call: Declaration | string) => void;
 }
 
 type Sender<Result> = (

@@ -2,7 +2,7 @@ import type { SerfMember } from '../../serf/member.js';
 import { callLimitBytes, type ResponderMessage } from '../../wire/call-messages.js';
 import { utf8Length } from '../../wire/utf8.js';
 import { badArgument, borrowedPayloadOf, refuseUnknown, textOf } from '../arguments.js';
-import { ClusterError, ResponderError } from '../cluster-error.js';
+import { ClusterError, RequestError, ResponderError } from '../cluster-error.js';
 import { type Json, type Payload, QueryResponse, withJson } from '../cluster-events.js';
 import type { Batches } from './batches.js';
 import { type CallMetrics, isOwnRequest } from './call-metrics.js';
@@ -39,6 +39,7 @@ interface Request extends Omit<NewCall, 'reader'> {
   readonly span: Span | undefined;
   /** The member of its latest call. */
   member: string | undefined;
+  hasEnded: boolean;
 }
 
 const defaultTimeoutMs = 5_000;
@@ -174,11 +175,16 @@ export class SentRequests {
       span: traced?.span,
       trace: traced?.trace,
       member: undefined,
+      hasEnded: false,
     };
   }
 
   async *#items(request: Request): AsyncGenerator<QueryResponse, void, undefined> {
-    const items = new ReceivedItems();
+    // A reader that has paused may never come back to a failure. One that has left gives no error.
+    const items = new ReceivedItems((error) => {
+      const mayFailOver = error instanceof RequestError && !error.mayHaveRun;
+      if (error !== undefined && !mayFailOver) this.#end(request, codeOf(error));
+    });
     const { callee, call } = this.#start(request, request.timeoutMs, items);
     try {
       for (;;) {
@@ -198,7 +204,10 @@ export class SentRequests {
     }
   }
 
-  #end({ name, startMs, span, member }: Request, errorCode: string | undefined): void {
+  #end(request: Request, errorCode: string | undefined): void {
+    const { name, startMs, span, member, hasEnded } = request;
+    if (hasEnded) return;
+    request.hasEnded = true;
     if (!isOwnRequest(name)) this.#metrics.add(name, startMs, errorCode);
     if (span !== undefined) endSpan(span, member, errorCode);
   }

@@ -37,6 +37,8 @@ const tracerName = '@tserf/core';
 const spanKind = { server: 1, client: 2 };
 const errorStatus = { code: 2 };
 
+const emptyContext = contextOf(new Map());
+
 const carrierAccess = {
   keys: (carrier: Carrier) => Object.keys(carrier),
   get: (carrier: Carrier, key: string) =>
@@ -78,16 +80,10 @@ export function inServerSpan(
     run();
     return;
   }
-  const { context, propagation } = providers;
-  // A span that was active when the responder was added has nothing to do with this call.
-  const active = context.active();
-  const parent = propagation?.extract(active, carrierOf(trace), carrierAccess) ?? active;
-  const options = {
-    kind: spanKind.server,
-    attributes: attributesOf(name),
-    root: parent === active,
-  };
-  providers.trace.getTracer(tracerName).startActiveSpan(name, options, parent, run);
+  // What was active when the responder was added has nothing to do with this call.
+  const parent = providers.propagation?.extract(emptyContext, carrierOf(trace), carrierAccess);
+  const options = { kind: spanKind.server, attributes: attributesOf(name) };
+  providers.trace.getTracer(tracerName).startActiveSpan(name, options, parent ?? emptyContext, run);
 }
 
 /** An error's message isn't recorded, because it may quote the input. */
@@ -103,6 +99,12 @@ export function endSpan(span: Span, peer: string | undefined, errorCode: string 
 function activeProviders(): Providers | undefined {
   const providers = (globalThis as { [providersKey]?: Partial<Providers> })[providersKey];
   return providers?.trace && providers.context ? (providers as Providers) : undefined;
+}
+
+/** Implements the API's `Context`, which is an immutable map. */
+function contextOf(values: ReadonlyMap<symbol, unknown>): Context {
+  const setValue = (key: symbol, value?: unknown) => contextOf(new Map(values).set(key, value));
+  return { getValue: (key: symbol) => values.get(key), setValue, deleteValue: setValue };
 }
 
 function attributesOf(name: string): Record<string, string> {

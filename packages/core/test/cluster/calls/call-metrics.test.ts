@@ -69,3 +69,21 @@ test('names beyond the limit, and those without a responder, are counted togethe
     `{request="(other)",code="NO_RESPONDER"} ${names.length}`,
   ]);
 });
+
+test('every error is counted, however many names and codes there are', async () => {
+  await using network = new TestNetwork();
+  const a = await network.start({ node: 'a' });
+  const names = Array.from({ length: 110 }, (_, index) => `n${index}`);
+  for (const name of names)
+    a.onRequest(name, ({ text }) => Promise.reject(new ResponderError(text)));
+
+  await Promise.allSettled(
+    names.flatMap((name) => [...'abcdefghijkl'].map((code) => a.request('a', name, code))),
+  );
+
+  const counts = (await linesOf(a, 'tserf_sent_request_errors_total')).map((line) =>
+    Number(line.split(' ')[1]),
+  );
+  expect(counts.reduce((sum, count) => sum + count)).toBe(110 * 12);
+  expect(counts.length).toBeLessThanOrEqual(labelLimits.errors + labelLimits.names + 1);
+});

@@ -45,14 +45,17 @@ test.for(['text', '', '"', 0, false, null, undefined, [1]])(
 
 test('a call without schemas takes and returns nothing', async () => {
   const flush = defineCall({ name: 'flush' });
-  const respond = vi.fn();
-  shop.onRequest(flush, respond);
+  const respond = vi.fn((): unknown => 'secret');
+  shop.onRequest(flush, respond as () => void);
 
   expect(await caller.request('shop', flush)).toBeUndefined();
+  expect((await caller.request('shop', 'flush')).payload).toBeUndefined();
+  // @ts-expect-error The options are in the place of the input.
+  await expect(caller.request('shop', flush, { timeoutMs: 1 })).rejects.toThrow('has no input');
   shop.offRequest(flush);
 
   await expect(caller.request('shop', flush)).rejects.toMatchObject({ code: 'NO_RESPONDER' });
-  expect(respond).toHaveBeenCalledOnce();
+  expect(respond).toHaveBeenCalledTimes(2);
 });
 
 test('a call by name reaches a declared responder, and the other way around', async () => {
@@ -108,6 +111,20 @@ test('a schema may be async', async () => {
   expect(await caller.request('shop', half, 4)).toBe(2);
   await expect(caller.request('shop', half, 3)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   await expect(caller.request('shop', half, 2)).rejects.toMatchObject({ code: 'INVALID_RESPONSE' });
+});
+
+test('a call that expires while its input is validated is not started', async () => {
+  const validated = Promise.withResolvers<boolean>();
+  const slow = defineCall({ name: 'slow', input: z.int().refine(() => validated.promise) });
+  const respond = vi.fn();
+  shop.onRequest(slow, respond);
+
+  await expect(shop.request('shop', slow, 1, { timeoutMs: 50 })).rejects.toThrow('within 50 ms');
+  await expect.poll(() => shop.metricsText()).toContain('received_request_errors_total');
+  validated.resolve(true);
+  await shop.request('shop', slow, 2);
+
+  expect(respond.mock.calls.map(([input]) => input)).toEqual([2]);
 });
 
 test('a stream may be any iterable, and fails with a code after its items', async () => {

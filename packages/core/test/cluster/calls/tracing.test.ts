@@ -96,13 +96,29 @@ test("both spans have an error's code, but not its message", async () => {
 test('a call from an untraced member starts a trace, whatever was active at onRequest', async () => {
   const untraced = await network.start({ node: 'a', tracing: false });
   const traced = await network.start({ node: 'b' });
-  await inSpan('startup', async () => traced.onRequest('get', () => {}));
+  const baggage = propagation.createBaggage({ user: { value: 'root' } });
+  await context.with(propagation.setBaggage(context.active(), baggage), () =>
+    inSpan('startup', async () => traced.onRequest('get', () => !propagation.getActiveBaggage())),
+  );
   untraced.onRequest('get', () => {});
 
-  await untraced.request('b', 'get');
+  expect((await untraced.request('b', 'get')).json()).toBe(true);
   await untraced.request('a', 'get');
 
   expect(paths()).toEqual(['SERVER get', 'startup']);
+});
+
+test('the spans of a stream end when it is aborted, even if its reader has paused', async () => {
+  const node = await network.start({ node: 'a' });
+  node.onRequest('list', async function* () {
+    for (;;) yield 'x';
+  });
+  const reader = new AbortController();
+  await node.requestStream('a', 'list', '', { signal: reader.signal }).next();
+
+  reader.abort();
+
+  await expect.poll(paths).toEqual(['CLIENT list', 'CLIENT list > SERVER list']);
 });
 
 test('baggage that is too large is left behind, and the trace goes on', async () => {
