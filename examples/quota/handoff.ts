@@ -62,11 +62,14 @@ export function ownedValues<Value>(cluster: Cluster, name: string, tags: Record<
       );
       await Promise.all(others.map(({ name }) => fetchFrom(name, owners.fingerprint, signal)));
       if (!signal.aborted) history = [owners];
-    } else if (entries.size > 0 && owners.members.length > 0) {
+    } else if (entries.size > 0) {
       // This member has released its keys, and `releaseKeys` waits for this.
       handedOver ??= Promise.withResolvers();
+      // If it is the last, another may have just started.
+      if (owners.members.length === 0) await sleep(1_000, undefined, { ref: false });
+      if (current.members.length === 0) handedOver.resolve();
       await handedOver.promise;
-    } else handedOver?.resolve();
+    }
   });
 
   async function fetchFrom(member: string, owners: string, signal: AbortSignal) {

@@ -77,6 +77,15 @@ test('nor in a rolling restart on a slow network', async () => {
   });
 });
 
+test('nor if the only server stops just before another starts', async () => {
+  await using network = new TestNetwork();
+  const { servers, client } = await startService(network, ['a']);
+
+  await Promise.all([servers[0]?.close(), startServer(network, 'b')]);
+
+  assert.equal(await takeQuota(client, 'customer-0'), limit - 2);
+});
+
 test('nor if responses of the handoff are lost', async () => {
   await using network = new TestNetwork();
   const { servers, underLoad } = await startService(network, ['a', 'b']);

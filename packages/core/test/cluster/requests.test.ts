@@ -217,7 +217,8 @@ describe('a request', () => {
   });
 
   test('reaches the engine although the caller blocks its thread next', async () => {
-    await sleep(5);
+    // Calls that follow others within 10 ms wait for the end of their turn.
+    await sleep(50);
     const post = vi.spyOn(MessagePort.prototype, 'postMessage');
     onTestFinished(() => post.mockRestore());
 

@@ -193,11 +193,17 @@ export class Callee {
     this.#checkAfter(checkIntervalMs);
   }
 
-  /** Fails the present calls after a delay, because the member has left or failed. */
-  depart(reason: string, delayMs: number): void {
+  /**
+   * Fails the present calls after a delay, because the member has left or failed. The first reason
+   * holds, but later news without a delay ends the wait.
+   */
+  depart(given: string, delayMs: number): void {
     for (const call of this.#calls()) {
+      if (call.departure !== undefined && delayMs > 0) continue;
+      const { reason = given, timer } = call.departure ?? {};
       const fail = () => this.abandon(call, this.#error(call, 'UNREACHABLE', reason));
-      call.departure ??= { reason, timer: after(delayMs, fail) };
+      timer?.cancel();
+      call.departure = { reason, timer: after(delayMs, fail) };
     }
   }
 

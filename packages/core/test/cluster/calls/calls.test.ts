@@ -302,6 +302,22 @@ describe('a call', () => {
     expect(outcomes[2]?.value?.text).toBe('nobody');
   });
 
+  test('to a member that has left fails as soon as its process ends', async () => {
+    const a = network.start('a');
+    network.start('b', { hang: never });
+    const outcome = watch(a.sent.send('b', 'hang', '', long));
+    await run(10);
+    a.memberGone('b', 'left');
+    await run(100);
+    expect(outcome).toEqual({});
+
+    network.kill('b');
+    await run(300);
+
+    expect(outcome.error).toMatchObject({ code: 'UNREACHABLE', mayHaveRun: true });
+    expect(outcome.error?.message).toContain('the member left');
+  });
+
   test('of 20 kB shares a frame with others, and its payload keeps none of them alive', async () => {
     const a = network.start('a');
     network.start('b', { get: ({ payload }) => payload });
