@@ -38,7 +38,8 @@ export class DeployCluster implements AsyncDisposable {
       mkdirSync(join(dir, node), { recursive: true });
       const config = join(dir, `${node}.json`);
       const apps = { shop: { dir: join(dir, node, 'shop') } };
-      const sites = { 'shop.localhost': 'shop' };
+      // A site for the app would make each deploy wait for Caddy to confirm it.
+      const sites = { 'blog.localhost': 'blog' };
       const settings = {
         data_dir: join(dir, node),
         encrypt_key: key,
@@ -84,9 +85,10 @@ export class DeployCluster implements AsyncDisposable {
   async peakLatency(end: Promise<unknown>): Promise<number> {
     await using client = await Client.connect({ address: this.#first.rpc });
     let isOver = false;
-    const over = end.finally(() => {
+    const stop = () => {
       isOver = true;
-    });
+    };
+    end.then(stop, stop);
     let slowestMs = 0;
     while (!isOver) {
       const fromMs = performance.now();
@@ -94,7 +96,7 @@ export class DeployCluster implements AsyncDisposable {
       slowestMs = Math.max(slowestMs, performance.now() - fromMs);
       await sleep(pollIntervalMs);
     }
-    await over;
+    await end;
     return slowestMs;
   }
 
