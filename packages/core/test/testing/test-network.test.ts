@@ -88,12 +88,13 @@ test('a delay slows one link in both directions, keeps the order, and fails nobo
   const late = a.request('b', 'note', 'first', { timeoutMs: 550 });
   await expect(late).rejects.toMatchObject({ code: 'TIMEOUT' });
   const second = a.request('b', 'note', 'second');
-  await c.request('b', 'note', 'direct');
   await network.heal();
   await Promise.all([second, a.request('b', 'note', 'third')]);
 
-  expect(arrived).toEqual(['open', 'first', 'direct', 'second', 'third']);
+  expect(arrived).toEqual(['open', 'first', 'second', 'third']);
   expect(failed).not.toHaveBeenCalled();
+  network.delay('a', 'b', 600_000);
+  expect((await c.request('b', 'echo', 'x')).text).toBe('x');
 });
 
 test('only the next response that matches is lost, after its responder has run', async () => {
