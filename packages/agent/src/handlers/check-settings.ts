@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { GoRegexError, memberSelector } from '@tserf/core/internal';
 import { needsOperators } from '../auth/operators/check-settings.js';
 import type { OperatorSettings } from '../auth/operators/settings.js';
@@ -17,58 +18,118 @@ import type { PluginShape } from '../plugins/plugin-shape.js';
 import { otherRuntime } from '../system/runtime.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
+import type { HandlerSettings } from './handler-schema.js';
 import { parseSchedule, ScheduleError } from './schedule/schedule.js';
+import {
+  leastSelections,
+  type NodeIdentity,
+  type SelectedHandler,
+  type Selection,
+  selectHandlers,
+} from './select-handlers.js';
 import type { HandlersSettings } from './settings.js';
 
 type Settings = HandlersSettings & Pick<OperatorSettings, 'operators'>;
 
-/**
- * Validates the handlers and lets each plugin validate its options. With `isolatesPlugins`, each
- * plugin is loaded in its own thread so that it cannot block the main thread.
- */
+export interface HandlerCheckOptions {
+  readonly node: NodeIdentity;
+  /**
+   * - `start`: the entries that the node has. A plugin whose code can't be loaded is no problem.
+   * - `node`: the same, and such a plugin is one.
+   * - `all`: also the entries for other nodes.
+   */
+  readonly scope?: 'start' | 'node' | 'all' | undefined;
+  /** Loads each plugin in its own thread, so that it cannot block the main thread. */
+  readonly isolatesPlugins?: boolean | undefined;
+  readonly isForOtherHost?: boolean | undefined;
+}
+
+/** Validates the handlers and lets each plugin validate its options. */
 export async function* handlerProblems(
   settings: Settings,
   configs: readonly HandlerConfig[],
-  isolatesPlugins: boolean,
-  isForOtherHost: boolean,
+  options: HandlerCheckOptions,
 ): AsyncGenerator<ConfigError> {
   yield* eventHandlerProblems(settings);
-  yield* sharedNames(settings);
   yield* patternProblems(settings);
   yield* scheduleProblems(configs);
-  const answered = new Map<string, number>();
-  const shapes = loadShapes(configs, isolatesPlugins, isForOtherHost);
-  // Mark all rejections as handled, because the caller may stop at the first problem and never
-  // await the rest.
-  void Promise.allSettled(shapes);
-  for (const [index, handler] of configs.entries()) {
-    const shape = shapes[index];
-    if (shape !== undefined) yield* pluginProblems(index, handler, shape, answered, settings);
+  yield* selectionProblems(configs, Boolean(settings.operators), options);
+}
+
+/** The part of `handlerProblems` that depends on the node's name and tags. */
+export async function* selectionProblems(
+  configs: readonly HandlerConfig[],
+  hasOperators: boolean,
+  options: HandlerCheckOptions,
+): AsyncGenerator<ConfigError> {
+  const selections = await loadSelections(configs, options);
+  const seen = new Set<string>();
+  for (const selection of selections) {
+    for await (const problem of problemsIn(selection, hasOperators, options)) {
+      if (!seen.has(problem.message)) yield problem;
+      seen.add(problem.message);
+    }
   }
 }
 
-/** Returns the plugins that can be loaded. `handlerProblems` reports the others. */
+/** Returns the plugins that can be loaded, and whether all can. `handlerProblems` reports the others. */
 export async function loadablePlugins(
-  ...args: Parameters<typeof loadShapes>
-): Promise<PluginShape[]> {
-  const results = await Promise.allSettled(loadShapes(...args));
-  return results.flatMap((result) => (result.status === 'fulfilled' && result.value) || []);
+  configs: readonly HandlerConfig[],
+  options: HandlerCheckOptions,
+): Promise<{ readonly plugins: readonly PluginShape[]; readonly areAll: boolean }> {
+  const loads = new Set((await loadSelections(configs, options)).flatMap(({ shapes }) => shapes));
+  const results = await Promise.allSettled(loads);
+  return {
+    plugins: results.flatMap((result) => (result.status === 'fulfilled' && result.value) || []),
+    areAll: results.every(({ status }) => status === 'fulfilled'),
+  };
 }
 
-/**
- * Loads all plugins concurrently, because threads are slow to start. The result is undefined for
- * script handlers.
- */
-function loadShapes(
+interface LoadingSelection extends Selection {
+  /** One for each handler. That of a script is undefined. */
+  readonly shapes: readonly (Promise<PluginShape> | undefined)[];
+}
+
+/** Loads all plugins concurrently, because threads are slow to start. The node's own come first. */
+async function loadSelections(
   configs: readonly HandlerConfig[],
-  isolatesPlugins: boolean,
-  isForOtherHost = false,
-) {
-  return configs.map(({ runs }) => {
-    if (!isPlugin(runs)) return undefined;
-    const plugin = isForOtherHost ? { ...runs, isForOtherHost } : runs;
-    return loadShape(isolatesPlugins ? { ...plugin, threads: 1 } : plugin);
-  });
+  { node, scope, isolatesPlugins, isForOtherHost: areAllElsewhere }: HandlerCheckOptions,
+): Promise<LoadingSelection[]> {
+  const own = await selectHandlers(configs, node);
+  const loads = new Map<string, Promise<PluginShape>>();
+  const selections = [own, ...(scope === 'all' ? leastSelections(configs) : [])].map(
+    (selection) => ({
+      ...selection,
+      shapes: selection.handlers.map(({ config: { runs }, index }) => {
+        if (!isPlugin(runs)) return undefined;
+        const isForOtherHost = areAllElsewhere || selection !== own;
+        const plugin = {
+          ...runs,
+          ...(isForOtherHost && { isForOtherHost }),
+          ...(isolatesPlugins && { threads: 1 }),
+        };
+        return loads.getOrInsertComputed(JSON.stringify([index, runs]), () => loadShape(plugin));
+      }),
+    }),
+  );
+  // Mark all rejections as handled, because the caller may stop at the first problem and never
+  // await the rest.
+  void Promise.allSettled(loads.values());
+  return selections;
+}
+
+async function* problemsIn(
+  { handlers, conflicts, shapes }: LoadingSelection,
+  hasOperators: boolean,
+  { scope }: HandlerCheckOptions,
+): AsyncGenerator<ConfigError> {
+  yield* conflicts;
+  yield* sharedNames(handlers);
+  const checks = { answered: new Map<string, number>(), hasOperators, scope };
+  for (const [position, handler] of handlers.entries()) {
+    const shape = shapes[position];
+    if (shape !== undefined) yield* pluginProblems(handler, shape, checks);
+  }
 }
 
 async function loadShape(plugin: PluginConfig): Promise<PluginShape> {
@@ -97,10 +158,11 @@ function* eventHandlerProblems({ event_handlers: handlers = [] }: Settings): Pro
 }
 
 /** Handlers with `once` or `single` are identified by name, so their names must be unique. */
-function* sharedNames({ handlers = [] }: Settings): Problems {
+function* sharedNames(handlers: readonly SelectedHandler[]): Problems {
   const firstByName = new Map<string, number>();
-  for (const [index, { name, use = '', script = [], once, single }] of handlers.entries()) {
-    const own = name || use || [script].flat().join(' ');
+  for (const { index, config } of handlers) {
+    const { name, runs, once, single } = config;
+    const own = name ?? (isPlugin(runs) ? runs.use : '');
     if (!once && !single) continue;
     const first = firstByName.get(own);
     if (first !== undefined) {
@@ -143,29 +205,37 @@ async function* scheduleProblems(configs: readonly HandlerConfig[]): AsyncGenera
   }
 }
 
-/**
- * Validates a plugin and its `handlers:` entry. `answered` maps each plugin that declares queries
- * to the index of the entry that serves them.
- */
+interface PluginChecks extends Pick<HandlerCheckOptions, 'scope'> {
+  /** Maps each plugin that declares queries to the index of the entry that serves them. */
+  readonly answered: Map<string, number>;
+  readonly hasOperators: boolean;
+}
+
+/** Validates a plugin and its `handlers:` entry. */
 async function* pluginProblems(
-  index: number,
-  handler: HandlerConfig,
+  { index, config: handler, pathTo }: SelectedHandler,
   loading: Promise<PluginShape>,
-  answered: Map<string, number>,
-  { operators }: Settings,
+  { answered, hasOperators, scope }: PluginChecks,
 ): AsyncGenerator<ConfigError> {
   const { on } = handler;
-  const invalid = (steps: readonly string[], reason: string, code: ConfigErrorCode = 'BAD_VALUE') =>
-    new ConfigError(code, aboutKey(`handlers[${index}].${steps.join('.')}`, reason), {
-      path: ['handlers', String(index), ...steps],
+  const invalid = (
+    steps: readonly string[],
+    reason: string,
+    code: ConfigErrorCode = 'BAD_VALUE',
+  ) => {
+    const path = pathTo(steps);
+    const [, entry, ...inner] = path;
+    return new ConfigError(code, aboutKey(`handlers[${entry}].${inner.join('.')}`, reason), {
+      path,
     });
+  };
   // Imported lazily, because most agents don't need them.
   const { PluginError } = await import('../plugins/load-plugin.js');
   const { defaultEvents, missingFunction } = await import('../plugins/plugin-shape.js');
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
-    for (const { key, reason, code } of signatureProblems(shape, handler, Boolean(operators)))
+    for (const { key, reason, code } of signatureProblems(shape, handler, hasOperators))
       yield invalid(key, reason, code);
     const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
     // A node responds to a query only once, so two entries would compete for it.
@@ -206,6 +276,7 @@ async function* pluginProblems(
     }
   } catch (error) {
     if (!(error instanceof PluginError)) throw error;
+    if (error.isUnloadable && scope === 'start') return;
     for (const { message, path, code } of error.problems)
       yield invalid(path === undefined ? ['use'] : ['with', ...path], message, code);
   }
@@ -274,6 +345,11 @@ export function* signatureProblems(
  * and data directories identify plugins by name.
  */
 export function repeatedPlugin({ handlers = [] }: Settings): string | undefined {
-  const names = handlers.flatMap(({ name, use }) => (use === undefined ? [] : [name || use]));
-  return names.find((name, index) => names.indexOf(name) < index);
+  const plugins = handlers.filter(({ use }) => use !== undefined);
+  const isNamesake = (one: HandlerSettings, other: HandlerSettings) =>
+    one !== other &&
+    (one.name || one.use) === (other.name || other.use) &&
+    isDeepStrictEqual(one.where ?? {}, other.where ?? {});
+  const repeated = plugins.find((one) => plugins.some((other) => isNamesake(one, other)));
+  return repeated && (repeated.name || repeated.use);
 }

@@ -22,8 +22,10 @@ export interface HandlerConfig {
   readonly on: readonly string[] | undefined;
   /** Schedule for runs that are not triggered by an event. */
   readonly schedule: ScheduleConfig | undefined;
-  /** Selects the nodes on which the handler runs. See `memberMismatch`. */
+  /** Selects the nodes that have the entry. See `selectHandlers`. */
   readonly where: Tags;
+  /** The entry without defaults, if the plugin has others that a node may merge it with. */
+  readonly entry?: HandlerSettings;
   /**
    * Selects the senders whose user events and queries are handled. If undefined, every sender is
    * accepted.

@@ -85,7 +85,7 @@ const entry = z.strictObject({
   where: z
     .record(z.string(), z.string())
     .optional()
-    .describe('Run only on nodes whose tags or `name` match these patterns.'),
+    .describe('Only nodes whose tags or `name` match these patterns have the entry.'),
   from: z
     .record(z.string(), z.string())
     .optional()

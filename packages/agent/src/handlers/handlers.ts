@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, IncomingRequest, UserEvent } from '@tserf/core';
-import { abortable, formatGoDuration, memberMismatch, within } from '@tserf/core/internal';
+import { abortable, formatGoDuration, within } from '@tserf/core/internal';
 import type { Warning } from '../health/protocol.js';
 import {
   type EventPattern,
@@ -10,10 +10,8 @@ import {
 } from '../node/events/event-pattern.js';
 import { isCandidate } from '../node/peers.js';
 import type { ReloadFailures } from '../node/service.js';
-import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
-import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import type { StateFormat } from '../state/format.js';
 import type { StateFile } from '../state/state-file.js';
 import type { Supervise } from '../system/supervisor.js';
@@ -21,15 +19,17 @@ import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
 import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
-import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
+import { type HandlerConfig, handlerConfig } from './handler-config.js';
 import { handlerRecord } from './handler-record.js';
 import { HandlerWarnings } from './handler-warnings.js';
+import { type LeftOutPlugin, type LoadedHandler, loadHandlers } from './load-handlers.js';
 import { type Handled, OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { type Runner, Runners, type RunnersHost } from './runners.js';
 import { RunningPlugins } from './running-plugins.js';
 import type { SavedSchedules } from './schedule/saved-schedules.js';
-import { parseSchedule, type Schedule } from './schedule/schedule.js';
+import type { Schedule } from './schedule/schedule.js';
 import { type ScheduledHandler, Schedules } from './schedule/schedules.js';
+import type { NodeIdentity } from './select-handlers.js';
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
 import type { SingleHandler, SingleOptions } from './single/single-handler.js';
@@ -77,6 +77,7 @@ export class Handlers {
   readonly plugins = new RunningPlugins(
     () => this.#handlers,
     () => this.#host.localNode().name,
+    () => this.#leftOut,
   );
   readonly #schedules: Schedules;
   readonly #singles: SingleHandlers;
@@ -85,6 +86,8 @@ export class Handlers {
   #removed: Promise<unknown> = Promise.resolve();
   #started: Promise<unknown> = Promise.resolve();
   #handlers: readonly Handler[] = [];
+  #loaded: readonly LoadedHandler[] = [];
+  #leftOut: readonly LeftOutPlugin[] = [];
   /** The plugins whose entries the latest configuration has added or changed. */
   #configured: readonly PluginRunner[] = [];
   /** Journals of `once` handlers, by handler name. */
@@ -110,25 +113,19 @@ export class Handlers {
    * interrupted. A handler whose settings are unchanged keeps its queue, its counters and any
    * plugin state.
    *
-   * @throws {EventHandlerError | GoRegexError | PluginError | ScheduleError} If the configuration
-   *   is invalid. The previous one stays in effect.
+   * @param node Decides which plugins exist here. Default: this node with all of its tags.
+   * @throws {ConfigError | EventHandlerError | GoRegexError | PluginError | ScheduleError} If the
+   *   configuration is invalid. The previous one stays in effect.
    */
-  async configure(config: HandlersConfig): Promise<void> {
+  async configure(
+    config: HandlersConfig,
+    node: NodeIdentity = this.#host.localNode(),
+  ): Promise<void> {
     const eventHandlers = config.eventHandlers.flatMap(parseEventHandler);
-    const conditions = await Promise.all(
-      config.handlers.map(async ({ where, from }) => ({
-        where: await memberMismatch(where),
-        from: from && (await memberMismatch(from)),
-      })),
-    );
-    const schedules = await Promise.all(
-      config.handlers.map(({ schedule }) => schedule && parseSchedule(schedule)),
-    );
-    const loaded = await Promise.all(
-      config.handlers.map(({ runs }) => (isPlugin(runs) ? prepare(runs) : undefined)),
-    );
-    if (config.handlers.some(({ single }) => single)) await this.#singles.load();
-    if (schedules.some(Boolean)) this.#savedSchedules ??= this.#openSavedSchedules();
+    const { handlers: loaded, leftOut } = await loadHandlers(config.handlers, node, this.#loaded);
+    if (loaded.some(({ config }) => config.single)) await this.#singles.load();
+    if (loaded.some(({ schedule }) => schedule))
+      this.#savedSchedules ??= this.#openSavedSchedules();
     const saved = await this.#savedSchedules;
     if (this.#ending.signal.aborted) return;
 
@@ -138,7 +135,7 @@ export class Handlers {
       runners.set(key, runner);
       return runner;
     };
-    const keys = new Set(config.handlers.map((handler) => JSON.stringify(handler)));
+    const keys = new Set(loaded.map(({ key }) => key));
     const changed = new Map(
       [...this.#runners].flatMap(([key, { plugin }]) =>
         plugin === undefined || keys.has(key) ? [] : [[plugin.name, plugin]],
@@ -154,9 +151,8 @@ export class Handlers {
     });
     const old = this.#handlers;
     const singles = new Map<string, SingleOptions>();
-    this.#handlers = config.handlers.map((handler, index) => {
-      const plugin = loaded[index];
-      const runner = reuse(JSON.stringify(handler), () =>
+    this.#handlers = loaded.map(({ key, config: handler, plugin, where, from }) => {
+      const runner = reuse(key, () =>
         plugin === undefined
           ? this.#create.script(handler, false)
           : this.#create.plugin(handler, plugin, changed),
@@ -164,7 +160,6 @@ export class Handlers {
       const on =
         plugin === undefined ? (handler.on ?? []) : (handler.on ?? defaultEvents(plugin.shape));
       const patterns = on.flatMap((element) => parseEventPattern(element) ?? []);
-      const { where = () => undefined, from } = conditions[index] ?? {};
       const mismatch = () => where(this.#host.localNode());
       const { queue } = runner;
       const { name } = queue.state;
@@ -205,10 +200,17 @@ export class Handlers {
     );
     this.#schedules.configure(
       this.#handlers.flatMap((handler, index) =>
-        this.#scheduled(handler, config.handlers[index], schedules[index], saved),
+        this.#scheduled(handler, loaded[index]?.config, loaded[index]?.schedule, saved),
       ),
     );
-    this.#host.setPrivileged?.(loaded.some((plugin) => plugin?.shape.privileged));
+    this.#loaded = loaded;
+    this.#leftOut = leftOut;
+    // What clients may do follows the file, because they can reach the plugins of other nodes.
+    const shapes = [
+      ...loaded.map(({ plugin }) => plugin?.shape),
+      ...leftOut.map(({ shape }) => shape),
+    ];
+    this.#host.setPrivileged?.(shapes.some((shape) => shape?.privileged));
     const kept = new Set([...runners.values()].flatMap(({ queue, plugin }) => [queue, plugin]));
     const removed = old.filter(({ queue }) => !kept.has(queue));
     // Stop removed plugins before starting new ones, because a reconfigured plugin may need the
@@ -338,7 +340,7 @@ export class Handlers {
 
   states(): HandlerRecord[] {
     const entries = new Map(this.#handlers.map((handler) => [handler.queue, handler]));
-    return [...this.#runners.values()].map((runner) => {
+    const records = [...this.#runners.values()].map((runner) => {
       const entry = entries.get(runner.queue);
       return handlerRecord(runner, {
         mismatch: entry?.mismatch(),
@@ -347,6 +349,15 @@ export class Handlers {
         nextRun: this.#schedules.nextRun(runner.queue.state.name),
       });
     });
+    const inactive = this.#leftOut.map(({ config, shape, mismatch }) =>
+      handlerRecord(this.#create.leftOut(config, shape), {
+        mismatch,
+        single: undefined,
+        waitingInOrder: 0,
+        nextRun: undefined,
+      }),
+    );
+    return [...records, ...inactive];
   }
 
   /** Resolves once the other candidates of the `single` handlers know what this node has done. */
@@ -450,10 +461,4 @@ function serfForm(script: string, timeoutMs: number | undefined): HandlerConfig 
     timeoutMs,
     queueLimit: waitingLimit,
   };
-}
-
-/** Imports the plugin host lazily, so that an agent without plugins never loads zod. */
-async function prepare(config: PluginConfig): Promise<PreparedPlugin> {
-  const { preparePlugin } = await import('../plugins/prepare-plugin.js');
-  return preparePlugin(config);
 }

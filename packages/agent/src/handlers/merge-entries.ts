@@ -9,8 +9,9 @@ import type { HandlersSettings } from './settings.js';
 
 /*
  * `handlers:` entries with the same plugin and name are merged into one handler, so that each app
- * can have its own file. See docs/guides/handlers.md, "One plugin in several files". Values are
- * never overridden; anything that can't be combined is a conflict.
+ * can have its own file, and each role its own entry. Those with the same `where` are merged when the
+ * files are read, and the others for each node, by select-handlers.ts. Values are never overridden;
+ * anything that can't be combined is a conflict.
  */
 
 export interface MergedLayers<Settings extends HandlersSettings> {
@@ -28,6 +29,9 @@ interface Part {
   readonly entry: HandlerSettings;
   /** The entry's index among the entries of all layers. */
   readonly index: number;
+}
+
+interface LocatedPart extends Part {
   origin(steps: Steps): Origin | undefined;
 }
 
@@ -47,7 +51,7 @@ interface Contribution {
 type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void;
 
 /**
- * These keys determine where and when the whole handler runs. They must be the same in every entry,
+ * These keys determine when the whole handler runs. They must be the same in every entry,
  * so that one file cannot restrict the entries in other files.
  */
 const selectors = [
@@ -55,7 +59,6 @@ const selectors = [
   'every',
   'cron',
   'timezone',
-  'where',
   'from',
   'single',
   'quorum',
@@ -70,17 +73,16 @@ export function mergeHandlerEntries<Settings extends HandlersSettings>(
   layers: readonly Layer<Settings>[],
 ): MergedLayers<Settings> {
   const conflicts: ConfigError[] = [];
-  const report: Report = (later, earlier, reason) => {
-    const [, index, ...steps] = later;
-    const key = [`handlers[${index}]`, ...steps].join('.');
-    const remedy = "entries with the same 'use' are merged unless each has its own 'name'";
-    conflicts.push(conflict(later, earlier, `'${key}' ${reason} (${remedy})`));
+  const merge = (parts: readonly Part[]) => {
+    const merged = mergeEntries(parts);
+    conflicts.push(...merged.conflicts);
+    return merged.entry;
   };
   const merged = handlersByLayer(layers).map(({ layer, handlers }): Layer<Settings> => {
     if (layer.settings.handlers === undefined) return layer;
     return {
       ...layer,
-      settings: { ...layer.settings, handlers: handlers.map((parts) => mergeParts(parts, report)) },
+      settings: { ...layer.settings, handlers: handlers.map(merge) },
       origin(path) {
         const [key, index, ...steps] = path;
         const parts = key === 'handlers' ? handlers[Number(index)] : undefined;
@@ -91,15 +93,33 @@ export function mergeHandlerEntries<Settings extends HandlersSettings>(
   return { layers: merged, conflicts };
 }
 
+/** Merges the entries of one plugin. When two values conflict, the earlier one is kept. */
+export function mergeEntries(parts: readonly Part[]) {
+  const conflicts: ConfigError[] = [];
+  const entry = mergeParts(parts, (later, earlier, reason) => {
+    const [, index, ...steps] = later;
+    const key = [`handlers[${index}]`, ...steps].join('.');
+    const remedy =
+      "a node merges the entries with the same 'use' that select it, unless each has its own 'name'";
+    conflicts.push(conflict(later, earlier, `'${key}' ${reason} (${remedy})`));
+  });
+  return { entry, conflicts };
+}
+
+/** Relative paths are resolved first, because the files may be in different directories. */
+export function pluginIdentity(use: string, dir: string, name = ''): string {
+  return JSON.stringify([isFilePath(use) ? resolve(dir, use) : use, name]);
+}
+
 /** Groups entries into handlers, and lists each handler under the layer of its first entry. */
 function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Layer<Settings>[]) {
-  const byIdentity = new Map<string, Part[]>();
+  const byIdentity = new Map<string, LocatedPart[]>();
   let count = 0;
   return layers.map((layer) => {
-    const handlers: Part[][] = [];
+    const handlers: LocatedPart[][] = [];
     for (const [index, entry] of (layer.settings.handlers ?? []).entries()) {
       const origin = (steps: Steps) => layer.origin(['handlers', String(index), ...steps]);
-      const part: Part = { entry, index: count++, origin };
+      const part: LocatedPart = { entry, index: count++, origin };
       const identity = identityOf(part);
       const parts = byIdentity.get(identity) ?? [];
       if (parts.length === 0) handlers.push(parts);
@@ -110,16 +130,12 @@ function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Lay
   });
 }
 
-/**
- * Returns the key by which entries are grouped. Scripts get unique keys, because they are never
- * merged. Relative plugin paths are resolved first, because the files may be in different
- * directories.
- */
-function identityOf({ entry: { use, name = '' }, index, origin }: Part): string {
+/** Returns the key by which entries are grouped. Scripts are never merged. */
+function identityOf({ entry: { use, name, where = {} }, index, origin }: LocatedPart): string {
   if (use === undefined) return String(index);
   const source = origin([]);
   const dir = source?.type === 'file' ? dirname(source.file) : '.';
-  return JSON.stringify([isFilePath(use) ? resolve(dir, use) : use, name]);
+  return JSON.stringify([pluginIdentity(use, dir, name), Object.entries(where).sort()]);
 }
 
 function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
@@ -133,7 +149,7 @@ function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
     }
   }
   const keys = new Set(parts.flatMap(({ entry }) => Object.keys(entry)));
-  for (const key of ['use', 'name', ...selectors]) keys.delete(key);
+  for (const key of ['use', 'name', 'where', ...selectors]) keys.delete(key);
   const merged = [...keys].map((key) => {
     // Merge the options and each map directly inside them, such as `apps`. Each entry of such a map
     // may be defined only once.
@@ -146,7 +162,6 @@ function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
 /** Normalizes equivalent spellings for comparison. */
 function selectionOf(entry: HandlerSettings, key: (typeof selectors)[number]): unknown {
   if (key === 'on') return new Set([entry.on ?? []].flat());
-  if (key === 'where') return entry.where ?? {};
   return entry[key] ?? false;
 }
 
@@ -204,23 +219,30 @@ function reportRepeatedItems(lists: readonly Contribution[], report: Report): vo
   }
 }
 
-/**
- * Finds the origin of a path in the merged entry, using the part that set the value or, failing
- * that, the value's nearest ancestor.
- */
-function originIn(parts: readonly Part[], steps: Steps): Origin | undefined {
-  if (steps.length === 0) {
-    const [first, ...others] = parts.flatMap((part) => part.origin([]) ?? []);
-    return first?.type === 'file' ? { ...first, mergedWith: others } : first;
+function originIn(parts: readonly LocatedPart[], steps: Steps): Origin | undefined {
+  if (steps.length > 0) {
+    const holder = holderOf(parts, steps);
+    return holder.part.origin(holder.steps);
   }
+  const [first, ...others] = parts.flatMap((part) => part.origin([]) ?? []);
+  return first?.type === 'file' ? { ...first, mergedWith: others } : first;
+}
+
+/**
+ * Finds a path of the merged entry in the part that set the value or, failing that, the value's
+ * nearest ancestor.
+ */
+export function holderOf<Each extends Part>(
+  parts: readonly Each[],
+  steps: Steps,
+): { readonly part: Each; readonly steps: Steps } {
   let holders = parts.map((part) => ({ part, value: part.entry as unknown }));
   for (const [depth, step] of steps.entries()) {
     if (holders.length > 1 && holders.every(({ value }) => isListOfMappings(value))) {
       let index = Number(step);
       for (const { part, value } of holders) {
         const { length } = value as readonly unknown[];
-        if (index < length)
-          return part.origin([...steps.slice(0, depth), String(index), ...steps.slice(depth + 1)]);
+        if (index < length) return { part, steps: steps.with(depth, String(index)) };
         index -= length;
       }
     }
@@ -230,7 +252,7 @@ function originIn(parts: readonly Part[], steps: Steps): Origin | undefined {
     if (next.length === 0) break;
     holders = next;
   }
-  return holders[0]?.part.origin(steps);
+  return { part: holders[0]?.part as Each, steps };
 }
 
 function childOf(value: unknown, step: string): unknown {

@@ -1,5 +1,6 @@
 import { eventText, type HandlerEvent } from '../node/events/event-pattern.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
+import type { PluginShape } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import { type HandlerConfig, isPlugin } from './handler-config.js';
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
@@ -102,6 +103,12 @@ export class Runners {
     const queue = this.#queue(options, run);
     const queries = new QueryQueue(plugin, queue, config);
     return { queue, plugin, on: config.on, queries };
+  }
+
+  /** Returns a runner that never runs, for the record of a plugin that this node doesn't have. */
+  leftOut(config: HandlerConfig, shape: PluginShape): Runner {
+    const options: QueueOptions = { ...config, name: config.name ?? shape.name, kind: 'plugin' };
+    return { queue: this.#queue(options, async () => {}), plugin: undefined };
   }
 
   #queue(options: QueueOptions, run: RunHandler): HandlerQueue {

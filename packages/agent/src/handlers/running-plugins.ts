@@ -10,6 +10,7 @@ import type { PluginResponse } from '../plugins/plugin-responders.js';
 import type { PluginRunner } from '../plugins/plugin-runner.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { EventGate } from './event-gate.js';
+import type { LeftOutPlugin } from './load-handlers.js';
 import type { QueryQueue } from './query-queue.js';
 
 /**
@@ -32,9 +33,15 @@ type RequestAddress = Pick<PluginRequest, 'handler' | 'plugin' | 'name'>;
 export class RunningPlugins {
   readonly #entries: () => readonly Entry[];
   readonly #node: () => string;
+  readonly #leftOut: () => readonly LeftOutPlugin[];
 
   /** @param node Returns the name of this node. */
-  constructor(entries: () => readonly Entry[], node: () => string) {
+  constructor(
+    entries: () => readonly Entry[],
+    node: () => string,
+    leftOut: () => readonly LeftOutPlugin[],
+  ) {
+    this.#leftOut = leftOut;
     this.#entries = entries;
     this.#node = node;
   }
@@ -89,6 +96,11 @@ export class RunningPlugins {
     if (handler === plugin && running.length > 1) {
       const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;
       return failure('NO_PLUGIN', `${problem}: specify one of ${namesOf(running)}`);
+    }
+    const { mismatch } = this.#leftOut().find(({ shape }) => shape.name === plugin) ?? {};
+    if (mismatch !== undefined && running.length === 0) {
+      const problem = `the plugin '${plugin}' is not for node '${printable(from)}' (${printable(mismatch)})`;
+      return failure('NO_PLUGIN', `${problem}: use the agent of a node that its 'where' selects`);
     }
     const configured = namesOf(this.#runners()) || 'none';
     const what = handler === plugin ? '' : ` with the plugin '${printable(plugin)}'`;

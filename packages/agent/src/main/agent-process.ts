@@ -136,7 +136,9 @@ export class AgentProcess {
       const settings = mergeLayers(layers);
       // Open the port before loading plugins, which may take seconds.
       const rpcListener = await this.#openRpc(settings.rpc_addr || defaultConfig.rpcAddr);
-      const config = await resolveLayers(layers, (line) => this.#console.output(line));
+      const config = await resolveLayers(layers, (line) => this.#console.output(line), {
+        scope: 'start',
+      });
       signal.throwIfAborted();
       this.#console.minimum = config.logLevel;
       if (config.enableSyslog) this.#syslog = await this.#openSyslog(config);

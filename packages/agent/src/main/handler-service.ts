@@ -31,6 +31,7 @@ import { NodeStatus } from '../status/node-status.js';
 import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
 import type { agentTarget } from './agent-queries.js';
+import { HandlerSelector } from './handler-selector.js';
 
 /** Connects the handlers with health checks, leases, the status and maintenance, and starts them. */
 export async function startHandlers(
@@ -151,18 +152,18 @@ export async function startHandlers(
     (event) => handlers.take(event),
     (event) => handlers.takeHeld(event),
   );
-  const configure = async (config: HandlersConfig) => {
+  const selector = new HandlerSelector(agent, async (config, node) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
       signing ??= await openOperators(agent, dir, () => handlers.plugins.roles());
     }
-    await handlers.configure(config);
+    await handlers.configure(config, node);
     if (config.handlers.some(({ runs }) => isPlugin(runs))) void status.inventory();
     status.servicesChanged();
-  };
+  });
   const { startupGraceMs } = agent.config;
   services.beginStartup(startupGraceMs);
-  const configured = configure(agent.config);
+  const configured = selector.start();
   await configured;
   void handlers.started(startupGraceMs).then(() => services.endStartup());
   agent.onQuery(handlersQuery, () => JSON.stringify(handlers.states()));
@@ -184,7 +185,9 @@ export async function startHandlers(
           `agent: Going online although the setup of plugin '${name}' is still running`,
         );
     },
-    reload: () => configure(agent.config),
+    approve: (config, tags) => selector.approve(config as typeof agent.config, tags),
+    tagsChanged: () => selector.tagsChanged(),
+    reload: () => selector.reload(),
     reloadFailures: (limitMs) => handlers.failures(limitMs),
     async answerRequest(request) {
       const { node } = agent.config;

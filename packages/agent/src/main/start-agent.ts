@@ -201,11 +201,11 @@ async function startServices(
   return started;
 }
 
-async function handlersOf({ handlers = [], operators }: AgentOptions) {
+async function handlersOf({ handlers = [], node, tags = {}, operators }: AgentOptions) {
   if (areResolved(handlers)) return handlers;
   // Imported lazily, because `tserf agent` doesn't need it.
   const { resolveEntries } = await import('./config/resolve-entries.js');
-  return resolveEntries(handlers, operators);
+  return resolveEntries(handlers, { name: node, tags }, operators);
 }
 
 function areResolved(handlers: readonly object[]): handlers is readonly HandlerConfig[] {

@@ -14,9 +14,10 @@ import {
   ClusterError,
   type ClusterEvent,
   type TagChanges,
+  type Tags,
   type UserEvent,
 } from '@tserf/core';
-import { errorText, type JoinState, joinWarning, statsOf } from '@tserf/core/internal';
+import { changeTags, errorText, type JoinState, joinWarning, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
 import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
@@ -32,7 +33,7 @@ import type { EventLoop } from './events/event-loop.js';
 import { eventText } from './events/event-pattern.js';
 import type { PluginRequest, ReloadFailures, Service } from './service.js';
 import type { NodeConfig } from './settings.js';
-import type { LocalTags, TagsListener } from './tags/local-tags.js';
+import { configuredChanges, type LocalTags, type TagsListener } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
 
 /** Why an agent stopped: either it was shut down, or its engine failed or lost a name conflict. */
@@ -203,10 +204,21 @@ export class Agent<Config = unknown> extends ClusterOperations {
 
   /**
    * Changes this node's tags, writing the tags file first. Resolves once the change has been
-   * broadcast.
+   * broadcast, and the entries of `handlers:` that they select are in effect.
+   *
+   * @throws {ConfigError} If those entries can't work together. The tags are then unchanged.
    */
   updateTags(changes: TagChanges): Promise<void> {
-    return this.#tags.update(changes, (changes) => this.#cluster.updateTags(changes));
+    const announce = async (changes: TagChanges) => {
+      const applied = this.#services.map((service) => service.tagsChanged?.());
+      await Promise.all([this.#cluster.updateTags(changes), ...applied]);
+    };
+    return this.#tags.update(changes, announce, (tags) => this.#approve(this.#config, tags));
+  }
+
+  /** The tags that the operator has set, in the configuration or at runtime. */
+  get operatorTags(): Tags {
+    return this.#tags.ofOperator;
   }
 
   /**
@@ -245,21 +257,37 @@ export class Agent<Config = unknown> extends ClusterOperations {
   /**
    * Applies the reloadable settings of a new configuration. Tags that were set at runtime are kept.
    * Rejects if the new tags cannot be set, but still applies all other settings.
+   *
+   * @throws {ConfigError} If the entries that the tags select can't work together. Nothing has
+   *   changed then.
    */
   async reload(config: BaseConfig & Config): Promise<void> {
     const before = this.#config;
-    this.#config = { ...before, ...this.#reloadableOf(config) };
-    this.access.configure(this.#config);
+    const next = { ...before, ...this.#reloadableOf(config) };
+    const changes = configuredChanges(before.tags, config.tags);
+    await this.#approve(next, changeTags(this.operatorTags, changes ?? {}));
+    this.#config = next;
+    this.access.configure(next);
+    // The services need the new tags, but not their broadcast.
+    const areSet = Promise.withResolvers<void>();
+    const announce = (changes: TagChanges) => {
+      areSet.resolve();
+      return this.#cluster.updateTags(changes);
+    };
+    const tagged = changes === undefined ? Promise.resolve() : this.#tags.update(changes, announce);
+    await Promise.race([areSet.promise, tagged.catch(() => undefined)]);
     await Promise.all(this.#services.map((service) => service.reload?.()));
     try {
-      await this.#tags.reload(before.tags, config.tags, (changes) =>
-        this.#cluster.updateTags(changes),
-      );
+      await tagged;
     } catch (error) {
       // Restore the old tags so that the next reload retries.
       if (this.#config.tags === config.tags) this.#config = { ...this.#config, tags: before.tags };
       throw error;
     }
+  }
+
+  async #approve(config: object, operatorTags: Tags): Promise<void> {
+    await Promise.all(this.#services.map((service) => service.approve?.(config, operatorTags)));
   }
 
   /** Waits up to `limitMs` for what the latest reload has started, and describes what has failed. */

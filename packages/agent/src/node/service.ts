@@ -1,5 +1,6 @@
 import type { GaugeRecord, HandlerRecord, ReloadReport, Stats } from '@tserf/client';
 import type { CallBody } from '@tserf/client/protocol';
+import type { Tags } from '@tserf/core';
 import type { Action } from '../auth/permissions.js';
 
 /** A declared request as a client sent it. Nothing in it has been validated. */
@@ -32,6 +33,10 @@ export interface Service {
   shuttingDown?(): Promise<void>;
   /** Called before a member, possibly this node, is permanently removed from the cluster. */
   removing?(node: string): Promise<void>;
+  /** Rejects with a ConfigError if the service can't work with this configuration and these tags. */
+  approve?(config: object, operatorTags: Tags): Promise<void>;
+  /** Called when the operator has changed the tags without a reload. */
+  tagsChanged?(): Promise<void>;
   /** Called when the agent has reloaded its configuration. */
   reload?(): Promise<void>;
   /** Waits up to `limitMs` for what the latest reload has started, and describes what has failed. */

@@ -33,6 +33,8 @@ export interface PluginConfig {
    * different platform.
    */
   readonly isForOtherHost?: boolean;
+  /** Only what the plugin says about itself is needed. */
+  readonly skipsOptions?: boolean;
 }
 
 /**
@@ -47,7 +49,8 @@ export interface PluginProblem {
   readonly path?: readonly string[] | undefined;
   /**
    * `NOT_INSTALLED` if the only problem is that the file or package is missing on this machine, and
-   * `BAD_FILE` for an unknown key or a wrong type. Default: `BAD_VALUE`.
+   * `BAD_FILE` for an unknown key or a wrong type. `BAD_VALUE` is the default, and without a `path`
+   * it says that the entry is wrong rather than the code.
    */
   readonly code?: 'NOT_INSTALLED' | 'BAD_FILE' | 'BAD_VALUE';
 }
@@ -62,6 +65,11 @@ export class PluginError extends Error {
     const lines = all.map(({ message, path = [] }) => [path.join('.'), message].filter(Boolean));
     super(lines.map((line) => line.join(': ')).join('\n'), options);
     this.problems = all;
+  }
+
+  /** Whether the cause is the plugin's code or its installation, and not its entry. */
+  get isUnloadable(): boolean {
+    return this.problems.every(({ path, code }) => path === undefined && code !== 'BAD_VALUE');
   }
 }
 
@@ -122,17 +130,19 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
   // Check the platform first, because any option errors would only be symptoms.
   const platform = config.isForOtherHost ? undefined : excludedPlatform(definition.platforms);
   if (platform !== undefined)
-    throw new PluginError(
+    throw misconfigured(
       `the plugin '${definition.name}' does not run on ${platform} (remove it from this node's configuration)`,
     );
   return { file: fileURLToPath(url), ...(await withOptions(definition, config)) };
 }
 
 async function withOptions(definition: HandlerDefinition, config: PluginConfig) {
+  if (config.skipsOptions) return { definition, options: undefined };
   const options = await checkOptions(definition, config.with);
   const { isForOtherHost = false } = config;
   const { problems = [], notes } = definition.review?.(options, { isForOtherHost }) ?? {};
-  if (problems.length > 0) throw new PluginError(problems);
+  if (problems.length > 0)
+    throw new PluginError(problems.map((each) => ({ code: 'BAD_VALUE', ...each })));
   return { definition, options, notes };
 }
 
@@ -235,19 +245,20 @@ export function moduleUrl(
     if (statSync(file).isDirectory()) {
       const index = existsSync(resolve(file, 'index.ts')) ? 'index.ts' : 'index.js';
       const example = `${use.replace(/[\\/]$/, '')}/${index}`;
-      throw new PluginError(`'${use}' is a directory (specify a module in it, such as ${example})`);
+      throw misconfigured(`'${use}' is a directory (specify a module in it, such as ${example})`);
     }
     return pathToFileURL(file).href;
   }
   if (!isPackagePath(use))
-    throw new PluginError(
+    throw misconfigured(
       `'${printable(use)}' is neither the name of a package nor a path that starts with ./ or /`,
     );
   const name = use.split('/', use.startsWith('@') ? 2 : 1).join('/');
   const notFound = (reason: string, isPackageMissing: boolean) => {
     const hint = kind === 'plugin' ? builtInHint(use, dir) : undefined;
     const message = hint === undefined ? reason : `${reason} (${hint.text})`;
-    return isPackageMissing && !hint?.isCertain ? notInstalled(message) : new PluginError(message);
+    if (isPackageMissing && !hint?.isCertain) return notInstalled(message);
+    return hint === undefined ? new PluginError(message) : misconfigured(message);
   };
   for (const from of [import.meta.url, trustedParentUrl(name, dir)]) {
     if (from === undefined) continue;
@@ -265,7 +276,7 @@ export function moduleUrl(
     throw notFound(`the package ${name} has no ${kind} '${use}'`, false);
   }
   if (/\.[cm]?[jt]s$/.test(use))
-    throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
+    throw misconfigured(`there is no package '${use}' (for a file, write ./${use})`);
   throw notFound(`'${use}' is not installed next to tserf or in ${dir}`, true);
 }
 
@@ -275,6 +286,10 @@ export function moduleUrl(
  */
 function isPackagePath(use: string): boolean {
   return use.split('/').every((segment) => /^[\w@][\w.+~-]*$/.test(segment));
+}
+
+function misconfigured(message: string): PluginError {
+  return new PluginError([{ message, code: 'BAD_VALUE' }]);
 }
 
 function notInstalled(message: string): PluginError {

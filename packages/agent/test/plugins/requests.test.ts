@@ -227,7 +227,8 @@ describe('a plugin', { timeout: 120_000 }, () => {
     for (const [entry, code, reason] of [
       [{ from: { role: 'ci' } }, 'REFUSED', "does not match the handler's 'from'"],
       [{ signed: true }, 'REFUSED', 'cannot be signed'],
-      [{ where: { role: 'db' } }, 'NO_RESPONDER', 'is inactive'],
+      [{ where: { drain: 'true' } }, 'NO_RESPONDER', 'is inactive'],
+      [{ where: { role: 'db' } }, 'NO_RESPONDER', 'has no responder'],
     ] as const) {
       await reload(entry);
       const expected = { code, message: expect.stringContaining(reason) };

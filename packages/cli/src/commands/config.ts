@@ -102,6 +102,7 @@ const configShow = defineCommand({
   usage: 'config show [options] [file ...]',
   description: [
     'Prints the effective configuration for the given flags and files: every key, its value, and its origin (a file, a flag or the default). Accepts the flags of "tserf agent", followed by additional configuration files.',
+    'Of the entries under "handlers", it shows those that "where" selects, merged as the agent merges them. Pass -node and -tag to see what another node gets.',
     'Keys, tokens and plugin options are redacted. With -show-secrets, the YAML output is itself a valid configuration. A reference that has no value here is shown as it is written. As root, the command reads no referenced file.',
   ],
   argument: 'file',
@@ -113,8 +114,8 @@ const configShow = defineCommand({
   examples: [
     ['tserf config show /etc/serf', 'Show the effective configuration of a directory.'],
     [
-      'tserf config show -config-file=web.yaml -tag role=db -format=json',
-      'Combine a file with flags.',
+      'tserf config show -config-file=fleet.yaml -tag role=db -format=json',
+      'Show what a database node gets.',
     ],
   ],
   async run(context) {

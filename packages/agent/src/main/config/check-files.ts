@@ -16,7 +16,7 @@ import { addressProblems, hostProblems } from './check-host.js';
 import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import { checkState } from './check-state.js';
 import { exposedSecrets } from './exposed-secrets.js';
-import { handlersOf, joinLists } from './make-config.js';
+import { handlersOf, joinLists, nodeOf } from './make-config.js';
 import { agentFormat } from './read-layers.js';
 import { isAboutStandIn, knownSettings, mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
 import { refuseUntrusted } from './untrusted-files.js';
@@ -113,8 +113,14 @@ export async function checkConfigFiles(
   const merged = mergeHandlerEntries(layers).layers;
   const roleProblems = isForOtherHost ? [] : await roleWarnings(merged, { isolatesPlugins: true });
   const withHandlers = layers.findLast(({ settings }) => settings.handlers);
-  const plugins = await loadablePlugins(handlersOf(merged), true, isForOtherHost);
-  const notes = plugins.flatMap((plugin) => plugin.notes ?? []);
+  const loading = {
+    node: nodeOf(merged),
+    scope: 'all',
+    isolatesPlugins: true,
+    isForOtherHost,
+  } as const;
+  const { plugins } = await loadablePlugins(handlersOf(merged), loading);
+  const notes = [...new Set(plugins.flatMap((plugin) => plugin.notes ?? []))];
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
@@ -183,7 +189,11 @@ async function findingsOf(
   const { layers, conflicts } = mergeHandlerEntries(given);
   const settings = knownSettings(layers);
   const problems: ConfigError[] = [];
-  for await (const problem of settingsProblems(layers, { ...options, isolatesPlugins: true })) {
+  for await (const problem of settingsProblems(layers, {
+    ...options,
+    scope: 'all',
+    isolatesPlugins: true,
+  })) {
     problems.push(problem);
   }
   await joinLists(layers, (problem) => problems.push(problem));

@@ -10,8 +10,12 @@ import { operatorProblems, operatorWarnings } from '../../auth/operators/check-s
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
-import { handlerProblems, loadablePlugins, repeatedPlugin } from '../../handlers/check-settings.js';
-import { isPlugin } from '../../handlers/handler-config.js';
+import {
+  type HandlerCheckOptions,
+  handlerProblems,
+  loadablePlugins,
+  repeatedPlugin,
+} from '../../handlers/check-settings.js';
 import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
@@ -20,7 +24,7 @@ import { syslogProblems } from '../../system/syslog/check-settings.js';
 import { interfaceProblems } from './addresses.js';
 import type { SettingsLayer } from './agent-config.js';
 import { defaultConfig, type SettingKey, type Settings, settingRows } from './agent-config.js';
-import { handlersOf } from './make-config.js';
+import { handlersOf, nodeOf } from './make-config.js';
 import { referenceWarnings } from './reference-warnings.js';
 import { isAboutStandIn } from './unresolved.js';
 
@@ -37,6 +41,8 @@ export interface CheckOptions {
   readonly isPartial?: boolean;
   /** Loads each plugin in its own thread so that it cannot block the main thread. */
   readonly isolatesPlugins?: boolean;
+  /** Which entries of `handlers` are checked, and how. Default: `node`. */
+  readonly scope?: HandlerCheckOptions['scope'];
 }
 
 /**
@@ -54,11 +60,16 @@ export async function* settingsProblems(
 
 async function* featureProblems(
   layers: readonly SettingsLayer[],
-  { isForOtherHost = false, isPartial = false, isolatesPlugins = false }: CheckOptions,
+  { isForOtherHost = false, isPartial = false, isolatesPlugins, scope }: CheckOptions,
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
   const handlers = isPartial ? [] : handlersOf(layers);
-  yield* handlerProblems(settings, handlers, isolatesPlugins, isForOtherHost);
+  yield* handlerProblems(settings, handlers, {
+    node: nodeOf(layers),
+    scope,
+    isolatesPlugins,
+    isForOtherHost,
+  });
   yield* discoveryProblems(settings);
   if (!isForOtherHost) yield* interfaceProblems(settings);
   yield* valueProblems(settings);
@@ -196,10 +207,11 @@ export async function roleWarnings(
 ): Promise<string[]> {
   const { operators } = mergeLayers(layers);
   if (!operators) return [];
-  const handlers = handlersOf(layers);
-  const plugins = await loadablePlugins(handlers, isolatesPlugins);
+  // The operators file is for all nodes, including those with other plugins.
+  const options = { node: nodeOf(layers), scope: 'all', isolatesPlugins } as const;
+  const { plugins, areAll } = await loadablePlugins(handlersOf(layers), options);
   // The roles of a plugin that cannot be loaded are unknown.
-  if (plugins.length < handlers.filter(({ runs }) => isPlugin(runs)).length) return [];
+  if (!areAll) return [];
   const roles = plugins.flatMap((plugin) => plugin.roles);
   return operatorWarnings(operators, roles);
 }

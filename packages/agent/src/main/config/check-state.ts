@@ -5,6 +5,7 @@ import { errorCode, systemErrorText } from '@tserf/core/internal';
 import { mergeLayers } from '../../config/layers.js';
 import { loadablePlugins } from '../../handlers/check-settings.js';
 import { isPlugin } from '../../handlers/handler-config.js';
+import { selectHandlers } from '../../handlers/select-handlers.js';
 import { type StateFindings, unchecked } from '../../state/state-check.js';
 import { dataDirOf, nodeOfDir } from '../../system/data-dir.js';
 import { rootRefusal } from '../../system/root-trust.js';
@@ -57,8 +58,13 @@ async function checkNode(config: AgentConfig): Promise<StateFindings> {
   const trustFiles = operators
     ? { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) }
     : undefined;
-  const checks = config.handlers.map(async (handler) => {
-    const [shape] = await loadablePlugins([handler], true);
+  // The node's tags may come from elsewhere, so a plugin that seems to be left out is checked too.
+  const node = { name: config.node, tags: config.tags };
+  const { handlers, leftOut } = await selectHandlers(config.handlers, node);
+  const checks = [...handlers, ...leftOut].map(async ({ config: handler }) => {
+    const options = { node, isolatesPlugins: true };
+    const { plugins } = await loadablePlugins([{ ...handler, where: {} }], options);
+    const [shape] = plugins;
     if (!isPlugin(handler.runs) || !shape?.checksState) return findingsOf([]);
     const dir = resolve(dataDirOf(config, handler.name ?? shape.name));
     try {

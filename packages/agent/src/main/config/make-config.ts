@@ -5,7 +5,9 @@ import { resolvedOf } from '../../config/hide-values.js';
 import { mergeLayers, originOf, sourceOf } from '../../config/layers.js';
 import { referencesIn } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
-import { type HandlerConfig, handlerConfig } from '../../handlers/handler-config.js';
+import { type HandlerConfig, handlerConfig, isPlugin } from '../../handlers/handler-config.js';
+import { pluginIdentity } from '../../handlers/merge-entries.js';
+import type { NodeIdentity } from '../../handlers/select-handlers.js';
 import {
   formatProviderAddress,
   isProviderAddress,
@@ -69,11 +71,26 @@ function isTrue(variable: string): boolean {
  * Returns the `handlers:` entries. Plugins are resolved relative to the file that refers to them.
  */
 export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
-  return (mergeLayers(layers).handlers ?? []).map((handler, index) => {
+  const entries = mergeLayers(layers).handlers ?? [];
+  const configs = entries.map((handler, index) => {
     const path: SettingPath = ['handlers', String(index)];
     const source = sourceOf(layers, [...path, handler.use === undefined ? 'script' : 'with']);
     return handlerConfig(handler, dirOf(path, layers), resolvedOf(referencesIn(source)));
   });
+  const identities = configs.map(({ runs, name }, index) =>
+    isPlugin(runs) ? pluginIdentity(runs.use, runs.dir, name) : index,
+  );
+  return configs.map((config, index) => {
+    const entry = entries[index];
+    const hasOthers = identities.filter((each) => each === identities[index]).length > 1;
+    return entry && hasOthers ? { ...config, entry } : config;
+  });
+}
+
+/** What the settings say about the node. A saved name and a tags file are read only at its start. */
+export function nodeOf(layers: readonly SettingsLayer[]): NodeIdentity {
+  const settings = mergeLayers(layers);
+  return { name: settings.node_name || hostname(), tags: configuredTags(settings) };
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   type Settings,
   type SettingsLayer,
 } from './agent-config.js';
-import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
+import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import type { AgentFlags } from './flags.js';
 import { configOf, joinLists } from './make-config.js';
 import { readGivenLayers, readLayers } from './read-layers.js';
@@ -34,10 +34,11 @@ export async function resolveConfig(
 export async function resolveLayers(
   layers: readonly SettingsLayer[],
   notice: (line: string) => void,
+  options: Pick<CheckOptions, 'scope'> = {},
 ): Promise<AgentConfig> {
   for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
   const problems: ConfigError[] = [];
-  for await (const problem of settingsProblems(layers)) {
+  for await (const problem of settingsProblems(layers, options)) {
     if (isReportedAtStart(problem, layers) || mayBeAboutStandIn(problem, layers)) continue;
     problems.push(located(problem, layers));
   }

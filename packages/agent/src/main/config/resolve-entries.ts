@@ -5,6 +5,7 @@ import { handlerProblems } from '../../handlers/check-settings.js';
 import type { HandlerConfig } from '../../handlers/handler-config.js';
 import type { HandlerEntry } from '../../handlers/handler-schema.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
+import type { NodeIdentity } from '../../handlers/select-handlers.js';
 import { decodeSettings } from './decode-settings.js';
 import { handlersOf } from './make-config.js';
 
@@ -17,6 +18,7 @@ import { handlersOf } from './make-config.js';
  */
 export async function resolveEntries(
   entries: readonly HandlerEntry[],
+  node: NodeIdentity,
   operators = '',
 ): Promise<HandlerConfig[]> {
   // A program's plugin options may be more than JSON, so they bypass the decoder.
@@ -34,7 +36,7 @@ export async function resolveEntries(
   ]);
   const configs = handlersOf(layers);
   const problems: ConfigError[] = [...conflicts];
-  for await (const problem of handlerProblems(mergeLayers(layers), configs, false, false))
+  for await (const problem of handlerProblems(mergeLayers(layers), configs, { node }))
     problems.push(problem);
   throwAll(problems);
   return configs;

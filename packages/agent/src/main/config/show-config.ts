@@ -6,15 +6,16 @@ import { redacted } from '../../config/reference-mistakes.js';
 import { referenceOf } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
 import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
+import { mismatchOf, selectionOf } from '../../handlers/select-handlers.js';
 import { maskSecrets } from '../../node/provider-address.js';
-import type { SettingsLayer } from './agent-config.js';
+import type { AgentConfig, SettingsLayer } from './agent-config.js';
 import { type SettingKey, settingRows } from './agent-config.js';
 import { settingsProblems } from './check-settings.js';
 import { effectiveSettings, handlerEntry, type SettingValue } from './effective-settings.js';
 import type { AgentFlags } from './flags.js';
 import { readLayers } from './read-layers.js';
 import { resolveLayers } from './resolve-config.js';
-import { mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
+import { hasUnresolved, mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
 
 export interface ShowOptions {
   readonly format: 'yaml' | 'json';
@@ -50,11 +51,43 @@ export async function showConfig(flags: AgentFlags, options: ShowOptions): Promi
     settings.set('start_join', config.startJoin.map(maskSecrets));
     settings.set('retry_join', config.retryJoin.map(maskSecrets));
   }
-  const handlers = config.handlers.map((handler) => shownHandler(handler, options.showsSecrets));
-  settings.set('handlers', handlers);
-  for (const [key, value] of settings) settings.set(key, withUnresolved(value, [key], layers));
-  const origins = originsOf(settings, layers);
+  const shown = await entriesOfNode(config, layers, options.notice);
+  settings.set(
+    'handlers',
+    shown.map(({ config }) => shownHandler(config, options.showsSecrets)),
+  );
+  const pathOf = (path: SettingPath): SettingPath => {
+    const [key, index, ...steps] = path;
+    return (key === 'handlers' && shown[Number(index)]?.pathTo(steps)) || path;
+  };
+  const referenceAt = (path: SettingPath) => referenceOf(sourceOf(layers, pathOf(path)));
+  for (const [key, value] of settings) settings.set(key, withUnresolved(value, [key], referenceAt));
+  const origins = originsOf(settings, (path) => describe(pathOf(path), layers));
   return options.format === 'yaml' ? yamlText(settings, origins) : jsonText(settings, origins);
+}
+
+/** Returns the entries that may select the node, merged, and says how many others there are. */
+async function entriesOfNode(
+  { handlers: configs, node, tags }: AgentConfig,
+  layers: readonly SettingsLayer[],
+  notice: ShowOptions['notice'],
+) {
+  const identity: SettingPath[] = [['node_name'], ['role'], ['tags']];
+  const isUndecided = (index: number) =>
+    identity.some((path) => hasUnresolved(layers, path)) ||
+    hasUnresolved(layers, ['handlers', String(index), 'where']);
+  const mismatches = await Promise.all(
+    configs.map((each, index) =>
+      isUndecided(index) ? undefined : mismatchOf(each, { name: node, tags }),
+    ),
+  );
+  const count = mismatches.filter((mismatch) => mismatch !== undefined).length;
+  if (count > 0)
+    notice(
+      `note: 'where' leaves out ${count} of the entries under 'handlers' (for another node, pass -node and -tag)`,
+    );
+  const { handlers } = selectionOf(configs, mismatches);
+  return handlers.filter(({ index }) => mismatches[index] === undefined);
 }
 
 function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingValue {
@@ -71,14 +104,14 @@ function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingVal
 function withUnresolved(
   value: SettingValue,
   path: SettingPath,
-  layers: readonly SettingsLayer[],
+  referenceAt: (path: SettingPath) => ReturnType<typeof referenceOf>,
 ): SettingValue {
   const inner = (step: string | number, item: SettingValue) =>
-    withUnresolved(item, [...path, String(step)], layers);
+    withUnresolved(item, [...path, String(step)], referenceAt);
   if (Array.isArray(value)) return value.map((item, index) => inner(index, item));
   if (typeof value === 'object' && value !== null)
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, inner(key, item)]));
-  const reference = referenceOf(sourceOf(layers, path));
+  const reference = referenceAt(path);
   return reference?.type === 'unresolved' ? reference.text : value;
 }
 
@@ -87,10 +120,10 @@ type Effective = ReadonlyMap<SettingKey, SettingValue>;
 /** Keyed by path, such as `tags.role` or `start_join.0`. */
 type Origins = ReadonlyMap<string, string>;
 
-function originsOf(settings: Effective, layers: readonly SettingsLayer[]): Origins {
+function originsOf(settings: Effective, originAt: (path: SettingPath) => string): Origins {
   const origins = new Map<string, string>();
   for (const [key, value] of settings) {
-    for (const path of pathsOf(key, value)) origins.set(path.join('.'), describe(path, layers));
+    for (const path of pathsOf(key, value)) origins.set(path.join('.'), originAt(path));
   }
   return origins;
 }

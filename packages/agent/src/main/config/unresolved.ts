@@ -78,6 +78,6 @@ export function requireLiterals(
   throw new ConfigError(error.code, diagnosticOf(error, layers), { path });
 }
 
-function hasUnresolved(layers: readonly SettingsLayer[], path: SettingPath): boolean {
+export function hasUnresolved(layers: readonly SettingsLayer[], path: SettingPath): boolean {
   return referencesIn(sourceOf(layers, path)).some(({ type }) => type === 'unresolved');
 }

@@ -70,12 +70,16 @@ export class Reloader {
     if (ending.aborted) return interrupted;
     if (next === undefined) return { applied: [], needRestart: [], ...notes };
 
-    console.minimum = next.config.logLevel;
     const failure = await agent.reload(next.config).then(
       () => undefined,
       (error: Error) => error,
     );
     if (ending.aborted) return interrupted;
+    if (failure instanceof ConfigError) {
+      this.#refuse(notes.errors, failure);
+      return { applied: [], needRestart: [], ...notes };
+    }
+    console.minimum = next.config.logLevel;
     if (failure !== undefined) {
       this.#note(notes.errors, `Failed to update tags: ${failure.message}`);
       this.#logFailure('Failed to update tags', failure);
@@ -119,7 +123,7 @@ export class Reloader {
   }
 
   async #read({ warnings, errors }: Notes): Promise<ConfigInUse | undefined> {
-    const { agent, readLayers, console } = this.#parts;
+    const { agent, readLayers } = this.#parts;
     try {
       const layers = await readLayers();
       return await reloadConfig(
@@ -130,12 +134,17 @@ export class Reloader {
       );
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      this.#note(errors, error.message);
-      console.output('Failed to reload configs');
-      console.info('Nothing has changed');
-      this.#logFailure('Failed to reload configs', error);
+      this.#refuse(errors, error);
       return undefined;
     }
+  }
+
+  #refuse(errors: string[], error: ConfigError): void {
+    const { console } = this.#parts;
+    this.#note(errors, error.message);
+    console.output('Failed to reload configs');
+    console.info('Nothing has changed');
+    this.#logFailure('Failed to reload configs', error);
   }
 
   /** Also logs a failure, because monitors and syslog don't see console messages. */

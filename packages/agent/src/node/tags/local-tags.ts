@@ -77,6 +77,11 @@ export class LocalTags {
     return this.#fitted.tags;
   }
 
+  /** The tags from the configuration or the tags file, and from clients. */
+  get ofOperator(): Tags {
+    return this.#tags;
+  }
+
   /** What has been given up so that the tags fit, if anything. */
   get loss(): string | undefined {
     return this.#fitted.loss;
@@ -123,11 +128,18 @@ export class LocalTags {
   /**
    * Applies a client's changes. Rejects with Serf's wording, in which case the tags are unchanged
    * unless `announce` timed out.
+   *
+   * @param approve Rejects if the operator's tags must not become these.
    */
-  update(changes: TagChanges, announce: Announce): Promise<void> {
+  update(
+    changes: TagChanges,
+    announce: Announce,
+    approve?: (tags: Tags) => Promise<void>,
+  ): Promise<void> {
     return this.#change(announce, async () => {
       const tags = changeTags(this.#tags, changes);
       if (Object.keys(changes.set ?? {}).length > 0) this.#checkSize(tags, this.#pluginTags);
+      await approve?.(tags);
       await this.#save(tags);
       this.#tags = tags;
       return [...Object.keys(changes.set ?? {}), ...(changes.delete ?? [])];
@@ -152,19 +164,6 @@ export class LocalTags {
       if (name === downTag) await this.#saveDown();
       return [];
     });
-  }
-
-  /**
-   * Applies the difference between the old and new configured tags. Tags that were set at runtime
-   * are kept, whereas Serf removes them and empties the tags file.
-   */
-  async reload(before: Tags, after: Tags, announce: Announce): Promise<void> {
-    const changed = Object.entries(after).filter(
-      ([name, value]) => !Object.hasOwn(before, name) || before[name] !== value,
-    );
-    const gone = Object.keys(before).filter((name) => !Object.hasOwn(after, name));
-    if (changed.length + gone.length === 0) return;
-    await this.update({ set: Object.fromEntries(changed), delete: gone }, announce);
   }
 
   /**
@@ -244,6 +243,19 @@ export class LocalTags {
       throw error;
     }
   }
+}
+
+/**
+ * Returns the difference between the old and new configured tags. A reload applies only that, so tags
+ * that were set at runtime are kept, whereas Serf removes them and empties the tags file.
+ */
+export function configuredChanges(before: Tags, after: Tags): TagChanges | undefined {
+  const changed = Object.entries(after).filter(
+    ([name, value]) => !Object.hasOwn(before, name) || before[name] !== value,
+  );
+  const gone = Object.keys(before).filter((name) => !Object.hasOwn(after, name));
+  if (changed.length + gone.length === 0) return undefined;
+  return { set: Object.fromEntries(changed), delete: gone };
 }
 
 /** @throws {TagsFileError} If the configuration has both tags and a tags file. */

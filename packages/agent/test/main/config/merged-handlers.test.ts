@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 import { readLayers } from '../../../src/main/config/read-layers.js';
 import {
@@ -108,7 +108,6 @@ test.each([
     '3:11',
   ],
   ['thread: true', 'thread: false', "thread' is set to two different values", '3:3', '3:3'],
-  ['queue: 1', 'where: { role: web }', "where' must be the same in every entry", '2:3', '3:3'],
   ['from: { role: ci }', 'queue: 1', "from' must be the same in every entry", '3:3', '2:3'],
 ])(
   '%s conflicts with %s, and the error names both files',
@@ -180,4 +179,51 @@ test('a reload picks up the app of a new file', async () => {
   expect(config.handlers).toMatchObject([
     { runs: { with: { region: 'eu', apps: { blog: { dir: '/blog' } } } } },
   ]);
+});
+
+describe('entries with different where', () => {
+  const app = (name: string, value = `/${name}`) =>
+    `with: { apps: { ${name}: { dir: ${value} } } }`;
+  const tagged = (...tag: string[]) => ({ configPaths: [dir], tag });
+  const problems = async () => (await checkConfigFiles([dir])).flatMap((each) => each.problems);
+  beforeEach(() => entry('a.yaml', 'with: { region: eu }'));
+
+  test('are shown as a node with these tags gets them', async () => {
+    await entry('b.yaml', 'where: { role: web }', app('shop'));
+    await entry('c.yaml', 'where: { role: db|cache }', app('pg'));
+    await entry('d.yaml', 'where: { zone: a, drain: "true" }', app('probe'));
+    const notes: string[] = [];
+    const options = { format: 'json', showsSecrets: true, notice: notes.push.bind(notes) } as const;
+
+    const { settings } = JSON.parse(await showConfig(tagged('role=db', 'zone=a'), options));
+
+    const apps = { pg: { dir: '/pg' }, probe: { dir: '/probe' } };
+    expect(settings.handlers.map((each: { with: object }) => each.with)).toEqual([
+      { region: 'eu', apps },
+    ]);
+    expect(notes).toEqual([expect.stringContaining("'where' leaves out 1 of the entries")]);
+  });
+
+  test('conflict only on a node that both select', async () => {
+    const web = await entry('b.yaml', 'where: { role: web }', app('shop'));
+    const east = await entry('c.yaml', 'where: { zone: east }', app('shop'));
+
+    expect(await problems()).toEqual([]);
+    await resolveConfig(tagged('role=web'), () => {});
+    await expect(resolveConfig(tagged('role=web', 'zone=east'), () => {})).rejects.toThrow(
+      new RegExp(`is defined twice .* in ${east}:4:\\d+; conflicts with ${web}:4`),
+    );
+  });
+
+  test("are all checked, with their places, but don't keep other nodes from starting", async () => {
+    const db = await entry('b.yaml', 'where: { role: db }', app('pg', '[]'));
+    const web = await entry('c.yaml', 'where: { role: web }', 'with: { region: us }');
+
+    expect(await problems()).toEqual([
+      expect.stringMatching(new RegExp(`^${db}:4:.*apps.pg.dir`)),
+      expect.stringMatching(new RegExp(`^${web}:4:.*two different values`)),
+    ]);
+    await resolveConfig(tagged('role=worker'), () => {});
+    await expect(resolveConfig(tagged('role=db'), () => {})).rejects.toThrow(`${db}:4`);
+  });
 });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TagChanges, Tags } from '@tserf/core';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { LocalTags } from '../../../src/node/tags/local-tags.js';
+import { configuredChanges, LocalTags } from '../../../src/node/tags/local-tags.js';
 
 let dir: string;
 let file: string;
@@ -121,7 +121,10 @@ test('a reload applies configuration changes and keeps tags set at runtime', asy
   const tags = await open({ tags: before });
   await tags.update({ set: { dc: 'west', run: 'time' }, delete: ['role'] }, announce);
 
-  await tags.reload(before, { role: 'web', dc: 'east', v: '2', new: 'x' }, announce);
+  await tags.update(
+    configuredChanges(before, { role: 'web', dc: 'east', v: '2', new: 'x' }) ?? {},
+    announce,
+  );
 
   expect(tags.current).toEqual({ dc: 'west', run: 'time', v: '2', new: 'x' });
 });
@@ -130,7 +133,7 @@ test('a tag that was removed from the configuration is deleted, with any name', 
   const before = { constructor: '1', b: '2' } as Tags;
   const tags = await open({ tags: before });
 
-  await tags.reload(before, { b: '2' }, announce);
+  await tags.update(configuredChanges(before, { b: '2' }) ?? {}, announce);
 
   expect(tags.current).toEqual({ b: '2' });
 });
