@@ -38,5 +38,6 @@ export { isoTime, showDuration } from './output/time.js';
 export { memberAsker } from './rpc/ask-member.js';
 export { chooseCluster, hasLocalAgent } from './rpc/choose-cluster.js';
 export { failureText, rpcTarget } from './rpc/rpc.js';
+export { findAgents } from './rpc/targets.js';
 export { namedTrustDomain } from './signing/sign-flags.js';
 export { askHidden } from './terminal/ask-hidden.js';

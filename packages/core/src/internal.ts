@@ -36,7 +36,7 @@ export {
 export { joinWarning, type OwnDiscoveryOption, ownDiscovery } from './cluster/own-discovery.js';
 export { Owners } from './cluster/owners.js';
 export { Ownership } from './cluster/ownership.js';
-export { RunningQuery } from './cluster/query.js';
+export { type ForAgentsOption, forAgents, RunningQuery } from './cluster/query.js';
 export { type TestHookOption, testHook } from './cluster/test-hook.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
@@ -133,6 +133,7 @@ export { searchDelayMs } from './serf/healing/seeds.js';
 export type { JoinState } from './serf/join-state.js';
 export { handicapOf, type Unfitness, unfitTag } from './serf/member.js';
 export { tagsProblem } from './serf/options-problem.js';
+export { programPrefix } from './serf/queries/query-names.js';
 export { carriedEvent, onlyTserf, targetedEvent } from './serf/queries/targeted-event.js';
 export {
   type Measured,

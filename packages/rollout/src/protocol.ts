@@ -41,7 +41,7 @@ export {
   rolloutProtocol,
   rolloutTrait,
 } from './protocol/kind.js';
-export type { Plan } from './protocol/plan.js';
+export { batchSize, type Plan, planSchema } from './protocol/plan.js';
 export { compare as compareSpecs } from './protocol/precedence.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
 export { readSpec, readVersionSpec } from './protocol/read-spec.js';

@@ -67,6 +67,7 @@ export async function startCluster(
         queryResponseSizeLimit: config.queryResponseSizeLimit,
         queryResponseStreamLimit: config.queryResponseStreamLimit,
         disableNameResolution: config.disableNameResolution,
+        hasAgent: true,
         disableKeyWarning: !hasClosedDefaults(config),
       },
     });

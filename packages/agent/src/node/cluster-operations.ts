@@ -11,7 +11,14 @@ import {
   type QueryResponder,
   type SerfMember,
 } from '@tserf/core';
-import { errorText, goQuote, joinHostPort, printable } from '@tserf/core/internal';
+import {
+  errorText,
+  forAgents,
+  goQuote,
+  joinHostPort,
+  printable,
+  programPrefix,
+} from '@tserf/core/internal';
 import { unwrapPayload } from '@tserf/signing';
 import type { Log } from '../system/log/log-record.js';
 import { limitedLog } from '../system/log/rare-log.js';
@@ -125,13 +132,14 @@ export class ClusterOperations {
       return this.#cluster.query(name, payload, declaredQueryOptions(options));
     const text = `${printable(name)}. Payload: ${shown(payload)}`;
     this.log('DEBUG', `agent: Requesting query send: ${text}`);
-    const sending = this.#cluster.query(name, payload, options).catch((error) => {
+    const own = { ...options, ...(name.startsWith(programPrefix) && { [forAgents]: {} }) };
+    const sending = this.#cluster.query(name, payload, own).catch((error) => {
       const isTooLarge = errorText(error).includes('query exceeds limit');
       if (!isTooLarge || unwrapPayload(payload) === undefined) throw error;
       // A query with an RSA signature is always too large for gossip, so send it directly.
       const alive = this.members().flatMap((each) => (each.status === 'alive' ? each.name : []));
       const filterNodes = options.filterNodes?.length ? options.filterNodes : alive;
-      return this.#cluster.query(name, payload, { ...options, filterNodes, isDirect: true });
+      return this.#cluster.query(name, payload, { ...own, filterNodes, isDirect: true });
     });
     return this.#logFailure('failed to start user query', sending);
   }

@@ -1,7 +1,7 @@
 import type { Asker } from '@tserf/client';
-import { askerOver } from '@tserf/client/protocol';
+import { askerOver, encodeFailure } from '@tserf/client/protocol';
 import type { Query, QueryOptions } from '@tserf/core';
-import { onlyTserf } from '@tserf/core/internal';
+import { type ForAgentsOption, forAgents, onlyTserf } from '@tserf/core/internal';
 
 /** The plugin name for queries that the agent itself serves. It is reserved. */
 export const agentPlugin = 'tserf';
@@ -19,15 +19,20 @@ export function askerOf(
   });
 }
 
+const noAgentReply = new Uint8Array(
+  encodeFailure({ code: 'NO_PLUGIN', message: 'the member has no tserf agent, and so no plugins' }),
+);
+
 /**
- * Returns the options for a declared query, which skips members that run Serf and is sent directly
- * if it names its targets.
+ * Returns the options for a declared query, which is answered here for members without an agent,
+ * and is sent directly if it names its targets.
  */
-export function declaredQueryOptions(options: QueryOptions): QueryOptions {
+export function declaredQueryOptions(options: QueryOptions): QueryOptions & ForAgentsOption {
   const { filterTags, filterNodes = [] } = options;
   return {
     ...options,
     filterTags: { ...filterTags, ...onlyTserf },
     isDirect: filterNodes.length > 0,
+    [forAgents]: { otherwise: noAgentReply },
   };
 }

@@ -17,6 +17,7 @@ import {
   type Unsigned64,
   unsigned64,
 } from '@tserf/client/protocol';
+import type { SerfMember } from '@tserf/core';
 import { type KeyReport, KeysError } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import {
@@ -145,13 +146,13 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         (joined = 0) => ({ Num: joined }),
       ),
 
-    members: (_request, { host }) => ({ reply: { Members: host.members().map(wireMember) } }),
+    members: (_request, { host }) => ({ reply: { Members: host.members().map(listedMember) } }),
 
     async 'members-filtered'({ Name, Status, Tags }, { host, log }) {
       const filter = { name: text(Name), status: text(Status), tags: map(Tags, text) };
       try {
         const members = await filterMembers(host.members(), filter);
-        return { reply: { Members: members.map(wireMember) } };
+        return { reply: { Members: members.map(listedMember) } };
       } catch (error) {
         if (!(error instanceof GoRegexError)) throw error;
         // Serf closes the connection instead, and its CLI prints "client closed". Returning an
@@ -407,4 +408,9 @@ function isReserved(name: string, payload: Uint8Array | undefined): boolean {
 function respondError(reason: string): string {
   const prefix = 'failed to respond to key query: ';
   return reason.startsWith(prefix) ? reason : prefix + reason;
+}
+
+/** Serf's clients ignore the additional field. */
+function listedMember(member: SerfMember) {
+  return { ...wireMember(member), ...(member.hasNoAgent && { NoAgent: true }) };
 }

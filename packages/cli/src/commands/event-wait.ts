@@ -11,8 +11,8 @@ export type Absence = 'gone' | 'silent';
 
 /**
  * Watches the members in `awaited` until `signal` is aborted, and reports those that have left or
- * failed, and those that don't answer as agents. A member that embeds the library acknowledges any
- * query, but has no handlers.
+ * failed, and those that don't answer as agents. A library member that doesn't announce itself as
+ * one acknowledges any query, but has no handlers.
  */
 export async function watchAwaited(
   client: RpcClient,

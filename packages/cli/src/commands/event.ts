@@ -12,7 +12,7 @@ import {
   toFlag,
   withAgent,
 } from '@tserf/command';
-import { printFailure, printResult } from '@tserf/command/experimental';
+import { findAgents, printFailure, printResult } from '@tserf/command/experimental';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { type Absence, watchAwaited } from './event-wait.js';
 import { mayExceedPacket, payloadFlag, readPayload } from './payload.js';
@@ -93,12 +93,8 @@ function isTargeted({ flags }: EventContext): boolean {
   return Object.keys(flags.to).length > 0 || isSigned(flags);
 }
 
-/**
- * Returns the members selected by `-to`, and query filters that reach them but exclude Serf
- * members.
- */
-async function findTserfTargets(client: RpcClient, to: EventContext['flags']['to']) {
-  const { names, filters } = await findTargets(client, to);
+/** Returns the selected members, and query filters that reach them but exclude Serf members. */
+function withoutSerf({ names, filters }: Awaited<ReturnType<typeof findTargets>>) {
   const filterTags = { ...filters.filterTags, ...onlyTserf };
   return { missing: new Set(names), filters: { ...filters, filterTags } };
 }
@@ -113,7 +109,7 @@ async function sendTargeted(
   context: EventContext,
 ): Promise<number> {
   const { name, payload } = event;
-  const { missing, filters } = await findTserfTargets(client, context.flags.to);
+  const { missing, filters } = withoutSerf(await findTargets(client, context.flags.to));
   const received: string[] = [];
   const ask = () =>
     client.query(targetedEvent(name).name, payload, { ...filters, requestAck: true });
@@ -131,7 +127,7 @@ async function sendTargeted(
     printText(context, `Not received by '${showValue(node)}': ${noResponseReason}`);
   printResult(context, undefined, { name, received, missing: [...missing] });
   if (received.length > 0) return 0;
-  return printFailure(context.io, 'Error sending event', 'no member received it');
+  return printFailure(context, 'Error sending event', 'no member received it');
 }
 
 const noResponseReason = 'it runs Serf or did not respond';
@@ -156,7 +152,7 @@ async function sendAndWait(
 ): Promise<number> {
   const { name, payload } = event;
   const { eventResultsQuery, parseEventResults } = await import('@tserf/client/protocol');
-  const { missing, filters } = await findTserfTargets(client, context.flags.to);
+  const { missing, filters } = withoutSerf(await findAgents(client, context.flags.to, context.io));
   const reports = await client.query(eventResultsQuery, Buffer.from(name), {
     ...filters,
     requestAck: true,
@@ -168,9 +164,9 @@ async function sendAndWait(
   const read = async () => {
     for await (const report of reports) {
       const { from } = report;
-      missing.delete(from);
+      const isExpected = missing.delete(from);
       if (report.type === 'ack') {
-        busy.add(from);
+        if (isExpected) busy.add(from);
         if (missing.size === 0) allReady.abort();
         continue;
       }
@@ -218,8 +214,8 @@ async function sendAndWait(
     missing: [...missing, ...absent.keys(), ...busy],
   });
   if (all.every(({ outcome }) => outcome === 'unhandled'))
-    return printFailure(context.io, 'Error', `no member handled '${name}'`);
-  const isComplete = busy.size === 0 && absent.size === 0;
+    return printFailure(context, 'Error', `no member handled '${name}'`);
+  const isComplete = missing.size + absent.size + busy.size === 0;
   return isComplete && all.every(({ outcome }) => outcome !== 'failed') ? 0 : 1;
 }
 

@@ -45,6 +45,8 @@ async function showOwn(client: RpcClient): Promise<Result> {
 /** A member's handlers, or the reason they could not be listed. */
 type MemberHandlers = readonly HandlerRecord[] | string;
 
+const noAgent = 'not a tserf agent';
+
 async function showAll(client: RpcClient, io: Io): Promise<Outcome> {
   const byMember = await askAll(client, io);
   if (byMember === undefined) return 1;
@@ -73,14 +75,14 @@ async function showAll(client: RpcClient, io: Io): Promise<Outcome> {
 async function askAll(client: RpcClient, io: Io): Promise<Map<string, MemberHandlers> | undefined> {
   const live = (await client.members()).filter(({ status }) => status === 'alive');
   const byMember = new Map<string, MemberHandlers>(
-    live.map(({ name }) => [name, 'did not respond']),
+    live.map(({ name, hasNoAgent }) => [name, hasNoAgent ? noAgent : 'did not respond']),
   );
   const ask = () => client.query(handlersQuery, undefined, { requestAck: true, early: true });
   const end = await streamUpdates(ask, client, io, {
     onUpdate(update) {
       const { from } = update;
       if (update.type === 'response') byMember.set(from, parseHandlers(update));
-      else if (typeof byMember.get(from) !== 'object')
+      else if (typeof byMember.get(from) !== 'object' && byMember.get(from) !== noAgent)
         byMember.set(
           from,
           'did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent',

@@ -112,7 +112,7 @@ async function runOperation(
   const lacking = name === 'use' ? await countLacking(client, flags.use) : 0;
   if (lacking > 0) {
     const reason = `the key is missing on ${countNodes(lacking)}, which would be cut off (repeat -install first)`;
-    return printFailure(io, failure, reason);
+    return printFailure(context, failure, reason);
   }
 
   let report: KeyReport;
@@ -123,7 +123,7 @@ async function runOperation(
     const rows = messages.map((row) => `failed: |${row.map(showValue).join('|')}`);
     if (rows.length > 0) printText(context, formatColumns(rows));
     printText(context, '');
-    return printFailure(io, failure, failureText(error));
+    return printFailure(context, failure, failureText(error));
   }
   // Notes such as "the key list was truncated" go to stderr, because Serf doesn't print them and
   // scripts parse stdout.

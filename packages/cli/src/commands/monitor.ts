@@ -37,7 +37,7 @@ export const command = defineAgentCommand({
     try {
       log = await client.monitor(context.flags['log-level']);
     } catch (error) {
-      return printFailure(context.io, 'Error starting monitor', failureText(error));
+      return printFailure(context, 'Error starting monitor', failureText(error));
     }
     return watch(events, log, context);
   },

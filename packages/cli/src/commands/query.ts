@@ -45,8 +45,8 @@ const flags = {
     0,
   ),
   early: bool(
-    'Exit as soon as every member has responded, instead of after the timeout. Requires a tserf agent.',
-    false,
+    'Exit as soon as every member has responded. With -early=false, or against a Serf agent, the command waits for the timeout.',
+    true,
   ),
   'no-ack': bool('Do not ask members to acknowledge the query.', false),
   'relay-factor': integer(
@@ -74,8 +74,8 @@ export const command = defineCommand({
   examples: [
     ['tserf query load', 'Query every member.'],
     [
-      'tserf query -to role=web -timeout=1s -early load',
-      'Query the web servers, and exit when all have responded.',
+      'tserf query -to role=web -timeout=1s load',
+      'Query the web servers, and wait a second at most.',
     ],
     ['tserf query -format=json load | jq .Responses', 'Read the responses in a script.'],
   ],

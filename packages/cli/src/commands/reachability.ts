@@ -25,7 +25,7 @@ export const command = defineAgentCommand({
     try {
       members = await client.members();
     } catch (error) {
-      return printFailure(io, 'Error getting members', failureText(error));
+      return printFailure(context, 'Error getting members', failureText(error));
     }
     const live = new Set(
       members.filter(({ status }) => status === 'alive').map(({ name }) => name),

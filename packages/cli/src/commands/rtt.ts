@@ -10,13 +10,14 @@ export const command = defineAgentCommand({
   argument: 'node',
   examples: [['tserf rtt web-1 db-1', 'Estimate the round-trip time between two members.']],
   failure: 'Error getting coordinates',
-  async run({ args, io }, client) {
+  async run(context, client) {
+    const { args, io } = context;
     let [first = '', other] = args;
     if (other === undefined) {
       try {
         other = (await client.stats())['agent']?.['name'] ?? '';
       } catch (error) {
-        return printFailure(io, 'Error querying agent', failureText(error));
+        return printFailure(context, 'Error querying agent', failureText(error));
       }
     }
 

@@ -21,6 +21,12 @@ const NO_COMMAND = 127;
  */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-v', '--version']);
 
+const serfCommands: ReadonlySet<string> = new Set(
+  'agent event force-leave info join keygen keys leave members monitor query reachability rtt tags version'.split(
+    ' ',
+  ),
+);
+
 const NEXT_STEPS =
   'Run "tserf <command> -h" for help on a command, or "tserf dev" to start a test cluster.';
 
@@ -76,7 +82,12 @@ export async function main(
     printLine(io.stderr, `Options go after the command: tserf ${line.name} [options]`);
     return 1;
   }
-  return command.run(line.args, { io, connect: options.connect, cliDir });
+  return command.run(line.args, {
+    io,
+    connect: options.connect,
+    cliDir,
+    isSerfCommand: serfCommands.has(entry.name),
+  });
 }
 
 /**

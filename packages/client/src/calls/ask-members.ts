@@ -25,7 +25,7 @@ export interface AskMembersOptions {
 export interface MemberReplies<Value> {
   /** The replies by member, including those that report an error. */
   readonly replies: ReadonlyMap<string, Value>;
-  /** The members that did not reply. They may be slow or unreachable, or run Serf. */
+  /** The members that did not reply. They may be slow or unreachable. */
   readonly silent: readonly string[];
 }
 

@@ -58,8 +58,8 @@ export interface Asker {
   /**
    * Sends a query when iteration starts, and yields each member's validated reply (up to 1 MiB) as
    * it arrives. Iteration finishes when all queried live members have replied, or at the timeout. A
-   * tserf agent without the plugin replies immediately with the code `NO_PLUGIN`. Members that are
-   * unreachable or run Serf yield nothing.
+   * member without the plugin, such as a Serf agent or a library member, yields the code
+   * `NO_PLUGIN` immediately. Members that are unreachable yield nothing.
    *
    * @throws If the query cannot be sent, for example because it is too large or the client lacks
    *   the permission.

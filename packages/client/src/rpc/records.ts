@@ -19,6 +19,8 @@ export interface MemberRecord {
     readonly delegateMax: number;
     readonly delegateCurrent: number;
   };
+  /** Set if a tserf agent knows that the member runs Serf or only the library, and so has no plugins. */
+  readonly hasNoAgent?: true;
 }
 
 export function readMembers(reply: unknown): readonly MemberRecord[] {
@@ -42,6 +44,7 @@ function readMember(record: unknown): MemberRecord {
       delegateMax: version('DelegateMax'),
       delegateCurrent: version('DelegateCur'),
     },
+    ...(bool(member['NoAgent']) && { hasNoAgent: true }),
   };
 }
 

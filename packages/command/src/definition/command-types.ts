@@ -22,6 +22,8 @@ export interface CommandEnvironment {
   readonly cliDir?: string | undefined;
   /** Exit code for an invalid command line. Default: 1. */
   readonly usageCode?: number | undefined;
+  /** Whether Serf has the command too, so that errors go to stdout even with `-format=json`. */
+  readonly isSerfCommand?: boolean | undefined;
 }
 
 /**

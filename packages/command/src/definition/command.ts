@@ -45,6 +45,8 @@ export function defineCommand<const T extends FlagTable>(
 
   const run = async (args: readonly string[], environment: CommandEnvironment): Promise<number> => {
     if (asksForHelp(definition, args)) return printHelp(environment, await help());
+    const format = /^--?format[=\n]json$/m.test(args.join('\n')) ? 'json' : 'text';
+    const unparsed = { ...environment, flags: { format }, usage };
     try {
       const { values, given, rest } = parseFlags(flags, args, definition);
       const connect = environment.connect ?? connectToAgent;
@@ -57,13 +59,11 @@ export function defineCommand<const T extends FlagTable>(
       if (outcome.note) printLine(environment.io.stderr, outcome.note);
       return outcome.exitCode ?? 0;
     } catch (error) {
-      if (isCommandError(error)) return printFailure(environment.io, 'Error', error.message);
+      if (isCommandError(error)) return printFailure(unparsed, 'Error', error.message);
       if (!(error instanceof FlagError)) throw error;
       const names = Object.keys(flags).map((name) => `-${name}`);
       const guess = didYouMean(error.unknown, names);
-      const format = /^--?format[=\n]json$/m.test(args.join('\n')) ? 'json' : 'text';
-      const context = { ...environment, flags: { format }, usage };
-      return printUsageError(context, error.message + guess);
+      return printUsageError(unparsed, error.message + guess);
     }
   };
   return { flags, text: definition, argument, help, run };

@@ -44,8 +44,22 @@ export function isCommandError(error: unknown): error is CommandError {
   return error instanceof Error && error.name === 'CommandError';
 }
 
-/** Prints an error on stdout, as Serf's commands do, and returns the exit code. */
-export function printFailure({ stdout }: Io, prefix: string, reason: string): number {
-  printLine(stdout, `${prefix}: ${showText(reason)}`);
+interface FailureContext {
+  readonly io: Io;
+  readonly flags?: Readonly<Record<string, unknown>>;
+  readonly isSerfCommand?: boolean | undefined;
+}
+
+/**
+ * Prints an error on stdout, as Serf's commands do, and returns the exit code. With `-format=json`,
+ * a command that Serf doesn't have prints it on stderr.
+ */
+export function printFailure(
+  { io, flags, isSerfCommand }: FailureContext,
+  prefix: string,
+  reason: string,
+): number {
+  const sink = flags?.['format'] === 'json' && !isSerfCommand ? io.stderr : io.stdout;
+  printLine(sink, `${prefix}: ${showText(reason)}`);
   return 1;
 }

@@ -124,16 +124,17 @@ export function failureText(error: unknown): string {
  * @param options `scope` is as in {@link defineAgentCommand}.
  */
 export async function withAgent<T extends Outcome>(
-  { flags, io, connect }: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect'>,
+  context: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect' | 'isSerfCommand'>,
   failure: string,
   use: (client: RpcClient) => Promise<T>,
   { scope = 'node' }: { readonly scope?: CommandScope | undefined } = {},
 ): Promise<T | number> {
+  const { flags, io, connect } = context;
   const cluster = await chooseCluster(rpcTarget(flags, io.env), io.env, connect);
   const target = rpcTarget(flags, io.env);
   const fail = (prefix: string, error: unknown) => {
     const reason = failureText(error);
-    const code = printFailure(io, prefix, reason);
+    const code = printFailure(context, prefix, reason);
     const isDenied = /^(Authentication required|Permission denied: )/.test(reason);
     const remedy = isDenied ? tokenRemedy : remedyOf(error);
     // Scripts expect Serf's exact output, so only a terminal gets a remedy for an error that Serf has.

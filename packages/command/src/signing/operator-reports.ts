@@ -26,14 +26,16 @@ interface ListedNode {
 /**
  * Queries all alive and failed members for their operators. The result is sorted by name.
  *
- * @param readInventory Tells a hung agent from a Serf agent or an embedded member, which have no
- *   operators. All of them ack the query without responding.
+ * @param readInventory Tells a hung agent from a member that has no agent and doesn't say so. Both
+ *   ack the query without responding.
  */
 export async function askAllOperators(
   client: RpcClient,
   readInventory: (client: RpcClient) => Promise<readonly ListedNode[]>,
 ): Promise<readonly NodeReport[]> {
-  const names = sortedByName(await client.members())
+  const members = await client.members();
+  const agentless = new Set(members.flatMap(({ name, hasNoAgent }) => (hasNoAgent ? name : [])));
+  const names = sortedByName(members)
     .filter(({ status }) => status === 'alive' || status === 'failed')
     .map(({ name }) => name);
   const acked = new Set<string>();
@@ -45,9 +47,12 @@ export async function askAllOperators(
     }
   }
   const { replies, silent } = await askMembers(names, ask, { tries: 1, isBroadcast: true });
-  const listed = silent.some((name) => acked.has(name)) ? await readInventory(client) : [];
+  const listed = silent.some((name) => acked.has(name) && !agentless.has(name))
+    ? await readInventory(client)
+    : [];
   const agents = new Set(listed.flatMap(({ name, plugins }) => (plugins ? name : [])));
   return names.map((node) => {
+    if (agentless.has(node)) return { node };
     const reply = replies.get(node);
     if (reply !== undefined) return { node, ...read(reply) };
     return acked.has(node) && !agents.has(node) ? { node } : { node, problem: 'no response' };

@@ -15,14 +15,14 @@ import {
   parseInput,
   signedResource,
 } from '@tserf/client/protocol';
-import { byCodePoint, memberSelector } from '@tserf/core/internal';
+import { byCodePoint } from '@tserf/core/internal';
 import type { RpcClient } from '../connection/rpc-client.js';
 import type { Result } from '../definition/command-types.js';
 import type { FlagValues, Patterns } from '../definition/flags.js';
 import { type JsonValue, toJsonKeepingKeys } from '../output/json.js';
 import { countNodes } from '../output/node-groups.js';
 import { showValue } from '../output/output.js';
-import { findTargets, type toFlag } from '../rpc/targets.js';
+import { findAgents, type toFlag } from '../rpc/targets.js';
 import type { SignerContext } from './sign-flags.js';
 
 /** A target's reply, or why there is none. */
@@ -55,8 +55,8 @@ export interface AskTargetsOptions {
  * `signed`. The command's flags must include `toFlag` and `signerFlags`.
  *
  * @returns One result per selected member, sorted by name, including members that are down or did
- *   not reply.
- * @throws {CommandError} If no live member is selected, or no key has the required role.
+ *   not reply. Members that are known to have no tserf agent are left out, with a note on stderr.
+ * @throws {CommandError} If no live agent is selected, or no key has the required role.
  * @throws {CallError} If the input is invalid.
  * @example
  * ```ts
@@ -74,17 +74,10 @@ export async function askTargets<Query extends TwoWayQuery>(
   const { to } = context.flags;
   if (to === undefined)
     throw new TypeError('askTargets needs ...toFlag in the flags of the command');
-  const { names } = await findTargets(client, to);
+  const { names, down } = await findAgents(client, to, context.io);
   const results = new Map<string, TargetResult<OutputOf<Query>>>();
-  const isSelected = await memberSelector(to);
-  for (const member of await client.members())
-    if (member.status === 'failed' && isSelected(member))
-      results.set(member.name, {
-        from: member.name,
-        status: 'error',
-        code: 'NODE_DOWN',
-        message: 'the node is down',
-      });
+  for (const from of down)
+    results.set(from, { from, status: 'error', code: 'NODE_DOWN', message: 'the node is down' });
 
   const signedCommand = await signCall(context, client, query, { input, bytes, to });
   const { replies, silent } = await askMembers(

@@ -1,4 +1,4 @@
-import type { QueryRequest } from '../serf/input.js';
+import type { ForAgents, QueryRequest } from '../serf/input.js';
 import type { Tags } from '../serf/member.js';
 import {
   badArgument,
@@ -46,6 +46,13 @@ export interface QueryOptions {
    * `requestAck`). Default: true.
    */
   readonly early?: boolean;
+}
+
+/** The key of an option of `Cluster.query` that only the agent sets. */
+export const forAgents = Symbol.for('tserf.forAgents');
+
+export interface ForAgentsOption {
+  readonly [forAgents]?: ForAgents;
 }
 
 /** An ack or a response. Each member sends at most one of each. */
@@ -290,7 +297,7 @@ const maxTimeoutMs = Math.floor(Number.MAX_SAFE_INTEGER / 1e6);
 export function queryRequest(
   name: string,
   payload: Payload | Json,
-  options: QueryOptions,
+  options: QueryOptions & ForAgentsOption,
 ): QueryRequest {
   refuseUnknown(options, known, 'options');
   const { filterNodes = [], filterTags = {}, relayFactor = 0, timeoutMs = 0 } = options;
@@ -304,6 +311,7 @@ export function queryRequest(
     timeoutMs: timeoutOf(timeoutMs),
     isDirect: options.isDirect === true,
     endEarly: options.early !== false,
+    forAgents: options[forAgents],
   };
 }
 

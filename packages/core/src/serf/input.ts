@@ -165,4 +165,11 @@ export interface QueryRequest {
    * `requestAck`).
    */
   readonly endEarly: boolean;
+  readonly forAgents?: ForAgents | undefined;
+}
+
+/** Marks a query that only agents answer. It doesn't wait for members that have none. */
+export interface ForAgents {
+  /** Taken as the response of each such member that the query selects. */
+  readonly otherwise?: Uint8Array;
 }

@@ -16,12 +16,19 @@ const tserfFlag = 0x01;
 /** The member asks to be watched for a crash. */
 const crashWatchFlag = 0x02;
 
+/** The member embeds the library, and has no agent. */
+const noAgentFlag = 0x04;
+
 /** Adds the marker to encoded tags, if there is room. */
-export function withMarker(meta: Uint8Array, { crashWatch }: { crashWatch: boolean }): Uint8Array {
-  if (meta[0] !== magic || meta.length >= metaLimitBytes) return meta;
+export function withMarker(
+  meta: Uint8Array,
+  { crashWatch, hasAgent = true }: { readonly crashWatch: boolean; readonly hasAgent?: boolean },
+): Uint8Array {
+  if (!hasRoom(meta)) return meta;
   const marked = new Uint8Array(meta.length + 1);
   marked.set(meta);
-  marked[meta.length] = tserfFlag | (crashWatch ? crashWatchFlag : 0);
+  marked[meta.length] =
+    tserfFlag | (crashWatch ? crashWatchFlag : 0) | (hasAgent ? 0 : noAgentFlag);
   return marked;
 }
 
@@ -31,6 +38,15 @@ export function hasMarker(meta: Uint8Array): boolean {
 
 export function asksForCrashWatch(meta: Uint8Array): boolean {
   return hasFlag(meta, crashWatchFlag);
+}
+
+/** Whether the member says that it has no agent, or would have the marker if it ran tserf. */
+export function hasNoAgent(meta: Uint8Array): boolean {
+  return hasMarker(meta) ? hasFlag(meta, noAgentFlag) : hasRoom(meta);
+}
+
+function hasRoom(meta: Uint8Array): boolean {
+  return meta[0] === magic && meta.length < metaLimitBytes;
 }
 
 function hasFlag(meta: Uint8Array, flag: number): boolean {

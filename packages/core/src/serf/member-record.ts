@@ -2,7 +2,7 @@ import type { CopyOnWriteMap } from '../swim/copy-on-write-map.js';
 import type { Member } from '../swim/member.js';
 import { decodeTags } from '../wire/tags.js';
 import { sameVersions } from '../wire/versions.js';
-import { hasMarker } from './marker.js';
+import { hasMarker, hasNoAgent } from './marker.js';
 import type { MemberStatus, SerfMember, Tags } from './member.js';
 
 /**
@@ -50,6 +50,7 @@ export function describeMember(from: Member, status: MemberStatus): SerfMember {
     status,
     versions: from.versions,
     ...(!hasMarker(from.meta) && { looksLikeSerf: true }),
+    ...(hasNoAgent(from.meta) && { hasNoAgent: true }),
   };
 }
 
@@ -59,6 +60,7 @@ export function isSameMember(one: SerfMember, other: SerfMember): boolean {
     one.status === other.status &&
     one.port === other.port &&
     one.looksLikeSerf === other.looksLikeSerf &&
+    one.hasNoAgent === other.hasNoAgent &&
     one.address === other.address &&
     isSameTags(one.tags, other.tags) &&
     sameVersions(one.versions, other.versions)

@@ -21,6 +21,8 @@ export interface SerfMember {
    * its `protocol` is 2.
    */
   readonly looksLikeSerf?: true;
+  /** Set if the member is known to run Serf or only the library, so that it has no plugins. */
+  readonly hasNoAgent?: true;
 }
 
 /** A member that has this tag, with any value, ranks last among the candidates for a key. */

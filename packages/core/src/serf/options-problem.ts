@@ -87,6 +87,7 @@ const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'crashWa
   disableNameResolution: flag,
   disableKeyWarning: flag,
   disableBursts: flag,
+  hasAgent: flag,
 };
 
 function integerFrom(min: number, max = Number.MAX_SAFE_INTEGER): Rule {

@@ -89,6 +89,8 @@ export interface SerfOptions {
    * crashes nor is watched.
    */
   readonly disableBursts: boolean;
+  /** Set by the agent. Otherwise, other members don't wait for this node when they ask plugins. */
+  readonly hasAgent: boolean;
 }
 
 /**
@@ -122,4 +124,5 @@ export const serfDefaults = {
   disableNameResolution: false,
   disableKeyWarning: false,
   disableBursts: false,
+  hasAgent: false,
 } as const satisfies Omit<SerfOptions, 'swim'>;

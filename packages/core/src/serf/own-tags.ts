@@ -49,9 +49,9 @@ export class OwnTags {
 
   /** Encodes the tags as metadata for the membership layer. */
   meta(): Uint8Array {
-    const { protocol, disableBursts, crashWatch } = this.#context.options;
+    const { protocol, disableBursts, crashWatch, hasAgent } = this.#context.options;
     const meta = encodeTags(this.tags, protocol);
-    return disableBursts ? meta : withMarker(meta, { crashWatch });
+    return disableBursts ? meta : withMarker(meta, { crashWatch, hasAgent });
   }
 
   update(request: RequestId, changes: TagChanges): void {

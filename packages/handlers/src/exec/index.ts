@@ -30,7 +30,9 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   setup(context) {
     const sessions = new Sessions(context);
     return {
-      queries: { poll: (poll, call) => sessions.answer(poll, call, execTask(context, call.bytes)) },
+      queries: {
+        poll: (poll, call) => sessions.answer(poll, call, execTask(context, call.bytes, poll)),
+      },
       stop: () => sessions.stop(),
     };
   },

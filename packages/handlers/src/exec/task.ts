@@ -5,6 +5,8 @@ import {
   TserfError,
   type z,
 } from '@tserf/agent/plugin';
+import type { Poll } from '../shared/sessions/protocol.js';
+import { CommandFailure } from '../shared/sessions/session.js';
 import type { SessionTask } from '../shared/sessions/sessions.js';
 import { isAllowed, type optionsSchema } from './options.js';
 import { digestOf, type ExecTerms, subject, termsSchema } from './protocol.js';
@@ -15,7 +17,11 @@ type Context = HandlerContext<z.output<typeof optionsSchema>>;
  * Runs the signed command line with the given standard input. Stopping the session kills the
  * command's process group.
  */
-export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecTerms> {
+export function execTask(
+  context: Context,
+  stdin: Uint8Array,
+  { separatesErrors }: Pick<Poll, 'separatesErrors'>,
+): SessionTask<ExecTerms> {
   const { options } = context;
   return {
     subject,
@@ -39,13 +45,14 @@ export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecT
           input: stdin,
           environment: { TSERF_SIGNER: signer, SERF_SELF_NAME: context.self.name },
           onOutput: (chunk) => io.write(chunk),
+          onErrorOutput: separatesErrors ? (chunk) => io.write(chunk, 'stderr') : undefined,
         });
       } catch (error) {
         // Report only the failure reason, because the full error message would repeat the command
         // and its output.
         if (!signal.aborted)
           throw error instanceof ShellCommandError
-            ? new TserfError('FAILED', error.failure)
+            ? new CommandFailure(error.failure, error.exitStatus)
             : error;
       }
       if (signal.aborted) throw new TserfError('FAILED', signal.reason);

@@ -63,6 +63,51 @@ test('standard input reaches every node that permits it, and only as it was sign
     expect(stderr).toContain('a, b, c: refused: standard input does not match the signed hash');
 });
 
+test('JSON has the exit status as a number, and the two outputs apart, across pages', async () => {
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(exec, { nodes: ['a', 'b'], operators: [ada] });
+  const script = `seq 50000 >/dev/stderr & seq 60000; wait; echo é >&2; test $SERF_SELF_NAME = a || exit 3`;
+
+  const { code, stdout } = await invokeCommand(command, ['-format=json', script], {
+    env: cluster.node('a').env(ada),
+  });
+
+  const lines = stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  const printed = (node: string, stream: string) =>
+    lines.map((line) => (line.nodes.includes(node) && line[stream]) || '').join('');
+  const sequence = (length: number) => Array.from({ length }, (_, at) => `${at + 1}\n`).join('');
+  for (const node of ['a', 'b']) {
+    expect(printed(node, 'stdout')).toBe(sequence(60_000));
+    expect(printed(node, 'stderr')).toBe(`${sequence(50_000)}é\n`);
+  }
+  expect(lines.slice(-2)).toEqual([
+    { nodes: ['a'], result: 'succeeded', reason: null, exit_status: 0 },
+    { nodes: ['b'], result: 'failed', reason: 'exit status 3', exit_status: 3 },
+  ]);
+  expect(code).toBe(1);
+});
+
+test('batches run one after the other, and none starts after a failure', async () => {
+  const ada = new TestOperator('ada');
+  const nodes = ['e', 'd', 'c', 'b', 'a'];
+  await using cluster = await TestCluster.start(exec, { nodes, operators: [ada] });
+  const run = (...args: string[]) =>
+    invokeCommand(command, args, { env: cluster.node('a').env(ada) });
+  const script = 'test $SERF_SELF_NAME = a && sleep 1.2; echo ran; test $SERF_SELF_NAME != c';
+
+  const { code, stdout, stderr } = await run('-batch=40%', script);
+
+  expect(stdout.match(/\b[a-e]\b/g)?.join('')).toMatch(/^(ab|ba)(cd|dc)$/);
+  expect(stderr).toContain('e: skipped: an earlier batch has failed');
+  expect(stderr).toContain('Succeeded on 3 of 5 nodes');
+  expect(code).toBe(1);
+  expect(await run('-batch=1', 'true')).toMatchObject({ code: 0 });
+  expect((await run('-batch=0', 'true')).stderr).toContain('-batch must be a number of nodes');
+});
+
 describe('an open and silent standard input', () => {
   function silentIo() {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });

@@ -6,7 +6,7 @@ import { otherRuntime } from '../runtime.js';
 /** The shell on every platform except Windows. */
 export const shell = '/bin/sh';
 
-/** Descriptors of the four ends of two pipes. The receiver must close them. */
+/** Descriptors of the ends of the pipes. The receiver must close them. */
 export interface StandardPipes {
   /** The child's standard input. `input` is the agent's non-blocking end. */
   readonly childInput: number;
@@ -14,14 +14,20 @@ export interface StandardPipes {
   /** The child's standard output and error. `output` is the agent's non-blocking end. */
   readonly childOutput: number;
   readonly output: number;
+  /** The same for standard error, if it is to be read apart. */
+  readonly childErrors?: number;
+  readonly errors?: number;
 }
 
 /**
- * This script creates two pipes and prints the ID of the process that holds them as descriptors 4
- * and 5. It exits when its input is closed.
+ * Returns a script that creates two or three pipes, and prints the ID of the process that holds
+ * them as descriptors from 4 on. It exits when its input is closed.
  */
-const script = `exec 3<&0
-: | { exec 4<&0; : | { exec 5<&0; read pid rest </proc/self/stat; echo "$pid"; read line <&3; }; }`;
+function scriptFor(hasErrors: boolean): string {
+  const report = 'read pid rest </proc/self/stat; echo "$pid"; read line <&3;';
+  const last = hasErrors ? `: | { exec 6<&0; ${report} };` : report;
+  return `exec 3<&0\n: | { exec 4<&0; : | { exec 5<&0; ${last} }; }`;
+}
 
 /**
  * The shell normally responds within milliseconds, but can be starved for seconds on a busy
@@ -41,9 +47,11 @@ const answerLimitMs = 30_000;
  * sockets by those names. Bun and Deno also get sockets, because they can use a descriptor as a
  * stream only if they opened it as a stream.
  */
-export async function makePipes(): Promise<StandardPipes | undefined> {
+export async function makePipes({ hasErrors = false } = {}): Promise<StandardPipes | undefined> {
   if (process.platform !== 'linux' || otherRuntime !== undefined) return undefined;
-  const maker: ChildProcess = spawn(shell, ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'] });
+  const maker: ChildProcess = spawn(shell, ['-c', scriptFor(hasErrors)], {
+    stdio: ['pipe', 'pipe', 'ignore'],
+  });
   // The shell may exit before its input is closed.
   maker.stdin?.on('error', () => {});
   const answer = new Promise<string>((resolve) => {
@@ -51,12 +59,12 @@ export async function makePipes(): Promise<StandardPipes | undefined> {
     maker.stdout?.on('data', (line) => resolve(String(line)));
   });
   const line = await within(answerLimitMs, answer, '');
-  const pipes = /^[1-9]\d*\n$/.test(line) ? openPipes(line.trim()) : undefined;
+  const pipes = /^[1-9]\d*\n$/.test(line) ? openPipes(line.trim(), hasErrors) : undefined;
   maker.stdin?.end();
   return pipes;
 }
 
-function openPipes(holder: string): StandardPipes | undefined {
+function openPipes(holder: string, hasErrors: boolean): StandardPipes | undefined {
   const opened: number[] = [];
   const open = (descriptor: number, flags: number): number => {
     const end = openSync(`/proc/${holder}/fd/${descriptor}`, flags);
@@ -73,6 +81,10 @@ function openPipes(holder: string): StandardPipes | undefined {
       input: open(4, constants.O_WRONLY | constants.O_NONBLOCK),
       output: open(5, constants.O_RDONLY | constants.O_NONBLOCK),
       childOutput: open(5, constants.O_WRONLY),
+      ...(hasErrors && {
+        errors: open(6, constants.O_RDONLY | constants.O_NONBLOCK),
+        childErrors: open(6, constants.O_WRONLY),
+      }),
     };
   } catch {
     for (const end of opened) closeSync(end);

@@ -9,7 +9,7 @@ import { failureWithOutput, quotedOutput } from './quoted-output.js';
 import { failureText, type ProcessOptions, runProcess, shellProgram } from './run-process.js';
 import { windowsProgram } from './windows.js';
 
-export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
+export interface CommandOptions extends Pick<ProcessOptions, 'onOutput' | 'onErrorOutput'> {
   /** When aborted, the command's process group is killed. */
   readonly signal: AbortSignal;
   /** Time in milliseconds after which the command's process group is killed. */
@@ -55,9 +55,19 @@ export class ShellCommandError extends Error {
   readonly output: string;
   /** Whether the command was killed by its timeout or a signal before it could report a result. */
   readonly wasKilled: boolean;
+  /** The command's exit status, unless it was killed or could not be started. */
+  readonly exitStatus: number | undefined;
 
   /** @param name The command's name in the message. */
-  constructor(name: string, failure: string, output: string, { wasKilled = false } = {}) {
+  constructor(
+    name: string,
+    failure: string,
+    output: string,
+    {
+      wasKilled = false,
+      exitStatus,
+    }: { wasKilled?: boolean; exitStatus?: number | undefined } = {},
+  ) {
     const summary = `${name} failed (${failure})`;
     super(`${summary}${quotedOutput(output)}`);
     this.summary = summary;
@@ -65,6 +75,7 @@ export class ShellCommandError extends Error {
     this.failure = failure;
     this.output = output;
     this.wasKilled = wasKilled;
+    this.exitStatus = exitStatus;
   }
 }
 
@@ -95,6 +106,7 @@ export async function runCommand(
     input,
     keepBackground,
     onOutput,
+    onErrorOutput,
     remedy,
   }: CommandOptions,
 ): Promise<string> {
@@ -109,6 +121,7 @@ export async function runCommand(
       waitsForOutput: false,
       keepBackground,
       onOutput,
+      onErrorOutput,
     };
     const result = await runProcess(options, limited);
     const output = new TextDecoder().decode(result.output);
@@ -120,7 +133,11 @@ export async function runCommand(
     const wasKilled = limited.aborted || result.end.type === 'signalled';
     const advice = remedy?.({ hasTimedOut: isTimeout(limited), output });
     const text = advice === undefined ? failure : `${failure}; ${advice}`;
-    throw new ShellCommandError(name ?? quotedName(script), text, output, { wasKilled });
+    const exitStatus = !wasKilled && result.end.type === 'exited' ? result.end.code : undefined;
+    throw new ShellCommandError(name ?? quotedName(script), text, output, {
+      wasKilled,
+      exitStatus,
+    });
   });
 }
 

@@ -39,8 +39,14 @@ export interface ProcessOptions {
    * Receives output as it arrives. Returning a promise pauses reading until it resolves, unless the
    * process has exited.
    */
-  readonly onOutput?: ((chunk: Uint8Array) => Promise<void> | undefined) | undefined;
+  readonly onOutput?: OutputListener | undefined;
+  /**
+   * Receives standard error instead of `onOutput`. The order between the two is then not preserved.
+   */
+  readonly onErrorOutput?: OutputListener | undefined;
 }
+
+type OutputListener = (chunk: Uint8Array) => Promise<void> | undefined;
 
 /** How a process terminated. */
 export type ProcessEnd =
@@ -83,7 +89,7 @@ export function runProcess(options: ProcessOptions, signal: AbortSignal): Promis
     if (signal.aborted) run.abort();
     signal.addEventListener('abort', () => run.abort());
     checkFile(options.program)
-      .then(makePipes)
+      .then(() => makePipes({ hasErrors: options.onErrorOutput !== undefined }))
       .then(
         (pipes) => run.start(pipes),
         (error) => run.failed(error),
@@ -159,28 +165,37 @@ class ProcessRun {
   }
 
   #spawnWithPipes(pipes: StandardPipes): ChildProcess {
-    const { childInput, input, childOutput, output } = pipes;
+    const { childInput, input, childOutput, output, childErrors, errors } = pipes;
     try {
-      const child = this.#spawn(this.#options.program, [childInput, childOutput, childOutput]);
+      const stdio = [childInput, childOutput, childErrors ?? childOutput];
+      const child = this.#spawn(this.#options.program, stdio);
       this.#write(new Socket({ fd: input, readable: false, writable: true }));
       this.#read(new Socket({ fd: output, readable: true, writable: false }));
+      if (errors !== undefined)
+        this.#read(
+          new Socket({ fd: errors, readable: true, writable: false }),
+          this.#options.onErrorOutput,
+        );
       return child;
     } catch (error) {
       closeSync(input);
       closeSync(output);
+      if (errors !== undefined) closeSync(errors);
       throw error;
     } finally {
       closeSync(childInput);
       closeSync(childOutput);
+      if (childErrors !== undefined) closeSync(childErrors);
     }
   }
 
   #spawnWithSockets(): ChildProcess {
-    const { program, environment } = this.#options;
+    const { program, environment, onErrorOutput } = this.#options;
     // Use a shell to merge the two output streams, which preserves their order. This is not
     // possible on Windows or in images without a shell. Also skip the shell if the executable
     // cannot start, because the shell would turn the system error into an exit code.
     const child =
+      onErrorOutput === undefined &&
       process.platform !== 'win32' &&
       existsSync(shell) &&
       isExecutable(program.file, environment['PATH'])
@@ -188,7 +203,7 @@ class ProcessRun {
         : this.#spawn(program, ['pipe', 'pipe', 'pipe']);
     if (child.stdin !== null) this.#write(child.stdin);
     if (child.stdout !== null) this.#read(child.stdout);
-    if (child.stderr !== null) this.#read(child.stderr);
+    if (child.stderr !== null) this.#read(child.stderr, onErrorOutput);
     return child;
   }
 
@@ -218,13 +233,13 @@ class ProcessRun {
     stream.end(this.#options.input);
   }
 
-  #read(stream: Readable): void {
+  #read(stream: Readable, listener = this.#options.onOutput): void {
     this.#streams.push(stream);
     this.#openOutputs += 1;
     stream.on('error', () => {});
     stream.on('data', (chunk: Uint8Array) => {
       this.#tail.add(chunk);
-      const taken = this.#options.onOutput?.(chunk);
+      const taken = listener?.(chunk);
       if (taken === undefined || this.#exit !== undefined) return;
       this.#paused.add(stream.pause());
       void taken.then(() => stream.resume());

@@ -4,7 +4,7 @@ import type { QueryMessage, QueryResponse } from '../../wire/serf-messages.js';
 import { wellFormed } from '../../wire/utf8.js';
 import type { SerfContext } from '../context.js';
 import type { QueryRequest, RequestId } from '../input.js';
-import { endpointOfMember } from '../member.js';
+import { endpointOfMember, type SerfMember } from '../member.js';
 import type { Members } from '../members.js';
 import { encodeFilters, memberFilter } from './query-filters.js';
 import { internalPrefix, pingQuery, programPrefix } from './query-names.js';
@@ -151,7 +151,8 @@ export class SentQueries {
       const bytes = encoded.length;
       emit({ type: 'report', code: 'tooLongToSpread', kind: 'query', name, bytes });
     }
-    if (request.isDirect) this.#sendDirectly(request.filterNodes, encoded, query);
+    if (request.isDirect) this.#sendDirectly(request, encoded, query);
+    if (request.forAgents !== undefined) this.#excuseAgentless(request, query);
     this.#endIfComplete(query);
     return undefined;
   }
@@ -192,13 +193,23 @@ export class SentQueries {
     }
   }
 
-  #sendDirectly(names: readonly string[], message: Uint8Array, query: RunningQuery): void {
+  #sendDirectly(request: QueryRequest, message: Uint8Array, query: RunningQuery): void {
     const { deadlineMs } = query;
-    for (const node of new Set(names)) {
+    for (const node of new Set(request.filterNodes)) {
       const member = this.#parts.members.get(node);
       if (member?.status !== 'alive' || node === this.#context.self) continue;
+      if (request.forAgents !== undefined && member.hasNoAgent) continue;
       const to = endpointOfMember(member);
       this.#context.emit({ type: 'streamUser', to, node, message, deadlineMs });
+    }
+  }
+
+  #excuseAgentless(request: QueryRequest, query: RunningQuery): void {
+    const response = request.forAgents?.otherwise;
+    for (const { name, hasNoAgent } of this.#receivers(request)) {
+      if (!hasNoAgent) continue;
+      query.missing?.delete(name);
+      if (response !== undefined) this.#response(query, name, response.slice());
     }
   }
 
@@ -268,7 +279,7 @@ export class SentQueries {
       acked: new Set(),
       responded: new Set(),
       responseBytes: 0,
-      missing: canEndEarly ? this.#receivers(request) : undefined,
+      missing: canEndEarly ? new Set(this.#receivers(request).map(({ name }) => name)) : undefined,
       ackSuffices,
       isFinished: false,
     };
@@ -279,7 +290,7 @@ export class SentQueries {
     return query;
   }
 
-  #receivers(request: QueryRequest): Set<string> {
+  #receivers(request: QueryRequest): SerfMember[] {
     const matches = memberFilter(request);
     const known = this.#parts.members;
     // Look up named members directly instead of scanning the whole member list, because a rollout
@@ -287,11 +298,7 @@ export class SentQueries {
     const { filterNodes } = request;
     const members =
       filterNodes.length > 0 ? filterNodes.flatMap((name) => known.get(name) ?? []) : known.all();
-    return new Set(
-      members
-        .filter((member) => member.status === 'alive' && matches(member))
-        .map(({ name }) => name),
-    );
+    return members.filter((member) => member.status === 'alive' && matches(member));
   }
 
   #ack(query: RunningQuery, from: string): void {

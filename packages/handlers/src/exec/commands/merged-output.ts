@@ -2,6 +2,7 @@ import { after, type Timer } from '@tserf/agent/experimental';
 import { printLine, showText, showValue } from '@tserf/command';
 import { type FormatContext, formatJsonLine, groupNodes } from '@tserf/command/experimental';
 import type { SessionOutput } from '../../shared/sessions/follow.js';
+import type { Stream } from '../../shared/sessions/session.js';
 
 /** How long lines are held back, so that identical ones from other nodes can be merged. */
 const waitMs = 1_000;
@@ -25,9 +26,12 @@ export class MergedOutput implements SessionOutput {
   readonly #context: FormatContext;
   readonly #running: Set<string>;
   readonly #waiting = new Map<string, string>();
+  readonly #stream: Stream | undefined;
   #timer: Timer | undefined;
 
-  constructor(context: FormatContext, nodes: readonly string[]) {
+  /** @param stream Undefined for both together. */
+  constructor(context: FormatContext, nodes: readonly string[], stream?: Stream) {
+    this.#stream = stream;
     this.#context = context;
     this.#running = new Set(nodes);
   }
@@ -73,9 +77,34 @@ export class MergedOutput implements SessionOutput {
     for (const { nodes, value: output } of groupNodes(due))
       printLine(
         io.stdout,
-        flags.format === 'json' ? formatJsonLine({ nodes, output }) : textOf(nodes, output),
+        flags.format === 'json'
+          ? formatJsonLine({ nodes, output, ...fieldsOf(output, this.#stream) })
+          : textOf(nodes, output),
       );
   }
+}
+
+/** Merges each stream by itself. */
+export function mergedStreams(context: FormatContext, nodes: readonly string[]): SessionOutput {
+  const both = new MergedOutput(context, nodes);
+  const apart = {
+    stdout: new MergedOutput(context, nodes, 'stdout'),
+    stderr: new MergedOutput(context, nodes, 'stderr'),
+  };
+  return {
+    get isBlocked() {
+      return both.isBlocked;
+    },
+    add: (node, text, stream) => (stream === undefined ? both : apart[stream]).add(node, text),
+    end(node) {
+      for (const output of [both, apart.stdout, apart.stderr]) output.end(node);
+    },
+  };
+}
+
+function fieldsOf(output: string, stream: Stream | undefined) {
+  if (stream === undefined) return { stdout: null, stderr: null };
+  return { stdout: '', stderr: '', [stream]: output };
 }
 
 /** Formats output with a label on every line, so that one node cannot impersonate another. */

@@ -2,12 +2,14 @@ import { pause } from '@tserf/agent/experimental';
 import type { Reply } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
+import type { Stream } from './session.js';
 
 /** Receives session output as it arrives. */
 export interface SessionOutput {
   /** Whether the reader, such as a pager, has fallen behind. */
   readonly isBlocked: boolean;
-  add(node: string, text: string): void;
+  /** @param stream Undefined unless the session keeps the two apart. */
+  add(node: string, text: string, stream?: Stream): void;
   /** Called when a node has finished sending output. */
   end(node: string): void;
 }
@@ -35,7 +37,7 @@ const delays = { firstMs: 20, maxMs: 500 };
 export async function follow(node: string, command: SessionCommand): Promise<SessionEnd> {
   const { ask, output, signal } = command;
   const ticket = command.ticketFor(node);
-  const decoder = new TextDecoder();
+  const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
   let offset = 0;
   let delayMs = delays.firstMs;
   let heardMs = performance.now();
@@ -51,9 +53,16 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
         return { result: reply.code === 'REFUSED' ? 'refused' : 'failed', reason: reply.message };
       if (reply?.status === 'ok') {
         const { bytes } = reply;
-        const { end } = reply.output;
-        output.add(node, decoder.decode(bytes, { stream: end === undefined }));
-        if (end !== undefined) return { result: end.result, reason: end.reason };
+        const { end, errorBytes } = reply.output;
+        const add = (stream: Stream, part: Uint8Array) => {
+          const text = decoders[stream].decode(part, { stream: end === undefined });
+          output.add(node, text, errorBytes === undefined ? undefined : stream);
+        };
+        const errorsAt = bytes.length - (errorBytes ?? 0);
+        add('stdout', bytes.subarray(0, errorsAt));
+        if (errorBytes !== undefined) add('stderr', bytes.subarray(errorsAt));
+        if (end !== undefined)
+          return { result: end.result, reason: end.reason, exitStatus: end.exitStatus };
         offset += bytes.length;
         heardMs = performance.now();
         hasStarted = true;

@@ -17,6 +17,8 @@ export const pollSchema = z.object({
   offset: z.int().nonnegative(),
   /** `wait` keeps the session alive without fetching output, because the reader is slow. */
   action: z.enum(['read', 'wait', 'stop']),
+  /** Asks the session that this poll starts to keep standard error apart. */
+  separatesErrors: z.boolean().optional(),
 });
 
 export type Poll = z.output<typeof pollSchema>;
@@ -24,6 +26,8 @@ export type Poll = z.output<typeof pollSchema>;
 const endSchema = z.object({
   result: openEnum(['succeeded', 'failed', 'refused'], 'failed'),
   reason: z.string().optional(),
+  /** That of a command that has failed by itself. */
+  exitStatus: z.int().optional(),
 });
 
 export type SessionEnd = z.output<typeof endSchema>;
@@ -32,7 +36,11 @@ export type SessionEnd = z.output<typeof endSchema>;
  * The reply to a poll. The output that follows the poll's `offset` is sent as an attachment, and
  * `end` is set in the reply that carries the last bytes.
  */
-export const pollReplySchema = z.object({ end: endSchema.optional() });
+export const pollReplySchema = z.object({
+  end: endSchema.optional(),
+  /** How many bytes at the end of the attachment are standard error, if that is kept apart. */
+  errorBytes: z.int().nonnegative().optional(),
+});
 
 export type PollReply = z.output<typeof pollReplySchema>;
 

@@ -1,10 +1,30 @@
 import { reasonOf } from '@tserf/agent/experimental';
+import { TserfError } from '@tserf/agent/plugin';
 import { type Poll, type SessionEnd, silenceLimitMs } from './protocol.js';
 
 /** The next part of a session's output. `end` is set on the last one. */
 interface Page {
+  /** Standard output, followed by `errorBytes` of standard error. */
   readonly output?: Uint8Array;
+  readonly errorBytes?: number;
   readonly end?: SessionEnd | undefined;
+}
+
+interface Chunk {
+  readonly bytes: Uint8Array;
+  readonly stream: Stream;
+}
+
+export type Stream = 'stdout' | 'stderr';
+
+/** A session's command has failed. */
+export class CommandFailure extends TserfError {
+  readonly exitStatus: number | undefined;
+
+  constructor(message: string, exitStatus: number | undefined) {
+    super('FAILED', message);
+    this.exitStatus = exitStatus;
+  }
 }
 
 /** The I/O interface for a session's work. */
@@ -20,7 +40,7 @@ export interface SessionIo {
    * Returns a promise for backpressure if the reader has fallen behind. It resolves when the reader
    * catches up or the session is stopped.
    */
-  write(chunk: Uint8Array): Promise<void> | undefined;
+  write(chunk: Uint8Array, stream?: Stream): Promise<void> | undefined;
 }
 
 export interface SessionLimits {
@@ -47,7 +67,7 @@ export class Session implements SessionIo {
   readonly done: Promise<void>;
   readonly #stopping = new AbortController();
   readonly #limits: SessionLimits;
-  #unread: Uint8Array[] = [];
+  #unread: Chunk[] = [];
   #unreadBytes = 0;
   /** The offset of `#unread` within the whole output. */
   #offset = 0;
@@ -63,7 +83,11 @@ export class Session implements SessionIo {
     this.done = work(this)
       .then(
         (): SessionEnd => ({ result: 'succeeded' }),
-        (error): SessionEnd => ({ result: 'failed', reason: reasonOf(error) }),
+        (error): SessionEnd => ({
+          result: 'failed',
+          reason: reasonOf(error),
+          ...(error instanceof CommandFailure && { exitStatus: error.exitStatus }),
+        }),
       )
       .then(async (end) => {
         await onEnd(end);
@@ -83,9 +107,9 @@ export class Session implements SessionIo {
     return this.#unreadBytes > this.#limits.unreadBytes;
   }
 
-  write(chunk: Uint8Array): Promise<void> | undefined {
+  write(chunk: Uint8Array, stream: Stream = 'stdout'): Promise<void> | undefined {
     if (this.isFull) return undefined;
-    this.#unread.push(Buffer.from(chunk));
+    this.#unread.push({ bytes: Buffer.from(chunk), stream });
     this.#unreadBytes += chunk.length;
     if (this.#unreadBytes <= 2 * this.#limits.pageBytes || this.signal.aborted) return undefined;
     if (this.#caughtUp === undefined) {
@@ -107,27 +131,35 @@ export class Session implements SessionIo {
     if (action === 'stop') this.stop('interrupted');
     const arrivedBytes = offset - this.#offset;
     if (action === 'wait' || arrivedBytes < 0 || arrivedBytes > this.#unreadBytes) return {};
-    this.#discard(arrivedBytes);
+    [, this.#unread] = split(this.#unread, arrivedBytes);
+    this.#unreadBytes -= arrivedBytes;
     this.#offset = offset;
     const { pageBytes } = this.#limits;
     const isAll = this.#unreadBytes <= pageBytes;
     if (isAll) this.#resumeWriter();
-    const output = Buffer.concat(this.#unread, Math.min(this.#unreadBytes, pageBytes));
-    return { output, end: isAll ? this.#end : undefined };
-  }
-
-  #discard(bytes: number): void {
-    let remaining = bytes;
-    this.#unread = this.#unread.flatMap((chunk) => {
-      const kept = chunk.subarray(remaining);
-      remaining -= chunk.length - kept.length;
-      return kept.length > 0 ? [kept] : [];
-    });
-    this.#unreadBytes -= bytes;
+    const [page] = split(this.#unread, pageBytes);
+    const bytesOf = (wanted: Stream) =>
+      Buffer.concat(page.flatMap(({ bytes, stream }) => (stream === wanted ? [bytes] : [])));
+    const errors = bytesOf('stderr');
+    const output = Buffer.concat([bytesOf('stdout'), errors]);
+    return { output, errorBytes: errors.length, end: isAll ? this.#end : undefined };
   }
 
   #resumeWriter(): void {
     this.#caughtUp?.resolve();
     this.#caughtUp = undefined;
   }
+}
+
+/** Divides output after its first `count` bytes. */
+function split(chunks: readonly Chunk[], count: number): [before: Chunk[], after: Chunk[]] {
+  const before: Chunk[] = [];
+  const after: Chunk[] = [];
+  let remaining = count;
+  for (const { bytes, stream } of chunks) {
+    if (remaining > 0) before.push({ bytes: bytes.subarray(0, remaining), stream });
+    if (remaining < bytes.length) after.push({ bytes: bytes.subarray(remaining), stream });
+    remaining = Math.max(0, remaining - bytes.length);
+  }
+  return [before, after];
 }

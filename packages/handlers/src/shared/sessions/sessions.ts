@@ -82,9 +82,9 @@ export class Sessions {
     known.lease = after(this.#limits.silenceMs, known.abandon);
     if (call.disconnected?.aborted) known.abandon();
     await task.onPoll?.(call.bytes);
-    const { output, end } = known.session.answer(poll);
+    const { output, errorBytes, end } = known.session.answer(poll);
     if (output !== undefined) call.attach(output);
-    return { end };
+    return { end, ...(poll.separatesErrors && { errorBytes }) };
   }
 
   async stop(): Promise<void> {
@@ -108,7 +108,15 @@ export class Sessions {
       async (io) => task.run(terms, io, signer),
       async (end) => {
         task.onEnd?.(end);
-        await this.#context.operators?.record({ ...task.subject, text, signer, key, ...end });
+        const { result, reason } = end;
+        await this.#context.operators?.record({
+          ...task.subject,
+          text,
+          signer,
+          key,
+          result,
+          ...(reason !== undefined && { reason }),
+        });
       },
       this.#limits,
     );

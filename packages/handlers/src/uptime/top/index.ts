@@ -24,7 +24,7 @@ export const command = defineCommand({
   async run(context) {
     const { flags, io } = context;
     const { interval: intervalMs, filter, sort } = flags;
-    if (intervalMs < 500) return printFailure(io, 'Error', '-interval must be at least 500ms');
+    if (intervalMs < 500) return printFailure(context, 'Error', '-interval must be at least 500ms');
 
     return withAgent(
       context,
