@@ -22,7 +22,12 @@ import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig } from './handler-config.js';
 import { handlerRecord } from './handler-record.js';
 import { HandlerWarnings } from './handler-warnings.js';
-import { type LeftOutPlugin, type LoadedHandler, loadHandlers } from './load-handlers.js';
+import {
+  type IfUnloadable,
+  type LeftOutPlugin,
+  type LoadedHandler,
+  loadHandlers,
+} from './load-handlers.js';
 import { type Handled, OrderedHandlers, waitingLimit } from './ordered-handlers.js';
 import { type Runner, Runners, type RunnersHost } from './runners.js';
 import { RunningPlugins } from './running-plugins.js';
@@ -120,9 +125,15 @@ export class Handlers {
   async configure(
     config: HandlersConfig,
     node: NodeIdentity = this.#host.localNode(),
+    ifUnloadable: IfUnloadable = 'refuse',
   ): Promise<void> {
     const eventHandlers = config.eventHandlers.flatMap(parseEventHandler);
-    const { handlers: loaded, leftOut } = await loadHandlers(config.handlers, node, this.#loaded);
+    const { handlers: loaded, leftOut } = await loadHandlers(
+      config.handlers,
+      node,
+      this.#loaded,
+      ifUnloadable,
+    );
     if (loaded.some(({ config }) => config.single)) await this.#singles.load();
     if (loaded.some(({ schedule }) => schedule))
       this.#savedSchedules ??= this.#openSavedSchedules();

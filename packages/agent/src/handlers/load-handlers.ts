@@ -26,6 +26,9 @@ export interface LeftOutPlugin {
   readonly mismatch: string;
 }
 
+/** Whether a plugin whose code can't be loaded is refused, or becomes a failed handler. */
+export type IfUnloadable = 'refuse' | 'fail';
+
 /**
  * @param before What was loaded last. It stays in use if its files have gone since.
  * @throws {ConfigError | GoRegexError | PluginError | ScheduleError} If an entry is invalid.
@@ -34,6 +37,7 @@ export async function loadHandlers(
   configs: readonly HandlerConfig[],
   node: NodeIdentity,
   before: readonly LoadedHandler[],
+  ifUnloadable: IfUnloadable,
 ) {
   const selection = await selectHandlers(configs, node);
   throwAll(selection.conflicts);
@@ -42,7 +46,7 @@ export async function loadHandlers(
     return { config, mismatch, shape: await describePlugin(config.runs as PluginConfig) };
   };
   const [handlers, leftOut] = await Promise.all([
-    Promise.all(selection.handlers.map((handler) => load(handler, before))),
+    Promise.all(selection.handlers.map((handler) => load(handler, before, ifUnloadable))),
     Promise.all(selection.leftOut.map(describe)),
   ]);
   return { handlers, leftOut };
@@ -51,15 +55,19 @@ export async function loadHandlers(
 async function load(
   { config: given, wheres }: SelectedHandler,
   before: readonly LoadedHandler[],
+  ifUnloadable: IfUnloadable,
 ): Promise<LoadedHandler> {
   const key = JSON.stringify({ ...given, entry: undefined });
+  const standInKey = `stand-in ${key}`;
   const { config, plugin } = await withPlugin(
     given,
     before.find((each) => each.key === key)?.plugin,
+    // Node.js remembers a failed import, so a repaired plugin mustn't block every reload.
+    before.some((each) => each.key === standInKey) ? 'fail' : ifUnloadable,
   );
   const mismatches = await Promise.all(wheres.map(memberMismatch));
   return {
-    key: config === given ? key : `stand-in ${key}`,
+    key: config === given ? key : standInKey,
     config,
     plugin,
     where(member) {
@@ -72,7 +80,11 @@ async function load(
 }
 
 /** Imports the plugin host lazily, so that an agent without plugins never loads zod. */
-async function withPlugin(config: HandlerConfig, running: PreparedPlugin | undefined) {
+async function withPlugin(
+  config: HandlerConfig,
+  running: PreparedPlugin | undefined,
+  ifUnloadable: IfUnloadable,
+) {
   const { runs, name } = config;
   if (!isPlugin(runs)) return { config, plugin: undefined };
   const { preparePlugin } = await import('../plugins/prepare-plugin.js');
@@ -82,6 +94,7 @@ async function withPlugin(config: HandlerConfig, running: PreparedPlugin | undef
     const { PluginError } = await import('../plugins/load-plugin.js');
     if (!(error instanceof PluginError && error.isUnloadable)) throw error;
     if (running !== undefined) return { config, plugin: running };
+    if (ifUnloadable === 'refuse') throw error;
     const { standInFor } = await import('../plugins/stand-in.js');
     // It takes no events, and so is no candidate for `single`.
     return {

@@ -4,13 +4,18 @@ import { createMutex } from '@tserf/core/internal';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { type ConfigError, throwAll } from '../config/config-error.js';
 import { selectionProblems } from '../handlers/check-settings.js';
+import type { IfUnloadable } from '../handlers/load-handlers.js';
 import { dependsOnTags, mismatchOf, type NodeIdentity } from '../handlers/select-handlers.js';
 import type { HandlersConfig } from '../handlers/settings.js';
 import type { Agent } from '../node/agent.js';
 
 type Config = HandlersConfig & Pick<OperatorConfig, 'operators'>;
 type Host = Pick<Agent<Config>, 'config' | 'operatorTags'>;
-type Configure = (config: HandlersConfig, node: NodeIdentity) => Promise<void>;
+type Configure = (
+  config: HandlersConfig,
+  node: NodeIdentity,
+  ifUnloadable: IfUnloadable,
+) => Promise<void>;
 
 /** Keeps an agent's handlers in line with its configuration and its operator's tags. */
 export class HandlerSelector {
@@ -27,7 +32,7 @@ export class HandlerSelector {
   /** The files were validated without the tags file, or a saved name. */
   async start(): Promise<void> {
     await this.#check(this.#agent.config, this.#agent.operatorTags, 'start');
-    await this.reload();
+    await this.#withLock(() => this.#apply('fail'));
   }
 
   /** Rejects with a ConfigError if the entries that these tags select can't work together. */
@@ -40,20 +45,20 @@ export class HandlerSelector {
   }
 
   reload(): Promise<void> {
-    return this.#withLock(() => this.#apply());
+    return this.#withLock(() => this.#apply('refuse'));
   }
 
   tagsChanged(): Promise<void> {
     return this.#withLock(async () => {
       const applied = this.#applied;
       if (applied && (await this.#differ(applied.config, applied.tags, this.#agent.operatorTags)))
-        await this.#apply();
+        await this.#apply('fail');
     });
   }
 
-  async #apply(): Promise<void> {
+  async #apply(ifUnloadable: IfUnloadable): Promise<void> {
     const { config, operatorTags: tags } = this.#agent;
-    await this.#configure(config, this.#nodeWith(tags));
+    await this.#configure(config, this.#nodeWith(tags), ifUnloadable);
     this.#applied = { config, tags };
   }
 

@@ -152,12 +152,12 @@ export async function startHandlers(
     (event) => handlers.take(event),
     (event) => handlers.takeHeld(event),
   );
-  const selector = new HandlerSelector(agent, async (config, node) => {
+  const selector = new HandlerSelector(agent, async (config, node, ifUnloadable) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
       signing ??= await openOperators(agent, dir, () => handlers.plugins.roles());
     }
-    await handlers.configure(config, node);
+    await handlers.configure(config, node, ifUnloadable);
     if (config.handlers.some(({ runs }) => isPlugin(runs))) void status.inventory();
     status.servicesChanged();
   });

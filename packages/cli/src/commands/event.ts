@@ -152,7 +152,8 @@ async function sendAndWait(
 ): Promise<number> {
   const { name, payload } = event;
   const { eventResultsQuery, parseEventResults } = await import('@tserf/client/protocol');
-  const { missing, filters } = withoutSerf(await findAgents(client, context.flags.to, context.io));
+  const agents = await findAgents(client, context.flags.to, context.io);
+  const { missing, filters } = withoutSerf(agents);
   const reports = await client.query(eventResultsQuery, Buffer.from(name), {
     ...filters,
     requestAck: true,
@@ -164,9 +165,9 @@ async function sendAndWait(
   const read = async () => {
     for await (const report of reports) {
       const { from } = report;
-      const isExpected = missing.delete(from);
+      missing.delete(from);
       if (report.type === 'ack') {
-        if (isExpected) busy.add(from);
+        if (!agents.leftOut.includes(from)) busy.add(from);
         if (missing.size === 0) allReady.abort();
         continue;
       }

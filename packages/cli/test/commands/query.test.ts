@@ -109,7 +109,7 @@ test('-to selects members by whole values, and cannot be used with Serf’s flag
   expect(mixed).toMatchObject({ code: 1, calls: [] });
 });
 
-test('by default, all members are queried, with acks, until the timeout', async () => {
+test('by default, all members are queried, with acks, until they have responded', async () => {
   const { calls } = await ask(['load']);
 
   expect(calls).toEqual([
@@ -123,10 +123,11 @@ test('by default, all members are queried, with acks, until the timeout', async 
         timeoutMs: 0,
         requestAck: true,
         relayFactor: 0,
-        early: false,
+        early: true,
       },
     ],
   ]);
+  expect((await ask(['-early=false', 'load'])).calls[0]?.[3]).toMatchObject({ early: false });
 });
 
 test('-no-ack omits the ack total', async () => {

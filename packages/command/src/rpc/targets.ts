@@ -1,3 +1,4 @@
+import type { MemberRecord } from '@tserf/client';
 import { errorText, memberSelector, plural, selectTargets } from '@tserf/core/internal';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { commonFlags, type Patterns, patterns } from '../definition/flags.js';
@@ -19,7 +20,11 @@ export const toFlag = commonFlags({
  * @throws {CommandError} If a pattern is invalid, or no live member matches.
  */
 export async function findTargets(client: RpcClient, to: Patterns) {
-  return selectTargets(await client.members(), to).catch((error) => {
+  return targetsAmong(await client.members(), to);
+}
+
+function targetsAmong(members: readonly MemberRecord[], to: Patterns) {
+  return selectTargets(members, to).catch((error) => {
     throw new CommandError(errorText(error));
   });
 }
@@ -34,8 +39,9 @@ const namedLimit = 5;
  * @throws {CommandError} If a pattern is invalid, or no live agent matches.
  */
 export async function findAgents(client: RpcClient, to: Patterns, io: Io) {
-  const { names: live, filters } = await findTargets(client, to);
-  const selected = (await client.members()).filter(await memberSelector(to));
+  const members = await client.members();
+  const { names: live, filters } = await targetsAmong(members, to);
+  const selected = members.filter(await memberSelector(to));
   const others = new Set(selected.flatMap(({ name, hasNoAgent }) => (hasNoAgent ? name : [])));
   const names = live.filter((name) => !others.has(name));
   const leftOut = live.filter((name) => others.has(name)).sort();
@@ -47,5 +53,5 @@ export async function findAgents(client: RpcClient, to: Patterns, io: Io) {
       `Leaving out ${plural(leftOut.length, 'member')} without a tserf agent: ${showValue(list)}`,
     );
   const down = selected.filter(({ name, status }) => status === 'failed' && !others.has(name));
-  return { names, down: down.map(({ name }) => name), filters };
+  return { names, down: down.map(({ name }) => name), leftOut, filters };
 }
