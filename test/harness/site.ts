@@ -145,7 +145,8 @@ export class Site {
     return {
       code,
       stderr,
-      result: stdout.startsWith('{') || stdout.startsWith('[') ? JSON.parse(stdout) : stdout,
+      // A command that has no result has printed its error.
+      result: stdout === '' ? stderr : JSON.parse(stdout),
     };
   }
 
