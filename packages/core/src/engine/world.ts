@@ -1,6 +1,6 @@
 import type { Connection } from '../net/connection.js';
-import type { SerfInput } from '../serf/input.js';
-import type { SerfNode } from '../serf/serf-node.js';
+import type { MemberLists, SerfInput } from '../serf/input.js';
+import type { SerfMember } from '../serf/member.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { EngineNotice } from './protocol.js';
 
@@ -30,7 +30,8 @@ export type Intercept = (world: World, node: InterceptedNode) => World;
 
 export interface InterceptedNode {
   readonly name: string;
-  readonly node: SerfNode;
+  /** Not `SerfNode`, whose types would become part of the public ones. */
+  readonly node: { readonly local: SerfMember; readonly memberLists: MemberLists };
   feed(input: SerfInput): void;
 }
 
