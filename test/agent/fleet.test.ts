@@ -1,11 +1,17 @@
 // @module-tag ci
+// @module-tag needs/serf
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { keyringQuery } from '@tserf/agent';
+import { Client } from '@tserf/client';
+import { Cluster } from '@tserf/core';
+import { Ajv } from 'ajv';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Agent, call, tserf } from '../harness/agents.ts';
+import { TestKey } from '../../packages/signing/test/keys.ts';
+import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { killAll } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 /* Agents with different roles share one file. */
 
@@ -132,4 +138,117 @@ test('a plugin that cannot be loaded fails alone, and leaves its events to other
   await healthy.process.printed(/billed/, patiently.withinMs);
   expect(await on(broken, 'reload')).toMatchObject({ code: 1 });
   expect(await call(tserf, 'config', 'check', `${dir}/fleet.yaml`)).toMatchObject({ code: 1 });
+});
+
+test('commands neither wait for a service or a Serf agent, nor excuse a silent agent', async () => {
+  const ada = TestKey.make(dir, 'ada');
+  write('operators', `ada ${ada.line}\n`);
+  configure(`${check('{}', 'shop')}
+  - use: "@tserf/handlers/exec"
+  - { script: "true", on: "user:ping" }
+operators: ${dir}/operators
+trust_domain: test`);
+  const web = await start('web-1');
+  const other = await start('web-2');
+  await Agent.start(serfUnderTest(), { node: 'old', flags: [`-join=${web.gossip}`] });
+  await using service = await Cluster.start({
+    node: 'api',
+    bind: '127.0.0.1:0',
+    join: [web.gossip],
+  });
+  await eventually(async () => {
+    expect(service.members()).toHaveLength(4);
+    expect((await on(web, 'members')).stdout.match(/alive/g)).toHaveLength(4);
+    expect(await servicesOf(web)).toEqual({ shop: '2/2' });
+  }, patiently);
+  const leftOut = 'Leaving out 2 members without a tserf agent: api, old\n';
+
+  const exec = await on(web, 'exec', `-identity=${ada.path}`, '-stdin=none', 'true');
+  const event = await on(web, 'event', '-wait', 'ping');
+  const handlers = await on(web, 'handlers', '-all');
+  const none = await on(web, 'exec', '-format=json', '-to=name=api', 'true');
+  await using client = await Client.connect({ address: web.rpc });
+  // Waiting for them would outlast the test.
+  const replies = await Array.fromAsync(client.ask(keyringQuery, {}, { timeoutMs: 3_600_000 }));
+
+  expect(exec).toMatchObject({ code: 0, stderr: expect.stringContaining(leftOut) });
+  expect(exec.stderr).toContain('Succeeded on 2 of 2 nodes');
+  expect(event).toMatchObject({ code: 0, stderr: leftOut });
+  expect(handlers.stdout).toContain('api: not a tserf agent\nold: not a tserf agent\n');
+  expect(none).toMatchObject({ code: 1, stdout: '' });
+  expect(none.stderr).toContain('no selected member has a tserf agent: api');
+  expect(
+    Object.fromEntries(replies.map((each) => [each.from, 'code' in each && each.code])),
+  ).toEqual({ 'web-1': false, 'web-2': false, api: 'NO_PLUGIN', old: 'NO_PLUGIN' });
+
+  other.process.child.kill('SIGSTOP');
+  const silent = await on(web, 'event', '-wait', 'ping');
+  other.process.child.kill('SIGCONT');
+  expect([silent.code, silent.stdout]).toEqual([1, expect.stringContaining('web-2: no result')]);
+});
+
+test('a plugin that is upgraded on disk awaits a restart, and never mixes its versions', async () => {
+  const install = (version: string) => {
+    write('node_modules/acme/package.json', JSON.stringify({ name: 'acme', version }));
+    write('node_modules/acme/job.js', `exports.version = () => '${version}';`);
+  };
+  install('1.0.0');
+  // This is what tsc makes of a plugin in a CommonJS project.
+  write(
+    'node_modules/acme/index.js',
+    `Object.defineProperty(exports, '__esModule', { value: true });
+    const { defineHandler, runJob, z } = require('@tserf/agent/plugin');
+    const job = require('node:url').pathToFileURL(__dirname + '/job.js');
+    exports.default = defineHandler({
+      name: 'acme',
+      options: z.strictObject({ size: z.int().optional() }),
+      async onUser({ name }, { signal, log }) {
+        if (name === 'hang') for (;;);
+        log.info('job ' + await runJob(job, 'version', {}, { signal }));
+      },
+    });`,
+  );
+  configure(`
+  - { use: acme, on: "user:run" }
+  - { use: acme, name: threaded, thread: true, timeout: 1s, on: "user:hang" }`);
+  const web = await start('web-1');
+  expect(await on(web, 'event', '-wait', 'run')).toMatchObject({ code: 0 });
+  await web.process.printed(/job 1.0.0/);
+
+  install('2.0.0');
+
+  const reason = 'acme 1.0.0 is running, but 2.0.0 is installed now (restart the agent)';
+  expect((await on(web, 'event', '-wait', 'run')).stdout).toContain(reason);
+  expect((await on(web, 'handlers', '-all')).stdout).toMatch(
+    /^web-1 +acme .* version 1.0.0 \(awaits a restart: 2.0.0 is installed\)/m,
+  );
+  await on(web, 'event', 'hang');
+  await eventually(async () => {
+    const { handlers } = JSON.parse((await on(web, 'handlers', '-format=json')).stdout);
+    expect(handlers[1]).toMatchObject({ problem: reason, pending_version: '2.0.0' });
+  }, patiently);
+
+  const { stdout } = await call(tserf, 'config', 'schema', `${dir}/fleet.yaml`);
+  const isValid = new Ajv({ strict: false }).compile(JSON.parse(stdout));
+  const withSize = (size: unknown) => isValid({ handlers: [{ use: 'acme', with: { size } }] });
+  expect([withSize(1), withSize('big')]).toEqual([true, false]);
+});
+
+test('a job runs from its TypeScript source, and ps shows the arguments of the agent', async () => {
+  write('double.mts', 'export const double = (input: number) => 2 * input;');
+  write(
+    'note.mjs',
+    `import { runJob } from '@tserf/agent/plugin';
+    export default { name: 'note', async setup({ log, signal }) {
+      log.info(String(await runJob(new URL('./double.mjs', import.meta.url), 'double', 2121, { signal })));
+    } };`,
+  );
+  configure('\n  - use: ./note.mjs');
+
+  const web = await start('web-1');
+
+  await web.process.printed(/note: 4242/);
+  const pid = String(web.process.child.pid);
+  const { stdout } = await run('ps', ['-ww', '-o', 'comm=,args=', '-p', pid]);
+  expect(stdout).toMatch(/^tserf +tserf agent .*-node=web-1/);
 });

@@ -30,6 +30,7 @@ export {
   checkConfigFiles,
   type FileReport,
 } from './main/config/check-files.js';
+export { editorSchema } from './main/config/editor-schema.js';
 export { secretsIn } from './main/config/exposed-secrets.js';
 export type { AgentFlags } from './main/config/flags.js';
 export { readGivenLayers } from './main/config/read-layers.js';

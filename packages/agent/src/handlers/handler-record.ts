@@ -39,6 +39,7 @@ export function handlerRecord(
     counters: plugin?.resources.counters ?? {},
     gauges: plugin?.resources.gauges.summary() ?? [],
     plugin: plugin?.shape.name,
+    ...plugin?.versions,
     traits: plugin?.shape.protocol.traits ?? [],
   };
 }

@@ -241,6 +241,10 @@ export class Handlers {
     this.#configured = this.#handlers.flatMap(({ queue, plugin }) =>
       plugin !== undefined && added.has(queue) ? [plugin] : [],
     );
+    const unscheduled = this.#handlers.flatMap(({ queue, plugin }, index) =>
+      plugin !== undefined && added.has(queue) && !loaded[index]?.schedule ? [plugin] : [],
+    );
+    void this.#started.then(() => this.#warnOfUnusedSchedules(unscheduled));
     for (const queue of new Set(removed.map(({ queue }) => queue))) {
       const successor = [...added].find(({ state }) => state.name === queue.state.name);
       if (successor !== undefined) added.delete(successor);
@@ -347,6 +351,15 @@ export class Handlers {
       .map(({ queue, single }) => ({ name: queue.state.name, losses: [single()?.ownerProblem()] }));
     const all = [...entries, ...inactive, ...scripts];
     return [...this.#warnings.update(all, performance.now()), ...this.plugins.warnings()];
+  }
+
+  /** Validation can't see a function that `setup` returns. */
+  #warnOfUnusedSchedules(plugins: readonly PluginRunner[]): void {
+    for (const { name, shape } of plugins) {
+      if (!shape.functions?.includes('onSchedule')) continue;
+      const text = `onSchedule of plugin '${name}' is never called: set 'every' or 'cron' in its entry, or pass -every to tserf dev`;
+      this.#host.log('WARN', `agent: ${text}`);
+    }
   }
 
   states(): HandlerRecord[] {

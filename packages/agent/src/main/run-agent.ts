@@ -3,6 +3,7 @@ import { RpcListener } from '../rpc/rpc-listener.js';
 import { rpcSettings } from '../rpc/settings.js';
 import type { AgentFlags } from './config/flags.js';
 import type { TextSink } from './console/console.js';
+import { setProcessTitle } from './process-title.js';
 import { SignalQueue, type SignalSource } from './signals.js';
 
 export interface RunOptions {
@@ -40,8 +41,7 @@ export interface RunOptions {
  */
 export async function runAgent(options: RunOptions): Promise<number> {
   const { signals: source, ...parts } = options;
-  // For `pidof tserf`, `killall tserf` and `start-stop-daemon --name tserf`.
-  if (source === undefined) process.title = 'tserf';
+  if (source === undefined) setProcessTitle();
   // The service and the image set this to save memory. glibc has read it by now, and it would slow
   // down the multithreaded programs that scripts and hooks start.
   if (source === undefined && process.env['MALLOC_ARENA_MAX'] === '1')

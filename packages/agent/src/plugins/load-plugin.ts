@@ -6,7 +6,13 @@ import { errorCode, isFilePath, printable, within } from '@tserf/core/internal';
 import { resolve as resolveModule } from 'import-meta-resolve';
 import { optionProblems } from '../config/option-problems.js';
 import type { Resolved } from '../config/source-tree.js';
-import { shareInstallation, trustedParentUrl } from '../system/installation.js';
+import {
+  packageOf,
+  shareInstallation,
+  trustedParentUrl,
+  usesPlugAndPlay,
+} from '../system/installation.js';
+import { noteLoaded } from '../system/loaded-packages.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import { rootRefusal } from '../system/root-trust.js';
 import { builtInHint } from './built-in-plugins.js';
@@ -73,10 +79,18 @@ export class PluginError extends Error {
   }
 }
 
+export interface PluginVersions {
+  readonly version: string | undefined;
+  /** The version that a restart would load, if that is another one. */
+  readonly pendingVersion: string | undefined;
+}
+
 export interface LoadedPlugin {
   /** The path of its module. */
   readonly file: string;
   readonly definition: HandlerDefinition;
+  /** Returns its versions, if it comes from a package. */
+  readonly versions?: (() => PluginVersions) | undefined;
   /** The real plugin's shape, if it runs in a thread and `definition` is only a proxy. */
   readonly shape?: PluginShape;
   /** The validated options, with defaults applied. */
@@ -126,6 +140,8 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const known = registered.get(config.use);
   if (known !== undefined) return { file: '', ...(await withOptions(known, config)) };
   const url = moduleUrl(config.use, config.dir);
+  const file = fileURLToPath(url);
+  const versions = versionsOf(config, file);
   const definition = await importPlugin(config.use, url);
   // Check the platform first, because any option errors would only be symptoms.
   const platform = config.isForOtherHost ? undefined : excludedPlatform(definition.platforms);
@@ -133,7 +149,27 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
     throw misconfigured(
       `the plugin '${definition.name}' does not run on ${platform} (remove it from this node's configuration)`,
     );
-  return { file: fileURLToPath(url), ...(await withOptions(definition, config)) };
+  return { file, versions, ...(await withOptions(definition, config)) };
+}
+
+/** Call it when the plugin's code is about to be used. */
+export function versionsOf({ use, dir }: PluginConfig, file: string): LoadedPlugin['versions'] {
+  if (isFilePath(use)) return undefined;
+  const version = noteLoaded(file);
+  return () => {
+    const installed = installedVersion(use, dir);
+    return { version, pendingVersion: installed === version ? undefined : installed };
+  };
+}
+
+/** Resolves the package again, because pnpm gives each version its own directory. */
+function installedVersion(use: string, dir: string): string | undefined {
+  try {
+    return packageOf(fileURLToPath(moduleUrl(use, dir)))?.version;
+  } catch (error) {
+    if (!(error instanceof PluginError)) throw error;
+    return 'none';
+  }
 }
 
 async function withOptions(definition: HandlerDefinition, config: PluginConfig) {
@@ -204,7 +240,9 @@ export async function importDefault(use: string, url: string): Promise<unknown> 
   }
   if (module === undefined)
     throw new PluginError(`cannot load '${use}': a top-level await is taking too long`);
-  return module.default;
+  // This is how a compiler marks a default export in CommonJS.
+  const { __esModule, default: inner } = Object(module.default);
+  return __esModule === true ? inner : module.default;
 }
 
 function isObject(value: unknown): value is HandlerDefinition {
@@ -269,14 +307,26 @@ export function moduleUrl(
     try {
       url = resolveModule(use, from);
     } catch (error) {
-      if (errorCode(error) !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') continue;
+      const code = errorCode(error);
+      if (from !== import.meta.url && code === 'ERR_MODULE_NOT_FOUND')
+        throw unbuilt(name, 'its main file');
+      if (from !== import.meta.url && code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED')
+        throw new PluginError(`cannot load '${use}': ${reasonOf(error)}`, { cause: error });
+      if (code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') continue;
     }
     // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
+    // Without `exports`, any subpath resolves.
+    if (url?.startsWith('file:') && !url.endsWith(use.slice(name.length) || '/'))
+      throw unbuilt(name, fileURLToPath(url));
     throw notFound(`the package ${name} has no ${kind} '${use}'`, false);
   }
   if (/\.[cm]?[jt]s$/.test(use))
     throw misconfigured(`there is no package '${use}' (for a file, write ./${use})`);
+  if (usesPlugAndPlay(dir))
+    throw new PluginError(
+      `'${use}' is in no node_modules, and tserf can't load from Yarn's Plug'n'Play (set "nodeLinker: node-modules" in .yarnrc.yml, and run yarn install)`,
+    );
   throw notFound(`'${use}' is not installed next to tserf or in ${dir}`, true);
 }
 
@@ -286,6 +336,10 @@ export function moduleUrl(
  */
 function isPackagePath(use: string): boolean {
   return use.split('/').every((segment) => /^[\w@][\w.+~-]*$/.test(segment));
+}
+
+function unbuilt(name: string, file: string): PluginError {
+  return new PluginError(`the package ${name} is installed, but lacks ${file} (build it first)`);
 }
 
 function misconfigured(message: string): PluginError {

@@ -30,7 +30,7 @@ import {
 import type { HandlerFunctions } from './define-handler.js';
 import { eventIdOf, handleEvent } from './handle-event.js';
 import { eventContext } from './handler-context.js';
-import type { LoadedPlugin } from './load-plugin.js';
+import type { LoadedPlugin, PluginVersions } from './load-plugin.js';
 import { PluginResources, type ResourceHost, type ResourceProblem } from './plugin-resources.js';
 import type { PluginResponse } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
@@ -108,6 +108,10 @@ export class PluginRunner {
       },
       host,
     );
+  }
+
+  get versions(): PluginVersions | undefined {
+    return this.#plugin.versions?.();
   }
 
   /** Why `setup` failed, or the problems of the running plugin. */

@@ -1,4 +1,4 @@
-import { loadPlugin, type PluginConfig } from './load-plugin.js';
+import { loadPlugin, type PluginConfig, versionsOf } from './load-plugin.js';
 import { type PluginHost, PluginRunner } from './plugin-runner.js';
 import { type PluginShape, shapeOf } from './plugin-shape.js';
 
@@ -35,8 +35,9 @@ export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugi
     shape,
     create(name, host, before) {
       const ended = (reason: string) => runner.threadExited(reason);
-      const options = { config, dir: host.dir(name), ended };
-      const plugin = { ...loaded, shape, options, references };
+      const options = { config, file: loaded.file, dir: host.dir(name), ended };
+      const versions = versionsOf(config, loaded.file);
+      const plugin = { ...loaded, shape, options, references, versions };
       const runner = before?.reconfigure(plugin) ? before : new PluginRunner(plugin, name, host);
       return runner;
     },

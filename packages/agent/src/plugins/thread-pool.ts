@@ -13,6 +13,7 @@ import {
 import { type BirpcReturn, createBirpc } from 'birpc';
 import type { Piscina } from 'piscina';
 import { isCandidate } from '../node/peers.js';
+import { refuseChanged } from '../system/loaded-packages.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CallHooks, IncomingCall, Outcome } from './calls.js';
 import type { HandlerContext } from './handler-context.js';
@@ -53,6 +54,8 @@ const updateMs = 1_000;
 
 /** The options that a threaded plugin's proxy receives. */
 export interface ThreadedOptions {
+  /** The path of the plugin's module. */
+  readonly file: string;
   readonly config: PluginConfig;
   readonly dir: string;
   /** Called when the threads exit unexpectedly. */
@@ -104,7 +107,8 @@ export class PluginThreads {
 
   /** Runs the plugin's `setup` in each thread. */
   static async start(context: HandlerContext<ThreadedOptions>): Promise<PluginThreads> {
-    const { config, dir } = context.options;
+    const { config, file, dir } = context.options;
+    refuseChanged(file);
     const threads = new PluginThreads(context, await openPool(config.threads, dir));
     const starts = Array.from({ length: config.threads }, () => threads.#start(config));
     const late = `its setup took longer than ${formatGoDuration(setupLimitMs)}`;

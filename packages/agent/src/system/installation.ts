@@ -5,6 +5,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSyn
 import nodeModule from 'node:module';
 import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { resolve as resolveModule } from 'import-meta-resolve';
 import { isPlanted } from './create-dir.js';
 import { isRoot, rootRefusal } from './root-trust.js';
 
@@ -60,6 +61,19 @@ export async function shareInstallation(url: string): Promise<void> {
   if (hasHook || installed.every((each) => findPackage(dir, each.name) === each.dir)) return;
   registerHook(installed);
   hasHook = true;
+}
+
+/** Describes the package that contains a path, if it has a name and a version. */
+export function packageOf(path: string): Installed | undefined {
+  const dir = packageDirOf(resolve(path));
+  const { name, version } = dir === undefined ? {} : readManifest(dir);
+  const isNamed = typeof name === 'string' && typeof version === 'string';
+  return dir !== undefined && isNamed ? { name, version, dir } : undefined;
+}
+
+/** Whether Yarn's Plug'n'Play manages the packages of a directory, so that it has no `node_modules`. */
+export function usesPlugAndPlay(dir: string): boolean {
+  return withAncestors(resolve(dir)).some((each) => existsSync(join(each, '.pnp.cjs')));
 }
 
 /**
@@ -154,7 +168,11 @@ function registerHook(packages: readonly Installed[]): void {
   );
   nodeModule.registerHooks?.({
     resolve(specifier, context, next) {
-      const parentURL = parentOf.get(specifier.split('/', 2).join('/')) ?? context.parentURL;
+      const parentURL = parentOf.get(specifier.split('/', 2).join('/'));
+      if (parentURL === undefined) return next(specifier, context);
+      // For `require`, Node.js ignores another parent.
+      if (context.conditions.includes('require'))
+        return { url: resolveModule(specifier, parentURL), shortCircuit: true };
       return next(specifier, { ...context, parentURL });
     },
   });

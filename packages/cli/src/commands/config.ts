@@ -82,19 +82,35 @@ async function serviceDataDir(paths: readonly string[], env: Io['env']) {
 }
 
 const configSchema = defineCommand({
-  usage: 'config schema [options]',
+  usage: 'config schema [options] [file ...]',
   description:
-    'Prints the JSON Schema of the configuration. Editors use it for completion, documentation and validation.',
+    'Prints the JSON Schema of the configuration. Editors use it for completion, documentation and validation. With configuration files, it also covers the options of the plugins that they use.',
+  argument: 'file',
   flags: {},
   examples: [
     [
       'tserf config schema > tserf.schema.json',
       'Then add "# yaml-language-server: $schema=./tserf.schema.json" at the top of a YAML file.',
     ],
+    ['tserf config schema fleet.yaml > tserf.schema.json', 'Include your own plugins.'],
   ],
-  async run({ io }) {
-    io.stdout.write(await readFile(schemaUrl, 'utf8'));
-    return 0;
+  async run({ args, io }) {
+    const builtIn = await readFile(schemaUrl, 'utf8');
+    if (args.length === 0) {
+      io.stdout.write(builtIn);
+      return 0;
+    }
+    const { ConfigError, editorSchema } = await import('@tserf/agent');
+    try {
+      const { schema, problems } = await editorSchema(JSON.parse(builtIn), { configPaths: args });
+      printLine(io.stdout, JSON.stringify(schema, undefined, 2));
+      for (const problem of problems) printLine(io.stderr, `Error: ${problem}`);
+      return problems.length === 0 ? 0 : 1;
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error;
+      for (const problem of error.problems) printLine(io.stderr, problem);
+      return 1;
+    }
   },
 });
 

@@ -1,4 +1,4 @@
-import { bool, choice, defineCommand, integer, text } from '@tserf/command';
+import { bool, choice, defineCommand, duration, integer, text } from '@tserf/command';
 import { expandHome } from '@tserf/core/internal';
 import { forkAgent } from '../dev/fork-agent.js';
 import { findPorts, HOST } from '../dev/ports.js';
@@ -42,6 +42,10 @@ export const devCommand = (scenario?: DevScenario) =>
       ),
       use: text('PLUGIN', 'A plugin to run on all agents, instead of a configuration file.'),
       with: text('JSON', 'Options for the plugin given with -use.'),
+      every: duration(
+        'DURATION',
+        'Calls onSchedule of the plugin given with -use at this interval.',
+      ),
       plain: bool('Print plain lines instead of the full-screen view.', false),
     },
     examples: [
@@ -56,6 +60,7 @@ export const devCommand = (scenario?: DevScenario) =>
       if (given.filter(({ name }) => name === 'use' || name === 'config-file').length > 1)
         return 'pass only one -use or -config-file (a configuration file can list several plugins)';
       if (flags.with && !flags.use) return '-with requires -use';
+      if (flags.every && !flags.use) return '-every requires -use';
       if (flags.with && pluginOptions(flags.with) === undefined)
         return `-with must be a JSON object, such as '{"greeting": "Hi"}'`;
       if (nodes < 1 || nodes > MAX_NODES) return `-nodes must be from 1 to ${MAX_NODES}`;
@@ -65,7 +70,7 @@ export const devCommand = (scenario?: DevScenario) =>
     },
     async run({ flags, io }) {
       const { nodes: count, profile, plain: isPlain } = flags;
-      const source = sourceOf(flags['config-file'], flags.use, flags.with);
+      const source = sourceOf(flags['config-file'], flags.use, flags.with, flags.every);
       const gossipPort = await findPorts(flags['gossip-port'], count);
       const rpcPort = await findPorts(flags['rpc-port'], count);
       // Keep the HTTP port out of the gossip and RPC ranges, which are not bound yet.
@@ -80,9 +85,15 @@ export const devCommand = (scenario?: DevScenario) =>
     },
   });
 
-function sourceOf(path?: string, use?: string, json?: string): HandlerSource {
+function sourceOf(path?: string, use?: string, json?: string, everyMs?: number): HandlerSource {
   if (path) return { type: 'file', path: expandHome(path) };
-  if (use) return { type: 'plugin', use: expandHome(use), options: pluginOptions(json) };
+  if (use)
+    return {
+      type: 'plugin',
+      use: expandHome(use),
+      options: pluginOptions(json),
+      ...(everyMs && { everyMs }),
+    };
   return { type: 'default' };
 }
 

@@ -10,7 +10,7 @@ import { streamUpdates } from './query-updates.js';
 export const command = defineAgentCommand({
   usage: 'handlers [options]',
   description:
-    "Shows the agent's event handlers: their state (idle, running, hung or failed during setup), queue length, last result and last error.",
+    "Shows the agent's event handlers: their state (idle, running, hung or failed during setup), queue length, last result and last error. For a plugin from a package, it shows the version, and whether another one awaits a restart.",
   flags: { all: bool('Show the handlers of all members, one line each.', false) },
   examples: [
     ['tserf handlers -all', 'List the handlers of the whole cluster.'],

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, isAbsolute, join, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import {
   bool,
   commandTable,
@@ -55,7 +55,7 @@ const newCommand = (catalog: Catalog) =>
         name,
         hasCommand: flags.command,
         isTypeScript: !flags.javascript,
-        ...ownPackages(),
+        ...ownPackages(dir),
       };
       const files = pluginPackage(scaffold);
       try {
@@ -102,7 +102,7 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
 }
 
 /** Returns the version of this installation's packages, and where npm can install them from. */
-function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
+function ownPackages(dir: string): Pick<Scaffold, 'version' | 'sourceOf'> {
   const manifestOf = (name: string) =>
     createRequire(import.meta.url).resolve(`${name}/package.json`);
   const { version } = JSON.parse(readFileSync(manifestOf('@tserf/agent'), 'utf8'));
@@ -113,6 +113,13 @@ function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
     version,
     // Both npm and pnpm link a bare path. With `file:`, pnpm would ask the registry for the
     // package's own tserf dependencies.
-    sourceOf: (name) => (isOnNpm ? `^${version}` : dirname(manifestOf(name))),
+    sourceOf: (name) => (isOnNpm ? `^${version}` : linkTo(dirname(manifestOf(name)), dir)),
   };
+}
+
+/** A link within one project is relative, so that it also works in a colleague's checkout. */
+function linkTo(packageDir: string, from: string): string {
+  const [project = ''] = packageDir.split(`${sep}node_modules${sep}`);
+  const isInProject = resolve(from).startsWith(project + sep);
+  return isInProject ? relative(from, packageDir).replaceAll(sep, '/') : packageDir;
 }

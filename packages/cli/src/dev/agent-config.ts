@@ -81,7 +81,8 @@ async function layersOf(source: HandlerSource, notice: (line: string) => void) {
     case 'default':
       return [layerOf({ handlers: [UPTIME] })];
     case 'plugin': {
-      const entry = { name: handlerNameOf(source.use), use: source.use, with: source.options };
+      const { use, options, everyMs: every } = source;
+      const entry = { name: handlerNameOf(use), use, with: options, ...(every && { every }) };
       return [layerOf({ handlers: entry.name === UPTIME.name ? [entry] : [entry, UPTIME] })];
     }
     case 'file': {

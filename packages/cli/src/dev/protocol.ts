@@ -7,7 +7,12 @@ export const STOP_MS = 4_000;
 /** Where the agents get their handlers from. */
 export type HandlerSource =
   | { readonly type: 'default' }
-  | { readonly type: 'plugin'; readonly use: string; readonly options: object | undefined }
+  | {
+      readonly type: 'plugin';
+      readonly use: string;
+      readonly options: object | undefined;
+      readonly everyMs?: number;
+    }
   | { readonly type: 'file'; readonly path: string };
 
 /** The configuration of one agent. */

@@ -18,6 +18,7 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
   });
   const lines = [
     `${showValue(handler.name)} (${showValue(kind)}): ${stateText(handler, nowMs)}`,
+    versionText(handler),
     problem && `problem: ${showValue(problem)}`,
     `waiting ${waiting}, succeeded ${succeeded}, failed ${failed}, timed out ${timedOut}, retried ${retried}, dropped ${dropped}`,
     resultText(handler, nowMs),
@@ -42,7 +43,7 @@ export function handlerLine(handler: HandlerRecord, nowMs: number): string[] {
     `failed ${failed}`,
     `timed out ${timedOut}`,
     `dropped ${dropped}`,
-    ...(trouble ? [trouble] : []),
+    ...[[versionText(handler), trouble].filter(Boolean).join('; ')].filter(Boolean),
   ];
 }
 
@@ -73,6 +74,8 @@ export function handlerJson(handler: HandlerRecord): JsonValue {
     next_run_on: handler.nextRun?.member,
     counters: new Map(Object.entries(counters)),
     plugin: handler.plugin,
+    version: handler.version,
+    pending_version: handler.pendingVersion,
     traits: handler.plugin === undefined ? undefined : handler.traits,
     gauges:
       handler.plugin === undefined
@@ -93,6 +96,11 @@ function stateText(handler: HandlerRecord, nowMs: number): string {
   const since =
     runningSince === undefined ? '' : `${events} for ${showDuration(nowMs - runningSince)}`;
   return `${showValue(state)}${state === 'running' || state === 'hung' ? since : ''}`;
+}
+
+function versionText({ version, pendingVersion }: HandlerRecord) {
+  const pending = pendingVersion && ` (awaits a restart: ${pendingVersion} is installed)`;
+  return version && showValue(`version ${version}${pending ?? ''}`);
 }
 
 function resultText({ lastResult, lastResultAt = 0 }: HandlerRecord, nowMs: number) {

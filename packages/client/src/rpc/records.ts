@@ -257,6 +257,10 @@ export interface HandlerRecord {
    * script.
    */
   readonly plugin: string | undefined;
+  /** The running version of the plugin's package. Undefined for a file or a script. */
+  readonly version?: string | undefined;
+  /** The installed version, or `none`, if it differs. The agent needs a restart to use it. */
+  readonly pendingVersion?: string | undefined;
   /** The `traits` of the plugin's protocol, such as `rollout`. */
   readonly traits: readonly string[];
 }
@@ -298,6 +302,8 @@ export function readHandlers(value: unknown): readonly HandlerRecord[] {
       counters: map(handler['counters'], number),
       gauges: list(handler['gauges'], readGauge),
       plugin: optional(handler['plugin'], text),
+      version: optional(handler['version'], text),
+      pendingVersion: optional(handler['pendingVersion'], text),
       traits: list(handler['traits'], text),
     };
   });

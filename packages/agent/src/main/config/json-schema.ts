@@ -84,12 +84,34 @@ function addPlugins(handler: JsonSchema, plugins: PluginSchemas): void {
   const specifiers = Object.keys(plugins);
   if (specifiers.length === 0) return;
   Object.assign(handler.properties?.['use'] ?? {}, { examples: specifiers });
-  // No option is required, because the options of one plugin may be spread over several files.
-  handler.allOf = Object.entries(plugins).map(([use, { required: _, ...options }]) => ({
+  handler.allOf = Object.entries(plugins).map(([use, options]) => conditionFor(use, options));
+}
+
+function conditionFor(use: string, { required: _, ...options }: JsonSchema): JsonSchema {
+  return {
     if: { properties: { use: { const: use } }, required: ['use'] },
+    // No option is required, because the options of one plugin may be spread over several files.
     // biome-ignore lint/suspicious/noThenProperty: a JSON Schema keyword
     then: { properties: { with: options } },
-  }));
+  };
+}
+
+/** Adds the options of further plugins to a result of `configJsonSchema` that has some. */
+export function withPluginOptions(schema: JsonSchema, plugins: PluginSchemas): JsonSchema {
+  const extended = structuredClone(schema);
+  const { allOf } = Object(extended.properties?.['handlers']).items as { allOf: JsonSchema[] };
+  for (const [use, { $schema: _, ...options }] of Object.entries(plugins)) {
+    // The references within a plugin's schema, as in a recursive one, must stay within it.
+    const own: JsonSchema = JSON.stringify(options).includes('"$ref"')
+      ? {
+          ...options,
+          $id: `urn:tserf:plugin:${allOf.length}`,
+          definitions: { ...Object(options['definitions']), reference: referenceSchema },
+        }
+      : options;
+    allOf.push(acceptingReferences(conditionFor(use, own)));
+  }
+  return extended;
 }
 
 function requiring(...keys: readonly string[]) {

@@ -1,4 +1,5 @@
 // Piscina loads this module into each thread of `runJob`.
+import { existsSync } from 'node:fs';
 import { largeBuffer } from '@tserf/core/free-bytes';
 import { errorCode, errorText } from '@tserf/core/internal';
 import { move, transferableSymbol, valueSymbol } from 'piscina';
@@ -40,8 +41,12 @@ function withBytes(view: Uint8Array, resultOf: (bytes: Uint8Array) => unknown): 
 }
 
 async function load(url: string): Promise<Readonly<Record<string, unknown>>> {
-  await shareInstallation(url);
-  const module = await import(url);
+  const source = url.replace(/\.([cm]?)js$/, '.$1ts');
+  const isUnbuilt =
+    url.startsWith('file:') && !existsSync(new URL(url)) && existsSync(new URL(source));
+  const found = isUnbuilt ? source : url;
+  await shareInstallation(found);
+  const module = await import(found);
   modules.set(url, module);
   return module;
 }

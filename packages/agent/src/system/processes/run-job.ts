@@ -1,5 +1,7 @@
+import { fileURLToPath } from 'node:url';
 import { formatGoDuration, isTimeout, withSignal } from '@tserf/core/internal';
 import type { Piscina } from 'piscina';
+import { refuseChanged } from '../loaded-packages.js';
 import type { JobOutcome, JobTask } from './job-thread.js';
 
 export interface JobOptions {
@@ -37,7 +39,10 @@ let idle: NodeJS.Timeout | undefined;
  * transferred, so the job must not keep it. Errors keep only their message and `code`. Each thread
  * loads its own copy of the module's imports, so prefer `@tserf/agent/job` to `@tserf/agent/plugin`.
  *
- * @throws {Error} If the function throws or the job times out.
+ * A module named `.js` may be a `.ts` file, so that the same code runs before and after a build.
+ *
+ * @throws {Error} If the function throws, the job times out, or another version of the module's
+ *   package has been installed since the plugin was loaded.
  * @example
  * ```ts
  * import type { compress } from './compress.js';
@@ -53,6 +58,7 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
   input: Parameters<Job>[0],
   { signal, timeoutMs = Number.POSITIVE_INFINITY }: JobOptions,
 ): Promise<Awaited<ReturnType<Job>>> {
+  if (module.protocol === 'file:') refuseChanged(fileURLToPath(module));
   clearTimeout(idle);
   openJobs += 1;
   pool ??= openPool();

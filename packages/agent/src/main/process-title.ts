@@ -1,0 +1,23 @@
+import { writeFileSync } from 'node:fs';
+
+/** Names this process `tserf`, as `pidof` and `killall` need it, and keeps its arguments visible. */
+export function setProcessTitle(): void {
+  process.title = titleOf(process.argv.slice(2));
+  if (process.platform !== 'linux') return;
+  try {
+    // The name is otherwise the first 15 characters of the title.
+    writeFileSync('/proc/self/comm', 'tserf');
+  } catch {
+    process.title = 'tserf';
+  }
+}
+
+/** Hides a key, and the options of a join provider, because all users can read the title. */
+export function titleOf(args: readonly string[]): string {
+  const shown = args.map((argument, index) => {
+    if (/^--?encrypt$/.test(args[index - 1] ?? '')) return '***';
+    if (/^--?encrypt=/.test(argument)) return '-encrypt=***';
+    return /provider=/.test(argument) ? argument.replace(/^(-[\w-]+=)?.*/s, '$1***') : argument;
+  });
+  return ['tserf', ...shown].join(' ');
+}
