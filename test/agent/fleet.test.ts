@@ -157,7 +157,7 @@ trust_domain: test`);
     join: [web.gossip],
   });
   await eventually(async () => {
-    expect(service.members()).toHaveLength(4);
+    expect(service.members).toHaveLength(4);
     expect((await on(web, 'members')).stdout.match(/alive/g)).toHaveLength(4);
     expect(await servicesOf(web)).toEqual({ shop: '2/2' });
   }, patiently);

@@ -316,8 +316,8 @@ export function moduleUrl(
     }
     // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
-    // Without `exports`, any subpath resolves.
-    if (url?.startsWith('file:') && !url.endsWith(use.slice(name.length) || '/'))
+    // A misspelled subpath may resolve too.
+    if (url?.startsWith('file:') && use === name)
       throw unbuilt(name, fileURLToPath(url));
     throw notFound(`the package ${name} has no ${kind} '${use}'`, false);
   }
