@@ -252,3 +252,62 @@ test('a job runs from its TypeScript source, and ps shows the arguments of the a
   const { stdout } = await run('ps', ['-ww', '-o', 'comm=,args=', '-p', pid]);
   expect(stdout).toMatch(/^tserf +tserf agent .*-node=web-1/);
 });
+
+test('the timeline explains a night, without a dashboard and after all agents have restarted', async () => {
+  const ada = TestKey.make(dir, 'ada');
+  write('operators', `ada ${ada.line}\n`);
+  write('is-up', '');
+  const token = JSON.parse(
+    (await call(tserf, 'token', 'new', '-permissions=read', '-format=json', 'viewer')).stdout,
+  );
+  configure(`${check('{ role: db }', 'postgres', `cat ${dir}/is-up`)}
+  - use: "@tserf/handlers/exec"
+operators: ${dir}/operators
+trust_domain: test
+tokens: [${JSON.stringify(token.entry)}]`);
+  let web = await start('web-1');
+  let db = await start('db-1', '-tag=role=db');
+  const told = (...flags: string[]) => on(web, 'timeline', '-since=1h', ...flags);
+  const tells = (pattern: RegExp) =>
+    eventually(async () => expect((await told()).stdout).toMatch(pattern), patiently);
+  await eventually(
+    async () => expect(await servicesOf(web)).toEqual({ postgres: '1/1' }),
+    patiently,
+  );
+
+  rmSync(join(dir, 'is-up'));
+  await tells(/The outage of postgres began: down on db-1/);
+  await tells(/postgres went down on db-1: .*No such file/);
+  write('is-up', '');
+  await tells(/The outage of postgres ended after \d+s/);
+  await on(web, 'exec', `-identity=${ada.path}`, '-stdin=none', 'echo hunter2');
+  await eventually(() => {
+    expect(readFileSync(join(dir, 'data/db-1/plugin-timeline.jsonl'), 'utf8')).toContain('echo');
+  }, patiently);
+  db.process.child.kill('SIGKILL');
+  await tells(
+    /db-1 failed\n.*The outage of postgres began: offline on db-1|offline on db-1\n.*db-1 failed/s,
+  );
+  await web.process.stop();
+  agents = [];
+  web = await start('web-1');
+  db = await start('db-1', '-tag=role=db');
+
+  await tells(/exec: 'echo' succeeded \(db-1 and web-1\), by ada\n/);
+  const all = await told();
+  expect(all.stdout).toMatch(/went down on db-1.*is up again on db-1.*db-1 failed.*web-1 started/s);
+  expect(all.stdout).not.toContain('hunter2');
+  const forWeb = JSON.parse((await told('-node=web-1', '-format=json')).stdout);
+  expect(new Set(forWeb.flatMap(({ nodes }: never) => nodes))).toEqual(new Set(['web-1']));
+  const forViewer = await told(`-rpc-auth=${token.token}`);
+  expect(forViewer.stdout).toContain('postgres went down on db-1');
+  expect(forViewer.stdout).not.toContain('No such file');
+
+  db.process.child.kill('SIGSTOP');
+  const partial = await told();
+  db.process.child.kill('SIGCONT');
+  expect(partial).toMatchObject({
+    code: 1,
+    stderr: 'Entries may be missing: no response from db-1\n',
+  });
+});

@@ -38,7 +38,7 @@ test('an agent with plugins and HTTP loads one copy of zod and of each part of t
   expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
 });
 
-test('an agent loads the dashboard only with http_addr, and only its recorder until the first request', async () => {
+test('an agent loads the dashboard only with http_addr, and only its entry point until the first request', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const file = join(dir, 'agent.json');
@@ -51,11 +51,7 @@ test('an agent loads the dashboard only with http_addr, and only its recorder un
   };
 
   expect(await dashboardModules('a', [])).toEqual([]);
-  expect(await dashboardModules('b', [`-config-file=${file}`])).toEqual([
-    'dashboard.js',
-    'timeline/recorder.js',
-    'timeline/timeline-file.js',
-  ]);
+  expect(await dashboardModules('b', [`-config-file=${file}`])).toEqual(['dashboard.js']);
 });
 
 test("an agent without a configuration file doesn't load zod", async () => {

@@ -174,3 +174,4 @@ export {
 } from '@tserf/core/internal';
 export { alignedDelayMs, nextSecond } from './system/aligned-delay.js';
 export { reasonOf } from './system/reason-of.js';
+export { timelineRequest } from './timeline/protocol.js';

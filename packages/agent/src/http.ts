@@ -23,3 +23,5 @@ export { detailsPermission, redactHandler, redactOutput } from './auth/redaction
 export type { HttpApp, HttpClient, HttpExchange, HttpHost, StartHttpApp } from './http/app.js';
 export { closed, HttpStatusError, sendJson } from './http/exchange.js';
 export { downServices, downTag, mayBeDown } from './node/tags/down-tag.js';
+export { entryId } from './timeline/entry.js';
+export { Recorder } from './timeline/recorder.js';

@@ -34,7 +34,7 @@ export { countNodes, groupNodes } from './output/node-groups.js';
 export { sortedByName, sortedEntries } from './output/order.js';
 export { printFailure } from './output/output.js';
 export { formatTags } from './output/tags.js';
-export { isoTime, showDuration } from './output/time.js';
+export { isoTime, showDuration, showLocalTime } from './output/time.js';
 export { memberAsker } from './rpc/ask-member.js';
 export { chooseCluster, hasLocalAgent } from './rpc/choose-cluster.js';
 export { failureText, rpcTarget } from './rpc/rpc.js';

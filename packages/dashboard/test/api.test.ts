@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { type AgentOptions, handlerConfig } from '@tserf/agent';
+import { Recorder } from '@tserf/agent/http';
 import { pause } from '@tserf/core/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import {
@@ -15,7 +16,6 @@ import {
   statusSchema,
 } from '../src/api/schemas.js';
 import { sendEvent } from '../src/server/routes/bodies.js';
-import { Recorder } from '../src/server/timeline/recorder.js';
 import { follow, serve, temporaryDir, tokens } from './served-agent.js';
 
 const patient = { timeout: 60_000 };

@@ -1,10 +1,10 @@
 import { appendFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Recorder } from '@tserf/agent/http';
 import { type SerfMember, UserEvent } from '@tserf/core';
 import { readJson } from '@tserf/core/internal';
 import { expect, test, vi } from 'vitest';
 import { entrySchema } from '../src/api/schemas.js';
-import { Recorder } from '../src/server/timeline/recorder.js';
 import { newestFirst, searchHistory } from '../src/server/timeline/search.js';
 import { temporaryDir } from './served-agent.js';
 

@@ -5,6 +5,7 @@ import type { Action } from '../auth/permissions.js';
 import type { ClusterStatus } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
 import type { Supervise } from '../system/supervisor.js';
+import type { Recorder } from '../timeline/recorder.js';
 
 /**
  * Creates an agent's HTTP app. The agent calls it once, after opening its HTTP listener and before
@@ -80,6 +81,8 @@ export interface HttpHost {
   readonly supervise: Supervise;
   /** Logs that a file is unreadable, and shows it in `tserf status` until `message` is undefined. */
   warnUnreadable(path: string, message: string | undefined): void;
+  /** The agent's timeline. It has events and queries only if the app passes them to `record`. */
+  readonly recorder: Recorder;
   /** The last 100 lines of the agent's log at level INFO and above, oldest first. */
   recentLog(): string[];
   /** All members of any status, this node included. */

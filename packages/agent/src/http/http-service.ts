@@ -12,6 +12,7 @@ import type { Service } from '../node/service.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { takenPortRemedy } from '../system/port-holder.js';
 import { AgentStartError } from '../system/start-error.js';
+import type { Recorder } from '../timeline/recorder.js';
 import type { HttpHost, StartHttpApp } from './app.js';
 import { logAcceptErrors, openListener } from './listener.js';
 import type { ProbeTarget } from './probes.js';
@@ -31,6 +32,7 @@ const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', ':
 export async function startHttp(
   agent: Agent<HttpConfig>,
   probes: ProbeTarget,
+  recorder: Recorder,
   startApp?: StartHttpApp,
 ): Promise<Service> {
   const { httpAddr } = agent.config;
@@ -54,7 +56,7 @@ export async function startHttp(
     server.close();
     server.closeAllConnections();
   };
-  const startingApp = (async () => startApp?.(hostOf(agent)))();
+  const startingApp = (async () => startApp?.(hostOf(agent, recorder)))();
   const loadSite = async () => {
     const { Site } = await import('./site.js');
     const app = await startingApp;
@@ -87,8 +89,9 @@ export async function startHttp(
   };
 }
 
-function hostOf(agent: Agent): HttpHost {
+function hostOf(agent: Agent, recorder: Recorder): HttpHost {
   return {
+    recorder,
     dataDir: dataDirOf(agent.config),
     get local() {
       return agent.local;

@@ -25,12 +25,16 @@ import { inventoryProtocol } from '../status/inventory/protocol.js';
 import type { NodeStatus } from '../status/node-status.js';
 import { statusProtocol } from '../status/protocol.js';
 import { dataDirOf } from '../system/data-dir.js';
+import { TserfError } from '../system/tserf-error.js';
 import { UsageSampler } from '../system/usage-sampler.js';
+import { timelineRequest } from '../timeline/protocol.js';
+import { readTimeline } from '../timeline/read-timeline.js';
+import type { Recording } from '../timeline/recording.js';
 
 export const agentProtocol = defineProtocol({
   plugin: agentPlugin,
   // These are requests, because a large cluster's status exceeds the size limit of a query.
-  requests: statusProtocol.requests,
+  requests: { ...statusProtocol.requests, timeline: timelineRequest },
   queries: {
     services: servicesQuery,
     warnings: warningsQuery,
@@ -58,7 +62,9 @@ export function agentTarget(
   pools: NodePools,
   status: NodeStatus,
   startedAtMs: number,
+  recording: () => Recording | undefined,
 ) {
+  const notes = async () => (await recording()?.notes()) ?? [];
   const cores = cpus().length;
   const usage = new UsageSampler(dataDirOf(agent.config));
   return builtInTarget(agentProtocol, {
@@ -66,6 +72,12 @@ export function agentTarget(
       status: () => status.read(),
       inventory: () => status.nodes(),
       removeMissing: () => status.removeMissing(),
+      timeline({ sinceMs }: { sinceMs: number }) {
+        const { recorder } = recording() ?? {};
+        if (recorder !== undefined) return readTimeline(agent, recorder, sinceMs);
+        const needs = "'handlers', 'operators' or 'http_addr'";
+        throw new TserfError('NOT_FOUND', `only an agent with ${needs} records a timeline`);
+      },
     },
     queries: {
       ...leases.queries,
@@ -76,8 +88,8 @@ export function agentTarget(
       services: () => handlers.plugins.services().slice(0, serviceLimit),
       warnings: async () => (await status.warnings()).slice(0, serviceLimit),
       clock: () => Date.now(),
-      timeline: ({ sinceMs }: { sinceMs: number }) =>
-        agent.timeline.recent().filter(({ atMs }) => atMs >= sinceMs),
+      timeline: async ({ sinceMs }: { sinceMs: number }) =>
+        (await notes()).filter(({ atMs }) => atMs >= sinceMs),
       async report(): Promise<NodeReport> {
         const { memory, disk } = await usage.sample();
         const records = handlers.states();
@@ -92,7 +104,7 @@ export function agentTarget(
             .queryNames()
             .filter(({ length }) => length <= reportLimits.characters)
             .slice(0, reportLimits.queries),
-          newestTimelineId: agent.timeline.recent().at(-1)?.id,
+          newestTimelineId: (await notes()).at(-1)?.id,
         };
       },
       handlers: () => handlers.states(),

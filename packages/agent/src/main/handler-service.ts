@@ -30,16 +30,22 @@ import { answerQuery } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
 import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
+import type { Recorder } from '../timeline/recorder.js';
+import type { Recording } from '../timeline/recording.js';
 import type { agentTarget } from './agent-queries.js';
 import { HandlerSelector } from './handler-selector.js';
 
 /** Connects the handlers with health checks, leases, the status and maintenance, and starts them. */
 export async function startHandlers(
-  agent: Agent<HandlersConfig & OperatorConfig & StatusConfig & DiscoveryConfig>,
+  agent: Agent<
+    HandlersConfig & OperatorConfig & StatusConfig & DiscoveryConfig & { readonly httpAddr: string }
+  >,
   records: RecordStore,
+  onRecorder: (recorder: Recorder) => void,
 ): Promise<Service> {
   const dir = dataDirOf(agent.config);
   let signing: OpenedOperators | undefined;
+  let recording: Recording | undefined;
   const tokenFor = scriptTokens(agent.access);
   const balancers: Balancers = new Balancers({
     ...askerOf((name, payload, options) => agent.query(name, payload, options)),
@@ -127,7 +133,7 @@ export async function startHandlers(
   // Loaded on first use, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
-      agentTarget(agent, handlers, leases, services.pools, status, startedAtMs),
+      agentTarget(agent, handlers, leases, services.pools, status, startedAtMs, () => recording),
     );
     return own;
   };
@@ -153,6 +159,12 @@ export async function startHandlers(
     (event) => handlers.takeHeld(event),
   );
   const selector = new HandlerSelector(agent, async (config, node, ifUnloadable) => {
+    // An agent that is configured as Serf could be writes no more files than Serf.
+    if (config.handlers.length > 0 || agent.config.operators || agent.config.httpAddr) {
+      const { Recording } = await import('../timeline/recording.js');
+      recording ??= new Recording(agent, status);
+      onRecorder(recording.recorder);
+    }
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
       signing ??= await openOperators(agent, dir, () => handlers.plugins.roles());
@@ -171,6 +183,7 @@ export async function startHandlers(
     async stop() {
       balancers.stop();
       await Promise.all([handlers.stop(), status.stop()]);
+      await recording?.stop();
     },
     handOver: () => handlers.handOver(),
     shuttingDown: () => status.shuttingDown(),
@@ -210,7 +223,9 @@ export async function startHandlers(
 }
 
 function isStatusRequest({ plugin, name }: Pick<PluginRequest, 'plugin' | 'name'>): boolean {
-  return plugin === agentPlugin && ['status', 'inventory', 'removeMissing'].includes(name);
+  return (
+    plugin === agentPlugin && ['status', 'inventory', 'timeline', 'removeMissing'].includes(name)
+  );
 }
 
 function bytesOf(payload: Payload): Uint8Array | undefined {

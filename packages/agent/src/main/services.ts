@@ -7,6 +7,7 @@ import { isProviderAddress } from '../node/provider-address.js';
 import type { Service } from '../node/service.js';
 import type { RpcListener } from '../rpc/rpc-listener.js';
 import type { RpcServerOptions } from '../rpc/rpc-server.js';
+import type { Recorder } from '../timeline/recorder.js';
 import type { AgentConfig } from './config/agent-config.js';
 
 /** A running agent. `startAgent` creates it. */
@@ -21,6 +22,9 @@ interface ServiceParts {
   /** See `StartOptions.firstJoin`. */
   readonly firstJoin: Promise<void> | undefined;
 }
+
+/** The handler service records the timeline of every agent with an HTTP listener. */
+const recorders = new WeakMap<Agent, Recorder>();
 
 interface ServiceEntry {
   readonly isEnabled: (config: AgentConfig) => boolean;
@@ -40,7 +44,7 @@ export const services: readonly ServiceEntry[] = [
     isEnabled: () => true,
     async load({ records }) {
       const { startHandlers } = await import('./handler-service.js');
-      return (agent) => startHandlers(agent, records);
+      return (agent) => startHandlers(agent, records, (recorder) => recorders.set(agent, recorder));
     },
   },
   {
@@ -65,7 +69,8 @@ export const services: readonly ServiceEntry[] = [
     isEnabled: ({ httpAddr }) => httpAddr !== '',
     async load({ httpApp }) {
       const { startHttp } = await import('../http/http-service.js');
-      return async (agent) => startHttp(agent, await probesOf(agent), httpApp);
+      return async (agent) =>
+        startHttp(agent, await probesOf(agent), recorders.get(agent) as Recorder, httpApp);
     },
   },
   {

@@ -22,10 +22,7 @@ export const timelineEntrySchema = z.object({
     .refine((details) => Object.keys(details).length <= limits.details, 'too many details'),
 }) satisfies z.ZodType<TimelineEntry>;
 
-/**
- * Asks agents for the recent timeline entries of their plugins, oldest first. Agents keep them in
- * memory only.
- */
+/** Asks agents for the recent timeline entries of their plugins, oldest first. */
 export const timelineQuery = defineProtocol({
   plugin: agentPlugin,
   queries: {

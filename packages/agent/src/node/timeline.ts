@@ -13,8 +13,8 @@ export const kept = { entries: 200, bytes: 500_000 };
 export const levels = ['info', 'warning', 'error'] as const;
 
 /**
- * An entry for the dashboard's timeline. It must not contain secrets, because anyone who can open a
- * dashboard sees it.
+ * An entry for the timeline. It must not contain secrets, because every member, and every client
+ * with the permission `read`, can see it.
  */
 export interface TimelineNote {
   /** One line of up to 200 characters, such as `Backed up db`. */
@@ -73,10 +73,25 @@ export function timelineEntry(note: TimelineNote, handler: string, self: string)
 
 /** The timeline entries that the plugins of this node have added. */
 export class Timeline {
+  onEntry: ((entry: TimelineEntry) => void) | undefined;
   readonly #recent: { readonly entry: TimelineEntry; readonly bytes: number }[] = [];
   #bytes = 0;
 
   add(entry: TimelineEntry): void {
+    this.#keep(entry);
+    this.onEntry?.(entry);
+  }
+
+  /** Merges entries that were saved. */
+  restore(saved: readonly TimelineEntry[]): void {
+    const byId = new Map([...saved, ...this.recent()].map((entry) => [entry.id, entry]));
+    this.#recent.length = 0;
+    this.#bytes = 0;
+    for (const entry of [...byId.values()].sort((one, other) => one.atMs - other.atMs))
+      this.#keep(entry);
+  }
+
+  #keep(entry: TimelineEntry): void {
     const bytes = Buffer.byteLength(JSON.stringify(entry));
     this.#recent.push({ entry, bytes });
     this.#bytes += bytes;

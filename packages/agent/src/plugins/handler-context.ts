@@ -136,7 +136,7 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    */
   readonly reconnect?: ((member: string) => void) | undefined;
   /**
-   * Adds an entry to the dashboard's timeline.
+   * Adds an entry to the timeline, which `tserf timeline` and the dashboard show.
    *
    * @throws {TypeError} For a missing title or an unknown level.
    * @example

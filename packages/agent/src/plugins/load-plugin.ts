@@ -317,8 +317,7 @@ export function moduleUrl(
     // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
     // A misspelled subpath may resolve too.
-    if (url?.startsWith('file:') && use === name)
-      throw unbuilt(name, fileURLToPath(url));
+    if (url?.startsWith('file:') && use === name) throw unbuilt(name, fileURLToPath(url));
     throw notFound(`the package ${name} has no ${kind} '${use}'`, false);
   }
   if (/\.[cm]?[jt]s$/.test(use))

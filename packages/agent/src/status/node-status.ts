@@ -34,6 +34,8 @@ export interface StatusSources
  * traffic than a Serf cluster.
  */
 export class NodeStatus {
+  /** Called whenever the status has been computed. */
+  onStatus: ((status: ClusterStatus) => void) | undefined;
   readonly #agent: Agent<StatusConfig>;
   readonly #sources: StatusSources;
   readonly #path: string;
@@ -59,6 +61,11 @@ export class NodeStatus {
     await this.#inventoryIfAny();
     (await this.#ownWarnings()).refresh();
     return this.#compute(await this.#sources.hasJoined());
+  }
+
+  /** Computes the status for `onStatus`, because a grace period may have ended. */
+  refresh(): void {
+    this.#compute();
   }
 
   /** The nodes that are alive or expected back, and what they run. */
@@ -214,6 +221,7 @@ export class NodeStatus {
 
   #compute(hasJoined = true): ClusterStatus {
     this.#previous = clusterStatus({ ...this.#facts(), hasJoined });
+    this.onStatus?.(this.#previous);
     return this.#previous;
   }
 

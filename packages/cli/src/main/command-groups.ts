@@ -7,7 +7,15 @@ import { type CommandEntry, formatCommandRows } from '@tserf/command/experimenta
 const ownGroups: Readonly<Record<string, readonly string[]>> = {
   'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload', 'setup'],
   'Manage members': ['force-leave', 'join', 'leave', 'maintenance', 'members', 'retire', 'tags'],
-  'Monitor the cluster': ['dashboard', 'info', 'monitor', 'reachability', 'rtt', 'status'],
+  'Monitor the cluster': [
+    'dashboard',
+    'info',
+    'monitor',
+    'reachability',
+    'rtt',
+    'status',
+    'timeline',
+  ],
   'Deploy and operate apps': ['unit'],
   'Send events and queries': ['event', 'handlers', 'query'],
   'Manage keys and access': ['keygen', 'keys', 'operators', 'relay', 'token'],

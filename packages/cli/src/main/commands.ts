@@ -73,6 +73,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     ],
     status: ['Shows whether all services and nodes are OK', () => import('../commands/status.js')],
     tags: ["Changes the agent's tags", () => import('../commands/tags.js')],
+    timeline: ['Shows what has happened in the cluster', () => import('../commands/timeline.js')],
     token: ['Creates tokens for RPC and HTTP clients', () => import('../commands/token.js')],
     unit: ['Reloads or restarts an allowed systemd service', () => import('../commands/unit.js')],
     version: [

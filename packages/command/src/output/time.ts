@@ -24,3 +24,11 @@ export function isoTime(atMs: number | undefined): string | undefined {
   const date = new Date(atMs ?? Number.NaN);
   return Number.isNaN(date.getTime()) ? undefined : date.toISOString();
 }
+
+/** Formats a timestamp in local time, such as `Dec 24 02:10`. */
+export function showLocalTime(ms: number): string {
+  const month = { month: 'short' } as const;
+  const day = { day: '2-digit' } as const;
+  const time = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' } as const;
+  return new Date(ms).toLocaleString('en-US', { ...month, ...day, ...time }).replace(',', '');
+}

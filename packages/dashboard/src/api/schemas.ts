@@ -181,6 +181,8 @@ export const entrySchema = z.object({
     'tags',
     'down',
     'up',
+    'outage',
+    'outage-ended',
     'resolved',
     'succeeded',
     'incomplete',

@@ -7,14 +7,13 @@
 
 import type { HttpApp, HttpHost } from '@tserf/agent/http';
 import type { Api } from './routes/api.js';
-import { Recorder } from './timeline/recorder.js';
 
-/** No event announces a warning, so the timeline reads them from the status this often. */
+/** An agent without an inventory notices its own warnings only when the status is read. */
 const warningsMs = 5_000;
 
 /**
  * Starts the dashboard as an app on an agent's HTTP listener. It serves the page at `/` and the API
- * under `/api/`. Timeline recording starts immediately, and everything else is loaded on first use.
+ * under `/api/`. It adds events and queries to the agent's timeline, and loads everything else on first use.
  *
  * @example
  * ```ts
@@ -25,10 +24,14 @@ const warningsMs = 5_000;
  * ```
  */
 export function startDashboard(host: HttpHost): HttpApp {
-  const recorder = new Recorder(host.dataDir, host.local, host);
-  host.subscribe((event) => recorder.record(event));
-  const recordWarnings = async () => recorder.recordWarnings((await host.status()).nodes);
-  void host.supervise('recording warnings', recordWarnings, { wait: warningsMs, waitsFirst: true });
+  const { recorder } = host;
+  host.subscribe((event) => {
+    if (!('members' in event)) recorder.record(event);
+  });
+  void host.supervise('recording warnings', async () => void (await host.status()), {
+    wait: warningsMs,
+    waitsFirst: true,
+  });
   let api: Promise<Api> | undefined;
   return {
     async servePublic(exchange) {
@@ -41,7 +44,6 @@ export function startDashboard(host: HttpHost): HttpApp {
     },
     async stop() {
       (await api)?.stop();
-      await recorder.stop();
     },
   };
 }

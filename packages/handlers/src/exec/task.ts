@@ -57,6 +57,16 @@ export function execTask(
       }
       if (signal.aborted) throw new TserfError('FAILED', signal.reason);
     },
-    onEnd: ({ result }) => context.count(result),
+    onEnd({ result, reason }, { commandLine }, by) {
+      context.count(result);
+      const title = `${programOf(commandLine)} ${result}${reason ? ` (${reason})` : ''}`;
+      context.timeline({ title, by, level: result === 'succeeded' ? 'info' : 'warning' });
+    },
   };
+}
+
+/** Arguments and variable assignments may contain passwords, so only the audit log has them. */
+function programOf(commandLine: ExecTerms['commandLine']): string {
+  const [, program] = /^\s*([\w./\\:-]+)(?:\s|$)/.exec([commandLine].flat().join(' ')) ?? [];
+  return program === undefined ? 'a command' : `'${program}'`;
 }

@@ -8,7 +8,7 @@ import {
   showValue,
   withAgent,
 } from '@tserf/command';
-import { countNodes, fitTable } from '@tserf/command/experimental';
+import { countNodes, fitTable, showLocalTime } from '@tserf/command/experimental';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
 import { noResponseFrom } from '../protocol/limits.js';
@@ -71,8 +71,8 @@ async function show(
   sinceMs: number,
   columns: number | undefined,
 ): Promise<Result> {
-  const requests = (await client.handlers()).flatMap(({ name, plugin, traits }) =>
-    plugin !== undefined && traits.includes(rolloutTrait)
+  const requests = (await client.handlers()).flatMap(({ name, plugin, traits, state }) =>
+    plugin !== undefined && state !== 'inactive' && traits.includes(rolloutTrait)
       ? client.call(rolloutProtocol(plugin).requests.history, { sinceMs }, { handler: name })
       : [],
   );
@@ -121,18 +121,10 @@ function lineOf(entry: Entry): readonly string[] {
   const why = reason === undefined ? '' : `: ${reason}`;
   // If the reason already starts with the result, as in "canceled by ada", print only the reason.
   const end = nodes.count === 0 && reason?.startsWith(`${result} `) ? reason : outcome + why;
-  const time = timeText(endedMs) + (isPostdated(entry) ? ' (future)' : '');
+  const time = showLocalTime(endedMs) + (isPostdated(entry) ? ' (future)' : '');
   return [time, isReconcile ? action : by, what, end].map(showValue);
 }
 
 function isPostdated({ endedMs }: Entry): boolean {
   return endedMs > Date.now() + clockSkewMs;
-}
-
-/** Formats a timestamp in local time, such as `Dec 24 02:10`. */
-function timeText(ms: number): string {
-  const month = { month: 'short' } as const;
-  const day = { day: '2-digit' } as const;
-  const time = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' } as const;
-  return new Date(ms).toLocaleString('en-US', { ...month, ...day, ...time }).replace(',', '');
 }

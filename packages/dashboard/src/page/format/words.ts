@@ -1,3 +1,7 @@
+import { capitalize, count, figure } from '../../api/phrases.js';
+
+export { capitalize, count, figure, listParts } from '../../api/phrases.js';
+
 export const minuteMs = 60_000;
 export const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
@@ -5,37 +9,19 @@ export const dayMs = 24 * hourMs;
 /** Sorts `web-2` before `web-10`. */
 export const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
 
-/** Formats an integer, such as `1,000`. */
-export const figure = (value: number) => value.toLocaleString('en');
-
 /** Formats a number, such as `1,000`, `1,234.57` or `0.00123`. */
 export function decimal(value: number): string {
   const rounded = Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(2);
   return String(Number(rounded)).replace(/\d+/, (whole) => figure(Number(whole)));
 }
 
-/** Formats a count, such as `1 node` or `2 nodes`. */
-export const count = (value: number, noun = 'node') =>
-  `${figure(value)} ${noun}${value === 1 ? '' : 's'}`;
-
 /** Formats a fraction of nodes, such as `2 of 3 nodes` or `all 3 nodes`. */
 export const share = (part: number, whole: number) =>
   part === whole && whole > 1 ? `all ${count(whole)}` : `${figure(part)} of ${count(whole)}`;
 
-export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
-
 /** Turns an agent message into a sentence. A leading address or name isn't capitalized. */
 export const sentence = (text: string) =>
   `${text.replace(/^[a-z]+ /, capitalize).replace(/\.$/, '')}.`;
-
-/** Returns the parts of a list such as `a, b and c` or `a, b, c and 9 more`. */
-export function listParts<Item>(items: readonly Item[]): (Item | string)[] {
-  const shown =
-    items.length > 4 ? [...items.slice(0, 3), `${figure(items.length - 3)} more`] : items;
-  return shown.flatMap((item, index) =>
-    index === 0 ? [item] : [index === shown.length - 1 ? ' and ' : ', ', item],
-  );
-}
 
 const second = { ms: 1_000, name: 'second', symbol: 's' };
 const units = [

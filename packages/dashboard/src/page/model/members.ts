@@ -1,8 +1,9 @@
 import { computed } from '@preact/signals';
+import { releaseName } from '../../api/phrases.js';
 import type { Node, Problem, Resource, ResourceNode } from '../../api/schemas.js';
 import { nodes, resources } from '../agent/state.js';
 import type { MarkName } from './marks.js';
-import { failuresOf, releaseName, runningRollout, subjectOf } from './rollouts.js';
+import { failuresOf, runningRollout, subjectOf } from './rollouts.js';
 import { instancesByNode, isOutageCause, type NodeInstance } from './services.js';
 
 /** A node, joined with its service and resource data. */

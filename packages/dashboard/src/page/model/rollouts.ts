@@ -1,13 +1,10 @@
+import { releaseName } from '../../api/phrases.js';
 import type { Resource, Rollout } from '../../api/schemas.js';
 import { count, dayMs, figure, hourMs } from '../format/words.js';
 
 export type RolloutNode = Rollout['nodes'][number];
 
 export type NodeState = RolloutNode['state'];
-
-/** Formats a release, such as `shop 2.8.0`. A file path is shortened to its base name. */
-export const releaseName = (name: string, version = '') =>
-  `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
 
 /** Whether a rollout installs a version, unlike a restart or a start. */
 export const hasVersion = ({ action }: Rollout) => action !== 'restart' && action !== 'start';

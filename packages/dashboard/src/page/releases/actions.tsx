@@ -1,3 +1,4 @@
+import { releaseName } from '../../api/phrases.js';
 import type { Resource, Rollout, Spec } from '../../api/schemas.js';
 import { kindCommand, toFlags } from '../format/commands.js';
 import { count } from '../format/words.js';
@@ -6,7 +7,6 @@ import {
   countOf,
   nounOf,
   participantCount,
-  releaseName,
   runningRollout,
   subjectOf,
 } from '../model/rollouts.js';

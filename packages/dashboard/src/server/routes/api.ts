@@ -1,8 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { unescape as decode } from 'node:querystring';
-import type { HttpClient, HttpExchange, HttpHost } from '@tserf/agent/http';
+import type { HttpClient, HttpExchange, HttpHost, Recorder } from '@tserf/agent/http';
 import { HttpStatusError, sendJson } from '@tserf/agent/http';
-import type { Recorder } from '../timeline/recorder.js';
 import { Runs } from '../view/runs.js';
 import { Viewers } from '../view/viewers.js';
 import { readBody } from './bodies.js';

@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
-import type { HttpClient, HttpHost } from '@tserf/agent/http';
+import type { HttpClient, HttpHost, Recorder } from '@tserf/agent/http';
 import type { z } from '@tserf/agent/plugin';
-import type { Recorder } from '../timeline/recorder.js';
 import type { Runs } from '../view/runs.js';
 import type { Viewers } from '../view/viewers.js';
 

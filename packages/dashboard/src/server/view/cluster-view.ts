@@ -1,4 +1,5 @@
 import { type NodeSummary, nodeReportQuery, servicesQuery } from '@tserf/agent/experimental';
+import type { Recorder } from '@tserf/agent/http';
 import { downServices, type HttpHost } from '@tserf/agent/http';
 import type { ClusterStatus } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
@@ -13,7 +14,6 @@ import type {
   Service,
   ServiceDetail,
 } from '../../api/schemas.js';
-import type { Recorder } from '../timeline/recorder.js';
 import { summarizeChecks } from './check-summary.js';
 import { KindView } from './kind-view.js';
 import { PluginEntries } from './plugin-entries.js';

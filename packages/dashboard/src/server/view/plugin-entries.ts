@@ -1,6 +1,6 @@
 import { type TimelineEntry, timelineQuery } from '@tserf/agent/experimental';
+import { entryId } from '@tserf/agent/http';
 import type { Entry } from '../../api/schemas.js';
-import { entryId } from '../timeline/timeline-file.js';
 import { askNode, type QueryHost } from './survey.js';
 
 const limits = {
@@ -106,7 +106,7 @@ export class PluginEntries {
   }
 }
 
-function entryOf(reported: TimelineEntry, node: string): Entry {
+export function entryOf(reported: TimelineEntry, node: string): Entry {
   const { id, atMs, handler, title, level, nodes, by, details } = reported;
   const at = atMs > Date.now() + limits.clockSkewMs ? Date.now() : atMs;
   return {

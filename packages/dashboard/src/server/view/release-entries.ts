@@ -1,6 +1,6 @@
+import { entryId } from '@tserf/agent/http';
 import type { HistoryEntry } from '@tserf/rollout/protocol';
 import type { Entry } from '../../api/schemas.js';
-import { entryId } from '../timeline/timeline-file.js';
 
 type StartedRollout = Omit<HistoryEntry, 'endedMs' | 'result' | 'nodes'>;
 

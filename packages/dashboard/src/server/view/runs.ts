@@ -1,9 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type { HttpHost } from '@tserf/agent/http';
+import type { HttpHost, Recorder } from '@tserf/agent/http';
 import type { Query } from '@tserf/core';
 import { selectTargets, targetedEvent } from '@tserf/core/internal';
 import type { Run, SendRequest } from '../../api/schemas.js';
-import type { Recorder } from '../timeline/recorder.js';
 
 const limits = { kept: 3, answerCharacters: 16_000, allCharacters: 2_000_000 };
 

@@ -1,6 +1,5 @@
-import type { HttpHost } from '@tserf/agent/http';
+import type { HttpHost, Recorder } from '@tserf/agent/http';
 import type { Change, Entry, State } from '../../api/schemas.js';
-import type { Recorder } from '../timeline/recorder.js';
 import { newestFirst } from '../timeline/search.js';
 import { ClusterView } from './cluster-view.js';
 import type { Runs } from './runs.js';

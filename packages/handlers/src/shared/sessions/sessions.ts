@@ -22,7 +22,7 @@ export interface SessionTask<Terms> {
   run(terms: Terms, io: SessionIo, signer: string): Promise<void>;
   /** Receives the bytes attached to a poll of the session's owner. The reply waits for it. */
   onPoll?(bytes: Uint8Array): Promise<void>;
-  onEnd?(end: SessionEnd): void;
+  onEnd?(end: SessionEnd, terms: Terms, signer: string): void;
 }
 
 type Context = Pick<HandlerContext, 'operators' | 'self'>;
@@ -107,7 +107,7 @@ export class Sessions {
     const session = new Session(
       async (io) => task.run(terms, io, signer),
       async (end) => {
-        task.onEnd?.(end);
+        task.onEnd?.(end, terms, signer);
         const { result, reason } = end;
         await this.#context.operators?.record({
           ...task.subject,

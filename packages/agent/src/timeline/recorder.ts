@@ -1,12 +1,14 @@
 import { join } from 'node:path';
-import type { NodeSummary } from '@tserf/agent/experimental';
-import { downServices, downTag, mayBeDown } from '@tserf/agent/http';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
-import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
-import type { Entry } from '../../api/schemas.js';
-import { entryId, TimelineFile, type TimelineHost } from './timeline-file.js';
+import { after, joinHostPort, type Timer } from '@tserf/core/internal';
+import { downServices, downTag, mayBeDown } from '../node/tags/down-tag.js';
+import { type EntryFields, entryId, type RecordedEntry } from './entry.js';
+import { TimelineFile, type TimelineHost } from './timeline-file.js';
 
-type Fields = Pick<Entry, 'kind' | 'type'> & Partial<Omit<Entry, 'id'>>;
+export interface RecorderHost extends TimelineHost {
+  /** Asks a node why a service is down. Resolves to undefined if that stays unknown. */
+  reasonFor?(service: string, node: string): Promise<string | undefined>;
+}
 
 /**
  * During a flood, only the first events and queries of each period are recorded. The rest are just
@@ -16,8 +18,8 @@ const flood = { periodMs: 10_000, entries: 50 };
 
 const payloadLimit = 512;
 
-/** A disk that hangs must not block the agent's shutdown. */
-const stopLimitMs = 2_000;
+/** Every agent asks for the reasons of failed checks, so each asks for only a few at a time. */
+const askedLimit = 4;
 
 /** An event or query that this node sends. */
 interface OwnMessage {
@@ -32,20 +34,22 @@ const memberTypes = {
   'member-reap': 'removed',
 } as const;
 
-/** Passively records the member changes, events and queries that this agent sees. */
+/** Records what this agent sees. It gets events and queries only from a dashboard. */
 export class Recorder {
-  onEntry: ((entry: Entry) => void) | undefined;
+  onEntry: ((entry: RecordedEntry) => void) | undefined;
   readonly #selfName: string;
   readonly #expected = new Set<OwnMessage>();
   /** Separate files keep frequent events or tag changes from displacing node failures. */
   readonly #files: Readonly<Record<'nodes' | 'tags' | 'messages', TimelineFile>>;
   readonly #known = new Map<string, { member: SerfMember; since?: number | undefined }>();
-  /** The names of each node's warnings when it was last seen alive. */
-  #warnings = new Map<string, readonly string[]>();
+  readonly #host: RecorderHost;
+  /** The entries that wait for their reason. */
+  readonly #explaining = new Set<EntryFields>();
   #count = 0;
   #period: { messages: number; readonly timer: Timer } | undefined;
 
-  constructor(dir: string, self: SerfMember, host: TimelineHost) {
+  constructor(dir: string, self: SerfMember, host: RecorderHost) {
+    this.#host = host;
     const open = (name: string) => new TimelineFile(join(dir, `${name}.jsonl`), host);
     this.#files = {
       nodes: open('node-timeline'),
@@ -62,31 +66,17 @@ export class Recorder {
     else this.#recordMembers(event);
   }
 
-  /** Records the warnings that have been raised or resolved since the last call. */
-  recordWarnings(nodes: readonly Pick<NodeSummary, 'name' | 'isAlive' | 'warnings'>[]): void {
-    const before = this.#warnings;
-    this.#warnings = new Map();
-    /** Nodes with the same change share an entry. */
-    const entries = new Map<string, Fields & Pick<Entry, 'nodes'>>();
-    const note = (type: 'warning' | 'resolved', name: string, node: string) => {
-      const entry = entries.get(`${type} ${name}`) ?? { kind: 'node', type, name, nodes: [] };
-      entries.set(`${type} ${name}`, { ...entry, nodes: [...entry.nodes, node] });
-    };
-    for (const { name: node, isAlive, warnings } of nodes) {
-      const had = before.get(node) ?? [];
-      const has = isAlive ? warnings.map(({ name }) => name) : had;
-      this.#warnings.set(node, has);
-      for (const name of has) if (!had.includes(name)) note('warning', name, node);
-      for (const name of had) if (!has.includes(name)) note('resolved', name, node);
-    }
-    for (const entry of entries.values()) this.add(entry);
-  }
-
-  add({ at = Date.now(), output, ...fields }: Fields): void {
+  add({ at = Date.now(), output, ...fields }: EntryFields): void {
     this.#count += 1;
     const id = entryId(at, this.#count.toString(36).padStart(6, '0'));
-    const entry: Entry = { id, at, nodes: [], facts: {}, ...fields };
-    if (output) entry.output = output.slice(0, payloadLimit);
+    const entry: RecordedEntry = {
+      id,
+      at,
+      nodes: [],
+      facts: {},
+      ...fields,
+      ...(output && { output: output.slice(0, payloadLimit) }),
+    };
     if (entry.kind !== 'node') this.#files.messages.add(entry);
     else this.#files[entry.type === 'tags' ? 'tags' : 'nodes'].add(entry);
     this.onEntry?.(entry);
@@ -113,8 +103,9 @@ export class Recorder {
 
   async stop(): Promise<void> {
     this.#closePeriod();
-    const writing = Object.values(this.#files).map((file) => file.flush());
-    await within(stopLimitMs, Promise.all(writing), undefined);
+    for (const entry of this.#explaining) this.add(entry);
+    this.#explaining.clear();
+    await Promise.all(Object.values(this.#files).map((file) => file.stop()));
   }
 
   #recordMessage(event: UserEvent | QueryEvent): void {
@@ -157,12 +148,25 @@ export class Recorder {
     }
     for (const { change, members } of groups.values()) {
       const nodes = members.map(({ name }) => name);
-      this.add({ kind: 'node', nodes, facts: factsOf(members), ...change });
+      const entry: EntryFields = { kind: 'node', nodes, facts: factsOf(members), ...change };
+      if (change.type === 'down') this.#addWithReason({ ...entry, at: Date.now() });
+      else this.add(entry);
     }
+  }
+
+  #addWithReason(entry: EntryFields): void {
+    const { name = '', nodes: [node = ''] = [], facts } = entry;
+    const asking = this.#explaining.size < askedLimit && this.#host.reasonFor?.(name, node);
+    if (!asking) return void this.add(entry);
+    this.#explaining.add(entry);
+    void asking.then((Reason) => {
+      if (!this.#explaining.delete(entry)) return;
+      this.add({ ...entry, facts: { ...(Reason && { Reason }), ...facts } });
+    });
   }
 }
 
-type Change = Omit<Fields, 'kind'>;
+type Change = Omit<EntryFields, 'kind'>;
 
 function* changesOf(
   type: MemberEvent['type'],
@@ -181,7 +185,7 @@ function* changesOf(
   if (Before !== After) yield { type: 'tags', facts: { Before, After } };
 }
 
-function factsOf([only, other]: readonly SerfMember[]): Entry['facts'] {
+function factsOf([only, other]: readonly SerfMember[]): RecordedEntry['facts'] {
   if (only === undefined || other !== undefined) return {};
   return { Address: joinHostPort(only.address, only.port), Tags: tagsText(only.tags) };
 }

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { HttpHost } from '@tserf/agent/http';
-import { after, errorCode, systemErrorText, type Timer } from '@tserf/core/internal';
-import type { Entry } from '../../api/schemas.js';
+import { after, errorCode, systemErrorText, type Timer, within } from '@tserf/core/internal';
+import type { Log } from '../system/log/log-record.js';
 
 /** A file is rotated when it reaches this size, replacing the previously rotated one. */
 const fileLimitBytes = 512 * 1_024;
@@ -12,12 +11,11 @@ const fileLimitBytes = 512 * 1_024;
 const pendingLimitCharacters = 128 * 1_024;
 
 const writeMs = 1_000;
+const stopLimitMs = 2_000;
 
-export type TimelineHost = Pick<HttpHost, 'log' | 'warnUnreadable'>;
-
-/** IDs sort chronologically as text. */
-export function entryId(at: number, unique: string): string {
-  return `${String(Math.round(at)).padStart(13, '0')}-${unique}`;
+export interface TimelineHost {
+  readonly log: Log;
+  warnUnreadable(path: string, message: string | undefined): void;
 }
 
 /** The newest entries of the timeline, as JSON lines in a file and its rotated predecessor. */
@@ -34,10 +32,10 @@ export class TimelineFile {
     this.#host = host;
   }
 
-  add(entry: Entry): void {
+  add(entry: object): void {
     // Write the newline first, so that a line truncated by a crash doesn't corrupt the next one.
     this.#pending = `${this.#pending}\n${JSON.stringify(entry)}`.slice(-pendingLimitCharacters);
-    this.#timer ??= after(writeMs, () => void this.flush());
+    this.#timer ??= after(writeMs, () => void this.#flush());
   }
 
   /** Returns all lines. Some may be corrupt or duplicated. */
@@ -50,8 +48,13 @@ export class TimelineFile {
     return texts.flatMap((text) => text.split(/[\n\0]+/)).filter((line) => line !== '');
   }
 
+  /** A disk that hangs must not block the agent's shutdown. */
+  stop(): Promise<void> {
+    return within(stopLimitMs, this.#flush(), undefined);
+  }
+
   /** Writes pending entries. After a failure, the next entry triggers a retry. */
-  flush(): Promise<void> {
+  #flush(): Promise<void> {
     this.#timer?.cancel();
     this.#writing = this.#writing.then(() => this.#write());
     return this.#writing;

@@ -1,0 +1,88 @@
+import { join } from 'node:path';
+import { after, readJson, type Timer } from '@tserf/core/internal';
+import type { Agent } from '../node/agent.js';
+import type { TimelineEntry } from '../node/timeline.js';
+import type { NodeStatus } from '../status/node-status.js';
+import type { ClusterStatus } from '../status/protocol.js';
+import { dataDirOf } from '../system/data-dir.js';
+import { reasonOf } from '../system/reason-of.js';
+import { Recorder } from './recorder.js';
+import { type RecordedStatus, statusChanges } from './status-changes.js';
+import { TimelineFile } from './timeline-file.js';
+
+/** How often the status is computed while an outage is within its grace period. */
+const pendingMs = 5_000;
+
+const reasonTimeoutMs = 2_000;
+
+/** Keeps an agent's timeline on disk. It does nothing while nothing changes. */
+export class Recording {
+  readonly recorder: Recorder;
+  readonly #agent: Agent;
+  readonly #status: NodeStatus;
+  /** What this node's plugins have added. */
+  readonly #notes: TimelineFile;
+  #restoring: Promise<void> | undefined;
+  #recorded: RecordedStatus = { warnings: new Map(), outages: new Map() };
+  #recheck: Timer | undefined;
+
+  constructor(agent: Agent, status: NodeStatus) {
+    this.#agent = agent;
+    this.#status = status;
+    const dir = dataDirOf(agent.config);
+    const host = { log: agent.log, warnUnreadable: agent.stateFiles.warn };
+    const reasonFor = (service: string, node: string) => this.#reasonFor(service, node);
+    this.recorder = new Recorder(dir, agent.local, { ...host, reasonFor });
+    this.#notes = new TimelineFile(join(dir, 'plugin-timeline.jsonl'), host);
+    agent.timeline.onEntry = (entry) => this.#notes.add(entry);
+    agent.subscribe((event) => {
+      if ('members' in event) this.recorder.record(event);
+    });
+    status.onStatus = (current) => this.#statusChanged(current);
+  }
+
+  /** The entries of this node's plugins, including those from before a restart. */
+  async notes(): Promise<TimelineEntry[]> {
+    this.#restoring ??= this.#restore();
+    await this.#restoring;
+    return this.#agent.timeline.recent();
+  }
+
+  async stop(): Promise<void> {
+    this.#status.onStatus = undefined;
+    this.#recheck?.cancel();
+    await Promise.all([this.recorder.stop(), this.#notes.stop()]);
+  }
+
+  async #restore(): Promise<void> {
+    // This needs zod.
+    const { timelineEntrySchema } = await import('../node/timeline-protocol.js');
+    const lines = await this.#notes.lines();
+    this.#agent.timeline.restore(
+      lines.flatMap((line) => readJson(timelineEntrySchema, line) ?? []),
+    );
+  }
+
+  #statusChanged(status: ClusterStatus): void {
+    // A node that leaves sees its own services go.
+    if (this.#agent.leaving.aborted) return;
+    const { recorded, entries, isPending } = statusChanges(this.#recorded, status);
+    this.#recorded = recorded;
+    for (const entry of entries) this.recorder.add(entry);
+    this.#recheck?.cancel();
+    this.#recheck = isPending ? after(pendingMs, () => this.#status.refresh()) : undefined;
+  }
+
+  async #reasonFor(service: string, node: string): Promise<string | undefined> {
+    try {
+      const { servicesQuery } = await import('../health/protocol.js');
+      const options = { nodes: [node], timeoutMs: reasonTimeoutMs };
+      const [reply] = await Array.fromAsync(this.#agent.ask(servicesQuery, {}, options));
+      const found = reply?.status === 'ok' && reply.output.find(({ name }) => name === service);
+      return found && found.state === 'down' ? found.reason : undefined;
+    } catch (error) {
+      this.#agent.log('DEBUG', `agent: Cannot ask why a service is down: ${reasonOf(error)}`);
+      return undefined;
+    }
+  }
+}
