@@ -142,7 +142,7 @@ test('a plugin that cannot be loaded fails alone, and leaves its events to other
 
 test('commands neither wait for a service or a Serf agent, nor excuse a silent agent', async () => {
   const ada = TestKey.make(dir, 'ada');
-  write('operators', `ada ${ada.line}\n`);
+  write('operators', `ada namespaces="*@tserf" ${ada.line}\n`);
   configure(`${check('{}', 'shop')}
   - use: "@tserf/handlers/exec"
   - { script: "true", on: "user:ping" }
@@ -181,9 +181,9 @@ trust_domain: test`);
     Object.fromEntries(replies.map((each) => [each.from, 'code' in each && each.code])),
   ).toEqual({ 'web-1': false, 'web-2': false, api: 'NO_PLUGIN', old: 'NO_PLUGIN' });
 
-  other.process.child.kill('SIGSTOP');
+  other.freeze();
   const silent = await on(web, 'event', '-wait', 'ping');
-  other.process.child.kill('SIGCONT');
+  other.thaw();
   expect([silent.code, silent.stdout]).toEqual([1, expect.stringContaining('web-2: no result')]);
 });
 
@@ -255,7 +255,7 @@ test('a job runs from its TypeScript source, and ps shows the arguments of the a
 
 test('the timeline explains a night, without a dashboard and after all agents have restarted', async () => {
   const ada = TestKey.make(dir, 'ada');
-  write('operators', `ada ${ada.line}\n`);
+  write('operators', `ada namespaces="*@tserf" ${ada.line}\n`);
   write('is-up', '');
   const token = JSON.parse(
     (await call(tserf, 'token', 'new', '-permissions=read', '-format=json', 'viewer')).stdout,
@@ -280,15 +280,17 @@ tokens: [${JSON.stringify(token.entry)}]`);
   await tells(/postgres went down on db-1: .*No such file/);
   write('is-up', '');
   await tells(/The outage of postgres ended after \d+s/);
-  await on(web, 'exec', `-identity=${ada.path}`, '-stdin=none', 'echo hunter2');
+  const exec = await on(web, 'exec', `-identity=${ada.path}`, '-stdin=none', 'echo hunter2');
+  expect(exec).toMatchObject({ code: 0 });
   await eventually(() => {
     expect(readFileSync(join(dir, 'data/db-1/plugin-timeline.jsonl'), 'utf8')).toContain('echo');
   }, patiently);
-  db.process.child.kill('SIGKILL');
+  await db.kill();
   await tells(
     /db-1 failed\n.*The outage of postgres began: offline on db-1|offline on db-1\n.*db-1 failed/s,
   );
-  await web.process.stop();
+  web.process.signal('SIGTERM');
+  await web.process.exited;
   agents = [];
   web = await start('web-1');
   db = await start('db-1', '-tag=role=db');
@@ -303,9 +305,9 @@ tokens: [${JSON.stringify(token.entry)}]`);
   expect(forViewer.stdout).toContain('postgres went down on db-1');
   expect(forViewer.stdout).not.toContain('No such file');
 
-  db.process.child.kill('SIGSTOP');
+  db.freeze();
   const partial = await told();
-  db.process.child.kill('SIGCONT');
+  db.thaw();
   expect(partial).toMatchObject({
     code: 1,
     stderr: 'Entries may be missing: no response from db-1\n',

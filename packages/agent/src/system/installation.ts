@@ -5,7 +5,6 @@ import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSyn
 import nodeModule from 'node:module';
 import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { resolve as resolveModule } from 'import-meta-resolve';
 import { isPlanted } from './create-dir.js';
 import { isRoot, rootRefusal } from './root-trust.js';
 
@@ -169,10 +168,13 @@ function registerHook(packages: readonly Installed[]): void {
   nodeModule.registerHooks?.({
     resolve(specifier, context, next) {
       const parentURL = parentOf.get(specifier.split('/', 2).join('/'));
-      if (parentURL === undefined) return next(specifier, context);
+      if (parentURL === undefined || parentURL === context.parentURL)
+        return next(specifier, context);
       // For `require`, Node.js ignores another parent.
-      if (context.conditions.includes('require'))
-        return { url: resolveModule(specifier, parentURL), shortCircuit: true };
+      if (context.conditions.includes('require')) {
+        const path = nodeModule.createRequire(parentURL).resolve(specifier);
+        return { url: pathToFileURL(path).href, shortCircuit: true };
+      }
       return next(specifier, { ...context, parentURL });
     },
   });
