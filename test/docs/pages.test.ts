@@ -224,6 +224,7 @@ const testedElsewhere = {
   'docs/guides/service.md': 'test/servers/service.test.ts',
   'docs/guides/upgrading.md': 'test/upgrades/newest-release.test.ts',
   'docs/reference/platforms.md': 'needs other systems',
+  'docs/guides/fleet.md': 'test/docs/fleet.test.ts',
   'docs/guides/haproxy-and-nginx.md': 'test/docs/haproxy-first-deploy.test.ts and haproxy.test.ts',
   'docs/guides/one-server.md': 'test/docs/tutorial.test.ts',
   'docs/guides/backup.md': 'test/docs/backup.test.ts',
