@@ -29,6 +29,7 @@ import { archive } from './archive.ts';
 import { burst } from './burst.ts';
 import { chartOf } from './chart.ts';
 import { cluster } from './cluster.ts';
+import { commands } from './commands.ts';
 import { crash } from './crash.ts';
 import { dependencies } from './dependencies.ts';
 import { deploy } from './deploy.ts';
@@ -49,6 +50,7 @@ import { start } from './start.ts';
 const benchmarks: Readonly<Record<string, Benchmark>> = {
   propagation,
   start,
+  commands,
   cluster,
   flood,
   burst,

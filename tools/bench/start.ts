@@ -32,10 +32,11 @@ export const start: Benchmark = async (implementations) => {
   ];
 };
 
-async function durationOf(command: string, args: readonly string[]): Promise<number> {
+/** Resolves to the milliseconds that a command takes, which must succeed. */
+export async function durationOf(command: string, args: readonly string[]): Promise<number> {
   const fromMs = performance.now();
-  const { code, stderr } = await run(command, args);
-  if (code !== 0) throw new Error(`${command} ${args.join(' ')} failed: ${stderr}`);
+  const { code, stdout, stderr } = await run(command, args);
+  if (code !== 0) throw new Error(`${command} ${args.join(' ')} failed: ${stdout}${stderr}`);
   return performance.now() - fromMs;
 }
 
