@@ -17,7 +17,7 @@ import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import { otherRuntime } from '../system/runtime.js';
 import { EventHandlerError, parseEventHandler } from './event-handler.js';
-import { type HandlerConfig, isPlugin } from './handler-config.js';
+import { type HandlerConfig, isBuiltIn, isPlugin } from './handler-config.js';
 import type { HandlerSettings } from './handler-schema.js';
 import { parseSchedule, ScheduleError } from './schedule/schedule.js';
 import {
@@ -39,7 +39,7 @@ export interface HandlerCheckOptions {
    * - `all`: also the entries for other nodes.
    */
   readonly scope?: 'start' | 'node' | 'all' | undefined;
-  /** Loads each plugin in its own thread, so that it cannot block the main thread. */
+  /** Loads each third-party plugin in its own thread, so that it cannot block the main thread. */
   readonly isolatesPlugins?: boolean | undefined;
   readonly isForOtherHost?: boolean | undefined;
 }
@@ -106,7 +106,7 @@ async function loadSelections(
         const plugin = {
           ...runs,
           ...(isForOtherHost && { isForOtherHost }),
-          ...(isolatesPlugins && { threads: 1 }),
+          ...(isolatesPlugins && { threads: isBuiltIn(runs.use) ? 0 : 1 }),
         };
         return loads.getOrInsertComputed(JSON.stringify([index, runs]), () => loadShape(plugin));
       }),

@@ -128,3 +128,8 @@ function scheduleOf({ every, cron, timezone }: HandlerSettings): ScheduleConfig 
 export function isPlugin(runs: HandlerConfig['runs']): runs is PluginConfig {
   return typeof runs === 'object' && 'use' in runs;
 }
+
+/** Whether `use` names one of tserf's own plugins. */
+export function isBuiltIn(use: string): boolean {
+  return use.startsWith('@tserf/handlers/');
+}

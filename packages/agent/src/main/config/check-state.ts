@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
 import { mergeLayers } from '../../config/layers.js';
 import { loadablePlugins } from '../../handlers/check-settings.js';
-import { isPlugin } from '../../handlers/handler-config.js';
+import { isBuiltIn, isPlugin } from '../../handlers/handler-config.js';
 import { selectHandlers } from '../../handlers/select-handlers.js';
 import { type StateFindings, unchecked } from '../../state/state-check.js';
 import { dataDirOf, nodeOfDir } from '../../system/data-dir.js';
@@ -73,8 +73,10 @@ async function checkNode(config: AgentConfig): Promise<StateFindings> {
       if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return findingsOf([]);
       return unchecked(dir, `${systemErrorText(error)} (run this command as the agent's user)`);
     }
-    const { checkStateInThread } = await import('../../plugins/threaded-plugin.js');
-    return checkStateInThread({ config: handler.runs, dir, trustFiles });
+    const check = isBuiltIn(handler.runs.use)
+      ? (await import('../../plugins/check-state.js')).checkPluginState
+      : (await import('../../plugins/threaded-plugin.js')).checkStateInThread;
+    return check({ config: handler.runs, dir, trustFiles });
   });
   return findingsOf(await Promise.all(checks));
 }

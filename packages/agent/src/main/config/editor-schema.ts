@@ -1,4 +1,4 @@
-import { isPlugin } from '../../handlers/handler-config.js';
+import { isBuiltIn, isPlugin } from '../../handlers/handler-config.js';
 import { reasonOf } from '../../system/reason-of.js';
 import type { AgentFlags } from './flags.js';
 import { readConfig } from './resolve-config.js';
@@ -18,7 +18,7 @@ export async function editorSchema(
   const plugins = new Map<string, Record<string, unknown>>();
   const problems = new Set<string>();
   for (const { runs } of (await readConfig(flags)).handlers) {
-    if (!isPlugin(runs) || runs.use.startsWith('@tserf/handlers/')) continue;
+    if (!isPlugin(runs) || isBuiltIn(runs.use)) continue;
     try {
       const { definition } = await loadPlugin({
         ...runs,
