@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type CommandLine, call } from '../../test/harness/agents.ts';
+import { Agent, type CommandLine, call } from '../../test/harness/agents.ts';
 import { DeployCluster } from './deploy-cluster.ts';
-import type { Benchmark, Figure } from './figures.ts';
+import { type Benchmark, type Figure, figureOf, interleave } from './figures.ts';
 import { durationOf } from './start.ts';
 
 const runs = 7;
@@ -11,10 +11,12 @@ const longHistory = 100;
 
 type Implementations = Parameters<Benchmark>[0];
 
-/** The commands that Serf has too. Its `query` would always wait for the timeout. */
-const serfCommands = [['members'], ['info'], ['event', 'bench'], ['tags', '-set=bench=1']];
+/** The commands that Serf has too, and that its client may run without a token. */
+const serfCommands = [['members'], ['info']];
 
 const ownCommands = [
+  ['event', 'bench'],
+  ['tags', '-set=bench=1'],
   ['handlers'],
   ['status'],
   ['uptime'],
@@ -28,7 +30,7 @@ const ownCommands = [
  * one deploy and after many restarts of the app. Each run is paired with one of its baseline.
  */
 export const commands: Benchmark = async (implementations) => {
-  const figures: Figure[] = [];
+  const figures = [await queryFigure(implementations)];
   for (const size of [3, 30]) {
     const dir = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
     try {
@@ -39,6 +41,16 @@ export const commands: Benchmark = async (implementations) => {
   }
   return figures;
 };
+
+async function queryFigure(implementations: Implementations): Promise<Figure> {
+  const flags = ['-event-handler=query:load=uptime'];
+  const agent = await Agent.start(implementations.tserf, { node: 'bench', flags });
+  const durations = await interleave(implementations, runs, ({ command, before }) =>
+    durationOf(command, [...before, 'query', `-rpc-addr=${agent.rpc}`, 'load']),
+  );
+  await agent.kill();
+  return figureOf(durations, 'query, 1 agent', 'ms', (each) => each);
+}
 
 async function figuresFor({ serf, tserf }: Implementations, dir: string, size: number) {
   await using cluster = await DeployCluster.start(tserf, dir, size);
