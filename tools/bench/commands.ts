@@ -58,7 +58,11 @@ async function figuresFor({ serf, tserf }: Implementations, dir: string, size: n
   const timed =
     (line: CommandLine, [name = '', ...args]: readonly string[], flags = [rpc]) =>
     () =>
-      durationOf(line.command, [...line.before, ...name.split(' '), ...flags, ...args]);
+      durationOf(
+        line.command,
+        [...line.before, ...name.split(' '), ...flags, ...args],
+        codesOf(name),
+      );
   const members = timed(tserf, ['members']);
   const figures: Figure[] = [];
   const compare = async (what: string, own: Timed, against: string, base: Timed) =>
@@ -83,7 +87,15 @@ async function figuresFor({ serf, tserf }: Implementations, dir: string, size: n
 
   for (let count = 0; count < longHistory; count += 1) {
     const to = `-to=name=bench-${(count % size) + 1}`;
-    const { code, stdout } = await call(tserf, 'deploy', 'restart', 'shop', to, rpc);
+    const { code, stdout } = await call(
+      tserf,
+      'deploy',
+      'restart',
+      'shop',
+      to,
+      '-allow-downtime',
+      rpc,
+    );
     if (code !== 0) throw new Error(`a restart has failed: ${stdout}`);
   }
   for (const name of ['history', 'deploy status', 'timeline'])
@@ -95,6 +107,9 @@ async function figuresFor({ serf, tserf }: Implementations, dir: string, size: n
     );
   return figures;
 }
+
+/** These exit with 1 because the agents warn that Caddy isn't running. */
+const codesOf = (name: string) => (name === 'status' || name === 'uptime' ? [0, 1] : [0]);
 
 type Timed = () => Promise<number>;
 

@@ -32,11 +32,16 @@ export const start: Benchmark = async (implementations) => {
   ];
 };
 
-/** Resolves to the milliseconds that a command takes, which must succeed. */
-export async function durationOf(command: string, args: readonly string[]): Promise<number> {
+/** Resolves to the milliseconds that a command takes, which must exit with one of `codes`. */
+export async function durationOf(
+  command: string,
+  args: readonly string[],
+  codes = [0],
+): Promise<number> {
   const fromMs = performance.now();
   const { code, stdout, stderr } = await run(command, args);
-  if (code !== 0) throw new Error(`${command} ${args.join(' ')} failed: ${stdout}${stderr}`);
+  if (!codes.includes(code))
+    throw new Error(`${command} ${args.join(' ')} failed: ${stdout}${stderr}`);
   return performance.now() - fromMs;
 }
 
