@@ -1,16 +1,10 @@
-import { bool, CommandError, commandTable, printLine, showText, text } from '@tserf/command';
+import { commandTable } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
-import type { Content } from '@tserf/rollout/protocol';
 import { subcommands } from '../app/names.js';
-import { imageContentSchema } from '../app/release.js';
 import { kind } from '../protocol.js';
 import { appOf, secretsResourceOf } from '../secrets/names.js';
-import { definitionContent, schemaCommand } from './definition.js';
-import { versionFromGit } from './git-version.js';
+import { argumentsOf, deployFlags, hashIn, looksLikeSource } from './arguments.js';
 import { askProcessDetails } from './process-details.js';
-import { refuseProcfile } from './procfile.js';
-import { directoryOf, readSource } from './read-source.js';
-import { reviewFiles } from './review-files.js';
 
 /**
  * The `tserf deploy` command. If the first argument is not a subcommand, it is the name of an app.
@@ -23,14 +17,7 @@ export const command = defineRolloutCommand(kind, {
     'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Its tserf.yaml says how to build and run the app, and is validated first. Only changed data is sent. A .tserfignore in the source works like .gitignore. Files that look like secrets, and database dumps and state files that Git ignores, are refused, unless it has a line such as !.env for each. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
     'No source is needed for a container, or for a release that is still stored on the nodes. Repeating a deploy repairs a damaged release.',
   ],
-  flags: {
-    checksum: text('sha256:HEX', 'The expected SHA-256 of the archive, or the image digest.'),
-    'keep-top-dir': bool('Do not strip the single top-level directory of an archive.', false),
-    reinstall: bool(
-      "Run the app's 'install' even if its inputs are unchanged, as after an upgrade of its runtime. Needs a new version.",
-      false,
-    ),
-  },
+  flags: deployFlags,
   examples: [
     ['tserf deploy shop 1.8 ./build -to role=web', 'Deploy a directory to the web servers.'],
     ['tserf deploy shop . -dry-run', 'Show what deploying this checkout would change.'],
@@ -83,67 +70,11 @@ export const command = defineRolloutCommand(kind, {
       'Starts an app that was stopped',
       async () => (await import('../stopping/start-command.js')).startCommand,
     ],
-    schema: ['Prints the JSON Schema of tserf.yaml, for editors', async () => schemaCommand],
+    schema: [
+      'Prints the JSON Schema of tserf.yaml, for editors',
+      async () => (await import('./definition.js')).schemaCommand,
+    ],
   }),
-  async update({ args, flags, io }, { client, resource, limits, progress }) {
-    const { version, source } = argumentsOf(args);
-    const sha256 = hashIn(flags.checksum ?? '');
-    const printNote = (note: string) => {
-      progress.clear();
-      printLine(io.stderr, showText(note));
-    };
-    if (source === undefined) {
-      if (sha256 !== undefined) return { content: { digest: `sha256:${sha256}` } };
-      return {
-        params: { to: flags.to },
-        signedContent: (offered) => signedImage(offered, printNote),
-      };
-    }
-    const nameOf = version === undefined ? await versionFromGit(source) : () => version;
-    const keepsTopDir = flags['keep-top-dir'];
-    const files = await readSource(source, { sha256, keepsTopDir, limits, progress, printNote });
-    try {
-      const { refusal, warnings } = reviewFiles(files, await directoryOf(source));
-      if (refusal !== undefined) throw new CommandError(refusal);
-      await refuseProcfile(files, { client, app: resource, to: flags.to });
-      for (const warning of warnings) printNote(`Warning: ${warning}`);
-      return {
-        version: nameOf(files),
-        files,
-        content: await definitionContent(files),
-        ...(flags.reinstall && { ignoresCache: true, params: { mustBeNew: true } }),
-      };
-    } catch (error) {
-      files.close();
-      throw error;
-    }
-  },
+  // Loaded on demand, because subcommands such as `status` need none of it.
+  update: async (...parts) => (await import('./update.js')).update(...parts),
 });
-
-/**
- * Returns the content offered by the agent if it is safe to sign. That is the case only for an
- * image digest that the targets will verify against the tag. Any other content, such as the files
- * of a kept release, must already have been signed by an operator.
- */
-function signedImage(offered: Content, printNote: (note: string) => void): Content | undefined {
-  const image = imageContentSchema.safeParse(offered).data;
-  if (image !== undefined) printNote(`Image ${image.digest}`);
-  return image?.isFromTag ? image : undefined;
-}
-
-function argumentsOf([, second, third]: readonly string[]) {
-  if (third !== undefined) return { version: second, source: third };
-  return looksLikeSource(second ?? '') ? { source: second } : { version: second };
-}
-
-/**
- * Whether an argument looks like a source rather than a version. Versions never contain a slash or
- * start with a dot, and are unlikely to end in an archive extension.
- */
-function looksLikeSource(argument: string): boolean {
-  return /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(argument);
-}
-
-function hashIn(checksum: string): string | undefined {
-  return /^(?:sha256:)?([0-9a-f]{64})$/i.exec(checksum)?.[1]?.toLowerCase();
-}
