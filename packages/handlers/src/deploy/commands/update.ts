@@ -9,7 +9,7 @@ import { refuseProcfile } from './procfile.js';
 import { directoryOf, readSource } from './read-source.js';
 import { reviewFiles } from './review-files.js';
 
-type Update = RolloutCommandDefinition<typeof deployFlags, Content>['update'];
+type Update = NonNullable<RolloutCommandDefinition<typeof deployFlags, Content>['update']>;
 
 /** Reads and reviews what `tserf deploy APP` is to install. */
 export const update: Update = async (
