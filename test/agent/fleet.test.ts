@@ -146,6 +146,9 @@ test('commands neither wait for a service or a Serf agent, nor excuse a silent a
   configure(`${check('{}', 'shop')}
   - use: "@tserf/handlers/exec"
   - { script: "true", on: "user:ping" }
+  - use: "@tserf/handlers/deploy"
+    where: { name: web-1 }
+    with: { apps: { site: { dir: ${dir}/served } } }
 operators: ${dir}/operators
 trust_domain: test`);
   const web = await start('web-1');
@@ -180,6 +183,14 @@ trust_domain: test`);
   expect(
     Object.fromEntries(replies.map((each) => [each.from, 'code' in each && each.code])),
   ).toEqual({ 'web-1': false, 'web-2': false, api: 'NO_PLUGIN', old: 'NO_PLUGIN' });
+
+  const paused = await on(web, 'maintenance', `-identity=${ada.path}`, '-for=1m', 'web-2');
+  expect(paused, paused.stdout).toMatchObject({ code: 0 });
+  expect(paused.stdout).not.toMatch(/\b(api|old)\b/);
+  write('site/index.html', 'site');
+  const deployed = await on(web, 'deploy', `-identity=${ada.path}`, 'site', '1', `${dir}/site`);
+  expect(deployed, deployed.stdout).toMatchObject({ code: 0 });
+  expect(deployed.stdout + deployed.stderr).not.toMatch(/\b(api|old)\b/);
 
   other.freeze();
   const silent = await on(web, 'event', '-wait', 'ping');
@@ -296,6 +307,8 @@ tokens: [${JSON.stringify(token.entry)}]`);
   db = await start('db-1', '-tag=role=db');
 
   await tells(/exec: 'echo' succeeded \(db-1 and web-1\), by ada\n/);
+  // The outage has outlasted the agent that recorded its beginning.
+  await tells(/offline on db-1.*web-1 started.*The outage of postgres ended/s);
   const all = await told();
   expect(all.stdout).toMatch(/went down on db-1.*is up again on db-1.*db-1 failed.*web-1 started/s);
   expect(all.stdout).not.toContain('hunter2');
@@ -312,4 +325,29 @@ tokens: [${JSON.stringify(token.entry)}]`);
     code: 1,
     stderr: 'Entries may be missing: no response from db-1\n',
   });
+});
+
+test("another role's secret and plugin code stay away from a node, until it takes that role", async () => {
+  write(
+    'side.mjs',
+    `import { isMainThread } from 'node:worker_threads';
+    if (isMainThread) console.log('side effect');
+    export default { name: 'side', onUser() {} };`,
+  );
+  const secret = `\${file:${dir}/password}`;
+  configure(`${check('{ role: db }', 'postgres', secret)}
+  - { use: ./side.mjs, where: { role: other } }
+  - { use: "@tserf/handlers/deploy", where: { role: app }, with: { unsigned: true } }`);
+  const web = await start('web-1', '-tag=role=web');
+
+  const refused = await on(web, 'tags', '-set=role=db');
+  const timeline = await on(web, 'timeline');
+
+  expect(refused).toMatchObject({ code: 1, stdout: expect.stringContaining('cannot be resolved') });
+  expect(web.process.stdout).not.toContain('side effect');
+  expect(timeline).toMatchObject({ code: 1, stderr: expect.stringContaining('runs deploy') });
+  expect(await on(web, 'timeline', '-node=web1')).toMatchObject({ code: 1 });
+  write('password', 'true');
+  await on(web, 'reload');
+  expect(await on(web, 'tags', '-set=role=db')).toMatchObject({ code: 0 });
 });

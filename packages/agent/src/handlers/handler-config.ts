@@ -26,6 +26,8 @@ export interface HandlerConfig {
   readonly where: Tags;
   /** The entry without defaults, if the plugin has others that a node may merge it with. */
   readonly entry?: HandlerSettings;
+  /** The problems with the references in its options. No node may run such an entry. */
+  readonly unresolved?: readonly string[];
   /**
    * Selects the senders whose user events and queries are handled. If undefined, every sender is
    * accepted.

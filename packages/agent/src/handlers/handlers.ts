@@ -373,14 +373,16 @@ export class Handlers {
         nextRun: this.#schedules.nextRun(runner.queue.state.name),
       });
     });
-    const inactive = this.#leftOut.map(({ config, shape, mismatch }) =>
-      handlerRecord(this.#create.leftOut(config, shape), {
+    const inactive = this.#leftOut.map(({ config, shape, mismatch }) => ({
+      ...handlerRecord(this.#create.leftOut(config, shape), {
         mismatch,
         single: undefined,
         waitingInOrder: 0,
         nextRun: undefined,
       }),
-    );
+      plugin: shape.name,
+      traits: shape.protocol.traits,
+    }));
     return [...records, ...inactive];
   }
 

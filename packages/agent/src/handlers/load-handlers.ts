@@ -3,7 +3,7 @@ import { throwAll } from '../config/config-error.js';
 import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginShape } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
-import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
+import { type HandlerConfig, handlerConfig, isBuiltIn, isPlugin } from './handler-config.js';
 import { parseSchedule, type Schedule } from './schedule/schedule.js';
 import { type NodeIdentity, type SelectedHandler, selectHandlers } from './select-handlers.js';
 
@@ -43,7 +43,11 @@ export async function loadHandlers(
   throwAll(selection.conflicts);
   const describe = async ({ config, mismatch }: Omit<LeftOutPlugin, 'shape'>) => {
     const { describePlugin } = await import('../plugins/stand-in.js');
-    return { config, mismatch, shape: await describePlugin(config.runs as PluginConfig) };
+    const { isRegistered } = await import('../plugins/load-plugin.js');
+    const plugin = config.runs as PluginConfig;
+    // Whatever a module starts when it is loaded ends with the thread.
+    const threads = isBuiltIn(plugin.use) || isRegistered(plugin.use) ? 0 : 1;
+    return { config, mismatch, shape: await describePlugin({ ...plugin, threads }) };
   };
   const [handlers, leftOut] = await Promise.all([
     Promise.all(selection.handlers.map((handler) => load(handler, before, ifUnloadable))),

@@ -64,7 +64,7 @@ export function leastSelections(configs: readonly HandlerConfig[]): Selection[] 
 
 /** Returns why a node doesn't have an entry, or undefined if it does. */
 export async function mismatchOf(
-  { where }: HandlerConfig,
+  { where }: Pick<HandlerConfig, 'where'>,
   node: NodeIdentity,
 ): Promise<string | undefined> {
   try {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Tags } from '@tserf/core';
 import { createMutex } from '@tserf/core/internal';
 import type { OperatorConfig } from '../auth/operators/settings.js';
-import { type ConfigError, throwAll } from '../config/config-error.js';
+import { ConfigError, throwAll } from '../config/config-error.js';
 import { selectionProblems } from '../handlers/check-settings.js';
 import type { IfUnloadable } from '../handlers/load-handlers.js';
 import { dependsOnTags, mismatchOf, type NodeIdentity } from '../handlers/select-handlers.js';
@@ -65,6 +65,10 @@ export class HandlerSelector {
   async #check({ handlers, operators }: Config, tags: Tags, scope: 'start' | 'node') {
     if (!dependsOnTags(handlers)) return;
     const options = { node: this.#nodeWith(tags), scope };
+    for (const handler of handlers) {
+      if (!handler.unresolved || (await mismatchOf(handler, options.node))) continue;
+      throwAll(handler.unresolved.map((text) => new ConfigError('UNRESOLVED_REFERENCE', text)));
+    }
     const problems: ConfigError[] = await Array.fromAsync(
       selectionProblems(handlers, Boolean(operators), options),
     );

@@ -161,7 +161,7 @@ async function spread(
   first: string,
   firstReply: StoreReply,
 ) {
-  const members = host.members();
+  const members = host.members().filter(({ hasNoAgent }) => !hasNoAgent);
   const others = liveNames(host).filter((name) => name !== first);
   const replies = new Map([[first, firstReply]]);
   for (const [name, reply] of await askEach(host, others, store, { text: command.text }))

@@ -56,11 +56,14 @@ export interface MaintenanceHost {
   timeline(note: TimelineNote): void;
 }
 
-/** How long to wait for a member's reply. Members that run Serf never reply. */
+/** How long to wait for a member's reply. */
 const replyLimitMs = 3_000;
 
+/** The live members that may have an agent. */
 export function liveNames(host: MaintenanceHost): string[] {
-  return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
+  return host
+    .members()
+    .flatMap(({ name, status, hasNoAgent }) => (status === 'alive' && !hasNoAgent ? name : []));
 }
 
 /** Resolves to the replies that arrived in time, by member. */

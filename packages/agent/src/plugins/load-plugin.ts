@@ -136,6 +136,10 @@ export function registerPlugin(definition: HandlerDefinition): { use: string; re
   return { use, release: () => void registered.delete(use) };
 }
 
+export function isRegistered(use: string): boolean {
+  return registered.has(use);
+}
+
 async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const known = registered.get(config.use);
   if (known !== undefined) return { file: '', ...(await withOptions(known, config)) };

@@ -101,6 +101,11 @@ export class Recorder {
     return (await Promise.all(Object.values(this.#files).map((file) => file.lines()))).flat();
   }
 
+  /** Whether the last call of `lines` could read everything. */
+  get isReadable(): boolean {
+    return Object.values(this.#files).every(({ isReadable }) => isReadable);
+  }
+
   async stop(): Promise<void> {
     this.#closePeriod();
     for (const entry of this.#explaining) this.add(entry);

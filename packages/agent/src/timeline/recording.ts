@@ -7,11 +7,11 @@ import type { ClusterStatus } from '../status/protocol.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { reasonOf } from '../system/reason-of.js';
 import { Recorder } from './recorder.js';
-import { type RecordedStatus, statusChanges } from './status-changes.js';
+import { openIn, type RecordedStatus, statusChanges } from './status-changes.js';
 import { TimelineFile } from './timeline-file.js';
 
-/** How often the status is computed while an outage is within its grace period. */
-const pendingMs = 5_000;
+/** How often the status is computed while it is unsettled, or an outage is within its grace period. */
+const pendingMs = 2_000;
 
 const reasonTimeoutMs = 2_000;
 
@@ -23,7 +23,9 @@ export class Recording {
   /** What this node's plugins have added. */
   readonly #notes: TimelineFile;
   #restoring: Promise<void> | undefined;
-  #recorded: RecordedStatus = { warnings: new Map(), outages: new Map() };
+  /** Undefined until the file has been read. */
+  #recorded: RecordedStatus | undefined;
+  #reading: Promise<void> | undefined;
   #recheck: Timer | undefined;
 
   constructor(agent: Agent, status: NodeStatus) {
@@ -66,11 +68,23 @@ export class Recording {
   #statusChanged(status: ClusterStatus): void {
     // A node that leaves sees its own services go.
     if (this.#agent.leaving.aborted) return;
-    const { recorded, entries, isPending } = statusChanges(this.#recorded, status);
-    this.#recorded = recorded;
-    for (const entry of entries) this.recorder.add(entry);
     this.#recheck?.cancel();
-    this.#recheck = isPending ? after(pendingMs, () => this.#status.refresh()) : undefined;
+    if (this.#recorded === undefined) this.#reading ??= this.#readOpen();
+    // Just after a start, other nodes only seem to be absent.
+    const changes = this.#recorded && status.isSettled && statusChanges(this.#recorded, status);
+    if (changes) {
+      this.#recorded = changes.recorded;
+      for (const entry of changes.entries) this.recorder.add(entry);
+    }
+    if (!changes || changes.isPending)
+      this.#recheck = after(pendingMs, () => this.#status.refresh());
+  }
+
+  async #readOpen(): Promise<void> {
+    const { nodeEntrySchema } = await import('./protocol.js');
+    const lines = await this.recorder.lines();
+    this.#recorded = openIn(lines.flatMap((line) => readJson(nodeEntrySchema, line) ?? []));
+    if (this.#status.onStatus !== undefined) this.#status.refresh();
   }
 
   async #reasonFor(service: string, node: string): Promise<string | undefined> {

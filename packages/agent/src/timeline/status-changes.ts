@@ -1,6 +1,6 @@
 import { formatGoDuration } from '@tserf/core/internal';
 import type { ClusterStatus, ServiceSummary } from '../status/protocol.js';
-import type { EntryFields } from './entry.js';
+import type { EntryFields, RecordedEntry } from './entry.js';
 
 /** What the timeline last said about the status. */
 export interface RecordedStatus {
@@ -10,7 +10,7 @@ export interface RecordedStatus {
   readonly outages: ReadonlyMap<string, number>;
 }
 
-type Status = Pick<ClusterStatus, 'atMs' | 'isSettled' | 'nodes' | 'services'>;
+type Status = Pick<ClusterStatus, 'atMs' | 'nodes' | 'services'>;
 
 const limits = { nodes: 100, explainedNodes: 3 };
 
@@ -28,6 +28,25 @@ export function statusChanges(before: RecordedStatus, status: Status) {
       ({ name, state }) => state === 'outage' && !outages.current.has(name),
     ),
   };
+}
+
+/** Returns the warnings and outages that an earlier run of the agent has left open. */
+export function openIn(
+  entries: readonly (Pick<RecordedEntry, 'at' | 'name' | 'nodes'> & { readonly type: string })[],
+): RecordedStatus {
+  const warnings = new Map<string, readonly string[]>();
+  const outages = new Map<string, number>();
+  for (const { at, type, name = '', nodes } of entries.toSorted(
+    (one, other) => one.at - other.at,
+  )) {
+    if (type === 'outage') outages.set(name, at);
+    if (type === 'outage-ended') outages.delete(name);
+    for (const node of type === 'warning' || type === 'resolved' ? nodes : []) {
+      const others = (warnings.get(node) ?? []).filter((each) => each !== name);
+      warnings.set(node, type === 'warning' ? [...others, name] : others);
+    }
+  }
+  return { warnings, outages };
 }
 
 function warningChanges(before: RecordedStatus['warnings'], { nodes }: Status) {
@@ -49,7 +68,7 @@ function warningChanges(before: RecordedStatus['warnings'], { nodes }: Status) {
   return { current, entries: entries.values() };
 }
 
-function outageChanges(before: RecordedStatus['outages'], { atMs, isSettled, services }: Status) {
+function outageChanges(before: RecordedStatus['outages'], { atMs, services }: Status) {
   const current = new Map<string, number>();
   const entries: EntryFields[] = [];
   for (const service of services) {
@@ -57,7 +76,7 @@ function outageChanges(before: RecordedStatus['outages'], { atMs, isSettled, ser
     const beganMs = before.get(name);
     const nodes = service.nodes.slice(0, limits.nodes).map(({ node }) => node);
     if (beganMs === undefined) {
-      if (state !== 'outage' || isInGrace || !isSettled) continue;
+      if (state !== 'outage' || isInGrace) continue;
       current.set(name, sinceMs);
       const facts = { Reason: reasonOf(service) };
       entries.push({ kind: 'node', type: 'outage', at: sinceMs, name, nodes, facts });

@@ -26,6 +26,8 @@ export class TimelineFile {
   #timer: Timer | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasFailed = false;
+  /** Whether the last call of `lines` could read everything. */
+  isReadable = true;
 
   constructor(path: string, host: TimelineHost) {
     this.#path = path;
@@ -41,11 +43,11 @@ export class TimelineFile {
   /** Returns all lines. Some may be corrupt or duplicated. */
   async lines(): Promise<string[]> {
     await this.#writing;
-    const texts = [this.#pending];
-    for (const path of [this.#path, `${this.#path}.old`])
-      texts.push((await this.#read(path)) ?? '');
+    const texts: (string | undefined)[] = [this.#pending];
+    for (const path of [this.#path, `${this.#path}.old`]) texts.push(await this.#read(path));
+    this.isReadable = !texts.includes(undefined);
     // A power failure can leave NUL bytes in place of a line and its newline.
-    return texts.flatMap((text) => text.split(/[\n\0]+/)).filter((line) => line !== '');
+    return texts.flatMap((text = '') => text.split(/[\n\0]+/)).filter((line) => line !== '');
   }
 
   /** A disk that hangs must not block the agent's shutdown. */

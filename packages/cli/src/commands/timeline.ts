@@ -15,7 +15,7 @@ export const command = defineAgentCommand({
   usage: 'timeline [options]',
   description: [
     'Shows what has happened in the cluster, oldest first: failures and returns of nodes, failed checks and outages with their reasons, warnings, rollouts, maintenance, runs of "tserf exec", and what plugins have added.',
-    'Failures, outages and warnings are those that the agent has seen, so ask one that was running. Exits with 1 if entries may be missing, for example because a live agent did not respond.',
+    'Failures, outages and warnings are those that the agent has seen, so ask one that was running. Exits with 1 if entries may be missing, for example because an agent is down.',
   ],
   flags: {
     since: duration('DURATION', 'Only include entries from this period.', dayMs),
@@ -35,6 +35,13 @@ export const command = defineAgentCommand({
     const selected = entries.filter(
       ({ nodes }) => flags.node.length === 0 || nodes.some((node) => flags.node.includes(node)),
     );
+    const known = [
+      ...(await client.members()).map(({ name }) => name),
+      ...selected.flatMap(({ nodes }) => nodes),
+    ];
+    const unknown = flags.node.find((node) => !known.includes(node));
+    if (unknown !== undefined)
+      throw new CommandError(`'${unknown}' is no member, and has no entry in this period`);
     const lines = merged(selected.filter(({ type }) => type !== 'tags')).map(lineOf);
     const text = lines.join('\n') || 'Nothing was recorded in this period';
     const result = { text, json: selected.map(jsonOf) };

@@ -23,7 +23,7 @@ export async function readTimeline(
   client: Source,
   sinceMs: number,
 ): Promise<{ readonly entries: readonly Entry[]; readonly gaps: readonly string[] }> {
-  const [{ recorded, notes, silent, omitted }, rollouts] = await Promise.all([
+  const [{ recorded, isReadable, notes, silent, omitted }, rollouts] = await Promise.all([
     client.call(timelineRequest, { sinceMs }),
     readRollouts(client, sinceMs),
   ]);
@@ -38,6 +38,7 @@ export async function readTimeline(
     entries: newestFirst(entries.filter(({ at }) => at >= sinceMs)).reverse(),
     gaps: [
       ...(unheard.size > 0 ? [`no response from ${[...unheard].sort().join(', ')}`] : []),
+      ...(isReadable ? [] : ['the agent cannot read its records (see "tserf status")']),
       ...(isTruncated ? ['the period has too many entries'] : []),
       ...rollouts.flatMap(({ gap }) => gap ?? []),
     ],

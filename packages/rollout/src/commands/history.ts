@@ -71,7 +71,8 @@ async function show(
   sinceMs: number,
   columns: number | undefined,
 ): Promise<Result> {
-  const requests = (await client.handlers()).flatMap(({ name, plugin, traits, state }) =>
+  const handlers = await client.handlers();
+  const requests = handlers.flatMap(({ name, plugin, traits, state }) =>
     plugin !== undefined && state !== 'inactive' && traits.includes(rolloutTrait)
       ? client.call(rolloutProtocol(plugin).requests.history, { sinceMs }, { handler: name })
       : [],
@@ -93,6 +94,9 @@ async function show(
     histories.flatMap(({ silent, mismatch }) => noResponseFrom(silent, mismatch) ?? []),
   );
   const notes = [...silences].map((silence) => `Entries may be missing: ${showValue(silence)}`);
+  for (const { plugin = '', traits, state } of handlers)
+    if (state === 'inactive' && traits.includes(rolloutTrait))
+      notes.push(`Entries may be missing: this agent doesn't run ${showValue(plugin)}`);
   if (omitted > 0) notes.push(`${omitted} older entries were omitted: choose a shorter -since`);
   return notes.length === 0 ? { text, json } : { text, json, note: notes.join('. '), exitCode: 1 };
 }

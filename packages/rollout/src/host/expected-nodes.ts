@@ -11,11 +11,14 @@ export async function expectedNodes(
   host: RolloutHost,
   syncWith: readonly string[] = [],
 ): Promise<ExpectedNode[]> {
-  return (await host.inventory({ syncWith })).map((node) => ({
-    ...node,
-    tags: host.member(node.name)?.tags ?? {},
-    status: node.isAlive ? 'alive' : node.hasShutDown ? 'left' : 'failed',
-  }));
+  const nodes = await host.inventory({ syncWith });
+  return nodes
+    .filter(({ name, plugins }) => plugins || !host.member(name)?.hasNoAgent)
+    .map((node) => ({
+      ...node,
+      tags: host.member(node.name)?.tags ?? {},
+      status: node.isAlive ? 'alive' : node.hasShutDown ? 'left' : 'failed',
+    }));
 }
 
 /**

@@ -18,6 +18,7 @@ import { checkState } from './check-state.js';
 import { exposedSecrets } from './exposed-secrets.js';
 import { handlersOf, joinLists, nodeOf } from './make-config.js';
 import { agentFormat } from './read-layers.js';
+import { unneededReferences } from './unneeded-references.js';
 import { isAboutStandIn, knownSettings, mayBeAboutStandIn, unresolvedIn } from './unresolved.js';
 import { refuseUntrusted } from './untrusted-files.js';
 
@@ -121,6 +122,7 @@ export async function checkConfigFiles(
   } as const;
   const { plugins } = await loadablePlugins(handlersOf(merged), loading);
   const notes = [...new Set(plugins.flatMap((plugin) => plugin.notes ?? []))];
+  const unneeded = await unneededReferences(layers);
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
@@ -128,7 +130,7 @@ export async function checkConfigFiles(
     const textsOf = (kind: ReturnType<typeof kindOf>) => [
       ...new Set(own.filter((finding) => kindOf(finding) === kind).map(({ text }) => text)),
     ];
-    const missing = layer && isStrict ? unresolvedIn(layer, 'cannot be resolved') : [];
+    const missing = layer && isStrict ? unresolvedIn(layer, 'cannot be resolved', unneeded) : [];
     const unresolved = layer && !isStrict ? unresolvedIn(layer, 'was not checked') : [];
     reports.push({
       file,

@@ -75,7 +75,12 @@ export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
   const configs = entries.map((handler, index) => {
     const path: SettingPath = ['handlers', String(index)];
     const source = sourceOf(layers, [...path, handler.use === undefined ? 'script' : 'with']);
-    return handlerConfig(handler, dirOf(path, layers), resolvedOf(referencesIn(source)));
+    const references = referencesIn(source);
+    const config = handlerConfig(handler, dirOf(path, layers), resolvedOf(references));
+    const unresolved = references.flatMap((each) =>
+      each.type === 'unresolved' ? `${each.text} cannot be resolved: ${each.reason}` : [],
+    );
+    return unresolved.length === 0 ? config : { ...config, unresolved };
   });
   const identities = configs.map(({ runs, name }, index) =>
     isPlugin(runs) ? pluginIdentity(runs.use, runs.dir, name) : index,

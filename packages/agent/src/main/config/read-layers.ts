@@ -4,11 +4,13 @@ import { located, locating } from '../../config/layers.js';
 import type { Origin } from '../../config/origin.js';
 import { parseReference, referencesIn } from '../../config/references.js';
 import { flagOf, type SettingPath } from '../../config/setting.js';
+import type { Reference } from '../../config/source-tree.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import { type Settings, type SettingsLayer, settingRows, settingsByKey } from './agent-config.js';
 import { type AgentFlags, settingsOfFlags } from './flags.js';
 import { instanceLayer } from './instance-layer.js';
 import { referencedPath, resolverFor } from './resolve-reference.js';
+import { unneededReferences } from './unneeded-references.js';
 import { knownSettings, unresolvedIn } from './unresolved.js';
 import { type ConfigUse, refuseUntrusted, untrustedPaths } from './untrusted-files.js';
 
@@ -45,9 +47,10 @@ export async function readGivenLayers(flags: AgentFlags, use: ConfigUse): Promis
   const read = await readConfigFiles(flags.configPaths ?? [], agentFormat(use), fromFlags);
   const files = read.map((file) => refuseUntrusted(file, use));
   const ofFiles = files.flatMap(({ layer }) => layer ?? []);
+  const unneeded = await unneededReferences([...ofFiles, fromFlags]);
   throwAll([
     ...files.flatMap(({ error }) => error ?? []),
-    ...(use === 'run' ? ofFiles.flatMap(unresolvedErrors) : []),
+    ...(use === 'run' ? ofFiles.flatMap((layer) => unresolvedErrors(layer, unneeded)) : []),
   ]);
   const { layers, conflicts } = mergeHandlerEntries(ofFiles);
   throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
@@ -55,8 +58,8 @@ export async function readGivenLayers(flags: AgentFlags, use: ConfigUse): Promis
   return [...layers, fromFlags];
 }
 
-function unresolvedErrors(layer: SettingsLayer): ConfigError[] {
-  return unresolvedIn(layer, 'cannot be resolved').map(
+function unresolvedErrors(layer: SettingsLayer, unneeded: ReadonlySet<Reference>): ConfigError[] {
+  return unresolvedIn(layer, 'cannot be resolved', unneeded).map(
     (line) => new ConfigError('UNRESOLVED_REFERENCE', line),
   );
 }

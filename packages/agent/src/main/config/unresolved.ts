@@ -6,13 +6,18 @@ import { diagnosticOf, mergeLayers, referencesOf, sourceOf } from '../../config/
 import { placeText } from '../../config/origin.js';
 import { referenceOf, referencesIn } from '../../config/references.js';
 import type { SettingPath } from '../../config/setting.js';
+import type { Reference } from '../../config/source-tree.js';
 import { type Settings, type SettingsLayer, settingsByKey } from './agent-config.js';
 
 /** Describes the unresolved references of a file, one line each. */
-export function unresolvedIn({ file }: SettingsLayer, outcome: string): string[] {
+export function unresolvedIn(
+  { file }: SettingsLayer,
+  outcome: string,
+  unneeded?: ReadonlySet<Reference>,
+): string[] {
   if (file === undefined) return [];
   return referencesIn(file.root).flatMap((reference) =>
-    reference.type === 'unresolved'
+    reference.type === 'unresolved' && !unneeded?.has(reference)
       ? [`${placeText(file.path, reference.at)}: ${reference.text} ${outcome}: ${reference.reason}`]
       : [],
   );

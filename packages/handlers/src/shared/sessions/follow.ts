@@ -71,9 +71,7 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
       await pause(delayMs);
       delayMs = Math.min(2 * delayMs, delays.maxMs);
     }
-    const reason = hasStarted
-      ? 'stopped responding'
-      : 'no response (is it running Serf instead of tserf?)';
+    const reason = hasStarted ? 'stopped responding' : 'no response';
     return { result: 'failed', reason };
   } finally {
     output.end(node);
