@@ -29,7 +29,7 @@ export interface MaintenanceHost {
   readonly signal: AbortSignal;
   readonly supervise: Supervise;
   readonly ask: Asker['ask'];
-  members(): readonly Pick<SerfMember, 'name' | 'status'>[];
+  members(): readonly Pick<SerfMember, 'name' | 'status' | 'hasNoAgent'>[];
   /** The nodes that are alive or expected back, and what they run. */
   inventory(): Promise<readonly InventoryNode[]>;
   /**

@@ -31,7 +31,7 @@ import type { ResourceHealth } from '../resource/resource.js';
 import type { RestartMarkers } from '../resource/restart-markers.js';
 import type { ManagedResource } from './managed-resource.js';
 
-export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
+export type Member = Pick<SerfMember, 'name' | 'tags' | 'status' | 'hasNoAgent'>;
 
 /**
  * `silent` means that there was no reply in time, `no-plugin` that the member does not run the
