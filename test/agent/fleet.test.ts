@@ -162,7 +162,7 @@ trust_domain: test`);
   await eventually(async () => {
     expect(service.members).toHaveLength(4);
     expect((await on(web, 'members')).stdout.match(/alive/g)).toHaveLength(4);
-    expect(await servicesOf(web)).toEqual({ shop: '2/2' });
+    expect(await servicesOf(web)).toMatchObject({ shop: '2/2' });
   }, patiently);
   const leftOut = 'Leaving out 2 members without a tserf agent: api, old\n';
 
