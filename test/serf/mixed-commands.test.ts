@@ -16,7 +16,7 @@ test('handlers -all lists the handlers of tserf agents, and identifies Serf agen
   const { stdout } = await call(tserf, 'handlers', '-all', `-rpc-addr=${ours(agents)[0].rpc}`);
 
   expect(stdout).toBe(`tserf-1  true  idle  waiting 0  succeeded 0  failed 0  timed out 0  dropped 0
-serf-1: did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent
+serf-1: not a tserf agent
 `);
 });
 

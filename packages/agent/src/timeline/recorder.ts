@@ -101,6 +101,11 @@ export class Recorder {
     return (await Promise.all(Object.values(this.#files).map((file) => file.lines()))).flat();
   }
 
+  /** Like `lines`, without tag changes, events and queries. */
+  nodeLines(): Promise<string[]> {
+    return this.#files.nodes.lines();
+  }
+
   /** Whether the last call of `lines` could read everything. */
   get isReadable(): boolean {
     return Object.values(this.#files).every(({ isReadable }) => isReadable);

@@ -82,7 +82,7 @@ export class Recording {
 
   async #readOpen(): Promise<void> {
     const { nodeEntrySchema } = await import('./protocol.js');
-    const lines = await this.recorder.lines();
+    const lines = await this.recorder.nodeLines();
     this.#recorded = openIn(lines.flatMap((line) => readJson(nodeEntrySchema, line) ?? []));
     if (this.#status.onStatus !== undefined) this.#status.refresh();
   }

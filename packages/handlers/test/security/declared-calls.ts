@@ -52,7 +52,7 @@ export const guards: Readonly<Record<string, Readonly<Record<string, Guard>>>> =
   tserf: {
     ...all(
       'read-only',
-      `request.status request.inventory query.services query.warnings query.clock query.timeline
+      `request.status request.inventory request.timeline query.services query.warnings query.clock query.timeline
        query.report query.handlers query.log query.keyring query.leases query.pools query.survey`,
     ),
     ...all(
