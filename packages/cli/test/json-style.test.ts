@@ -48,6 +48,7 @@ const lines = [
   'simulate -nodes=3 -events=1 -kill=1',
   'status',
   'tags -set=role=web',
+  'timeline',
   'token new ci -permissions=read',
   'token temporary',
   'top',

@@ -17,7 +17,6 @@ test.each([
   ['force-leave a b', 'unexpected argument "b"'],
   ['rtt a b c', 'unexpected argument "c"'],
   ['deploy rollback shop 1.0 1.1', 'unexpected argument "1.1"'],
-  ['config schema x', 'unexpected argument "x"'],
   ['query', 'missing argument: name'],
   ['join', 'missing argument: address'],
   ['deploy shop', 'missing argument: version or source'],
