@@ -63,16 +63,16 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
 }, 180_000);
 
-test('`event -wait` gives up on a library member, which it cannot tell from a silent agent', async () => {
+test('`event -wait` leaves out a library member', async () => {
   await using cluster = new SingleCluster();
   await using _library = await startWithLibrary(cluster);
   const { rpc } = cluster.get(owner);
 
-  const { code, stdout } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
+  const { code, stdout, stderr } = await call(tserf, 'event', `-rpc-addr=${rpc}`, '-wait', 'job');
 
   expect(stdout).toContain(`${owner}: job succeeded`);
-  expect(stdout).toContain('library: no result, it is not an agent, or does not respond');
-  expect(code).toBe(1);
+  expect(stderr).toContain('Leaving out 1 member without a tserf agent: library');
+  expect(code).toBe(0);
 }, 120_000);
 
 test('a fast plugin with `single` gets a whole burst', async () => {
