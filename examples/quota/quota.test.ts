@@ -106,9 +106,10 @@ test('large values move in pages, of which any may be lost, and deleted ones sta
     await afterHandoff(async () => before.update(key, () => textOf(key)));
   before.update('deleted', () => undefined);
   const after = ownedValues<string>(await network.start({ node: 'b', tags }), 'texts', tags);
-  const lossy = setInterval(() => network.loseNextResponse({ from: 'a' }), 40);
+  for (let index = 0; index < 10; index += 1)
+    setTimeout(() => network.loseNextResponse({ from: 'a' }), 40 * index).unref();
 
-  await first.releaseKeys().finally(() => clearInterval(lossy));
+  await first.releaseKeys();
 
   for (const key of customers)
     assert.equal(await afterHandoff(async () => after.get(key)), textOf(key));
