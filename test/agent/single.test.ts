@@ -5,7 +5,6 @@ import { Client } from '@tserf/client';
 import { Cluster } from '@tserf/core';
 import { expect, test } from 'vitest';
 import { call, recentOutput, tserf } from '../harness/agents.ts';
-import { eventually } from '../harness/eventually.ts';
 import { line, SingleCluster } from '../harness/single-cluster.ts';
 
 const [sender, ...candidates] = line;
@@ -51,17 +50,18 @@ test('1,000 events of a `single` handler are handled through restarts, leaves, a
     await Promise.all([fault(), send(60, 15)]);
   }
 
-  const handled = () => new Set(cluster.runs.map(({ payload }) => payload));
-  await eventually(() => expect(handled().size).toBe(1_000), { withinMs: 60_000 }).catch(
-    (cause) => {
-      throw new Error(recentOutput([...cluster.agents.values()]), { cause });
-    },
-  );
+  const missing = () => {
+    const handled = new Set(cluster.runs.map(({ payload }) => Number(payload)));
+    return Array.from({ length: 1_000 }, (_, index) => index + 1).filter((n) => !handled.has(n));
+  };
+  await whileItFalls(() => missing().length);
+  const output = recentOutput([...cluster.agents.values()], 2_000);
+  expect(missing(), output.replace(/^.*Received event.*\n?/gm, '')).toEqual([]);
   await sleep(2_000);
   // The owner was lost four times, with one event in progress and perhaps one just finished.
   expect(cluster.runs.length - 1_000).toBeLessThanOrEqual(2 * 4);
   expect(new Set(cluster.runs.map(({ node }) => node))).toEqual(new Set(candidates));
-}, 180_000);
+});
 
 test('`event -wait` leaves out a library member', async () => {
   await using cluster = new SingleCluster();
@@ -73,7 +73,7 @@ test('`event -wait` leaves out a library member', async () => {
   expect(stdout).toContain(`${owner}: job succeeded`);
   expect(stderr).toContain('Leaving out 1 member without a tserf agent: library');
   expect(code).toBe(0);
-}, 120_000);
+});
 
 test('a fast plugin with `single` gets a whole burst', async () => {
   await using cluster = new SingleCluster();
@@ -83,11 +83,18 @@ test('a fast plugin with `single` gets a whole burst', async () => {
 
   await Promise.all(Array.from({ length: 10_000 }, () => library.event('job', 'x'.repeat(400))));
 
-  await eventually(
-    async () => expect(await client.handlers()).toMatchObject([{ succeeded: 10_000, dropped: 0 }]),
-    { withinMs: 90_000 },
-  );
-}, 120_000);
+  await whileItFalls(async () => 10_000 - ((await client.handlers())[0]?.succeeded ?? 0));
+  expect(await client.handlers()).toMatchObject([{ succeeded: 10_000, dropped: 0 }]);
+});
+
+/** Waits until no work is left, or none has been done for a minute. The machine's load sets the pace. */
+async function whileItFalls(remaining: () => number | Promise<number>): Promise<void> {
+  let least = { count: Number.POSITIVE_INFINITY, atMs: performance.now() };
+  for (; least.count > 0 && performance.now() - least.atMs < 60_000; await sleep(250)) {
+    const count = await remaining();
+    if (count < least.count) least = { count, atMs: performance.now() };
+  }
+}
 
 /** Starts two candidates with a plugin that does nothing, and returns a library member beside them. */
 async function startWithLibrary(cluster: SingleCluster): Promise<Cluster> {
