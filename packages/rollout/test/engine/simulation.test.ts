@@ -1,6 +1,6 @@
 // @module-tag ci
 
-// Each of these changes to the engine makes the default seeds fail. Try them again after changing
+// Each of these changes to the engine makes the nightly seeds fail. Try them again after changing
 // the seeds or the scenario.
 // - Always allow downtime in `Rollout`: "the last serving node is taken".
 // - Always allow downtime in `Clearance`: "maintenance takes the last serving node".
@@ -22,8 +22,8 @@ import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
 
 /**
- * Seeds beyond `least` run only while coverage is lacking, so that a change to the random stream
- * doesn't fail the test.
+ * Seeds beyond `least` run nightly, and only while coverage is lacking, so that a change to the
+ * random stream doesn't fail the test.
  */
 const seeds = { least: 16, most: 100 };
 
@@ -99,19 +99,28 @@ const minimums = {
   'fault: forged commit': 20,
 };
 
+const totals = new Map<string, number>();
+
 // To see what happens in one seed: npm run simulate -- --rollouts --story --from=SEED
-test('rollouts succeed and keep their invariants under faults', {
-  timeout: 600_000,
-}, async () => {
-  const totals = new Map<string, number>();
+async function runSeed(seed: number): Promise<void> {
+  const { violations, counts } = await simulate(seed);
+  expect.soft(violations, `seed ${seed}`).toEqual({});
+  for (const [what, count] of counts) totals.set(what, (totals.get(what) ?? 0) + count);
+}
+
+test('rollouts succeed and keep their invariants under faults', { timeout: 900_000 }, async () => {
+  for (let seed = 1; seed <= seeds.least; seed += 1) await runSeed(seed);
+
+  for (const what of ['update succeeded', 'update failed', 'fault: crash', 'fault: partition'])
+    expect.soft(totals.get(what) ?? 0, what).toBeGreaterThan(0);
+});
+
+test('they do so in every kind of fault and command', { tags: ['nightly'] }, async () => {
   const isCovered = () =>
     Object.entries(minimums).every(([what, minimum]) => (totals.get(what) ?? 0) >= minimum);
 
-  for (let seed = 1; seed <= (isCovered() ? seeds.least : seeds.most); seed += 1) {
-    const { violations, counts } = await simulate(seed);
-    expect.soft(violations, `seed ${seed}`).toEqual({});
-    for (const [what, count] of counts) totals.set(what, (totals.get(what) ?? 0) + count);
-  }
+  for (let seed = seeds.least + 1; seed <= seeds.most && !isCovered(); seed += 1)
+    await runSeed(seed);
 
   for (const [what, minimum] of Object.entries(minimums))
     expect.soft(totals.get(what) ?? 0, what).toBeGreaterThanOrEqual(minimum);

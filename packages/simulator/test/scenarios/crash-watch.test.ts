@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test, vi } from 'vitest';
 import { nodeNames, type Result, type Scenario, type Step } from '../../src/index.js';
 import { Simulation } from '../../src/run/simulation.js';
