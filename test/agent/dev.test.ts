@@ -66,6 +66,22 @@ test('an invalid option is reported with the flag that sets it', async () => {
   await expectNothingLeft();
 });
 
+test('a plugin that only has a schedule asks for -every, which calls it', async () => {
+  const { dir, env, flags, expectNothingLeft } = await devSandbox();
+  const source = `export default { name: 'tick', onSchedule: (_, { log }) => log.info('tock') };`;
+  writeFileSync(join(dir, 'tick.mjs'), source);
+  const args = [...tserfDev, ...flags, '-nodes=1', `-use=${dir}/tick.mjs`];
+
+  const refused = await run(process.execPath, args, env);
+  const dev = new Running(process.execPath, [...args, '-every=1s'], env);
+
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('add -every') });
+  await dev.printed(/dev-1: tick: tock/);
+  dev.signal('SIGINT');
+  expect(await dev.exited).toBe(0);
+  await expectNothingLeft();
+});
+
 test("a real server's configuration is refused", async () => {
   const { dir, env, flags } = await devSandbox();
   writeFileSync(join(dir, 'agent.yaml'), 'retry_join: [127.0.0.1:1]');

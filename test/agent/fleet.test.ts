@@ -327,6 +327,22 @@ tokens: [${JSON.stringify(token.entry)}]`);
   });
 });
 
+test('the timeline says so if it cannot read or understand a record', async () => {
+  const entry = { id: '1', at: Date.now(), kind: 'node', type: 'new-kind', nodes: [], facts: {} };
+  write('data/web-1/node-timeline.jsonl', JSON.stringify(entry));
+  mkdirSync(join(dir, 'data/web-1/plugin-timeline.jsonl'));
+  configure(check('{}', 'shop'));
+  const web = await start('web-1');
+
+  const damaged = await on(web, 'timeline');
+  rmSync(join(dir, 'data/web-1/plugin-timeline.jsonl'), { recursive: true });
+  const repaired = await on(web, 'timeline');
+
+  expect(damaged).toMatchObject({ code: 1, stdout: expect.stringContaining('web-1 started') });
+  expect(damaged.stderr).toContain('cannot read its records');
+  expect(repaired.stderr).toBe('Entries may be missing: some need a newer version of tserf\n');
+});
+
 test("another role's secret and plugin code stay away from a node, until it takes that role", async () => {
   write(
     'side.mjs',

@@ -173,5 +173,6 @@ export {
   withSignal,
 } from '@tserf/core/internal';
 export { alignedDelayMs, nextSecond } from './system/aligned-delay.js';
+export { commandName } from './system/processes/run-command.js';
 export { reasonOf } from './system/reason-of.js';
 export { timelineRequest } from './timeline/protocol.js';

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { HandlerRecord } from '@tserf/client';
 import type { ClusterEvent, IncomingRequest, UserEvent } from '@tserf/core';
-import { abortable, formatGoDuration, within } from '@tserf/core/internal';
+import { abortable, within } from '@tserf/core/internal';
 import type { Warning } from '../health/protocol.js';
 import {
   type EventPattern,
@@ -29,6 +29,7 @@ import {
   loadHandlers,
 } from './load-handlers.js';
 import { type Handled, OrderedHandlers, waitingLimit } from './ordered-handlers.js';
+import { reloadFailures } from './reload-failures.js';
 import { type Runner, Runners, type RunnersHost } from './runners.js';
 import { RunningPlugins } from './running-plugins.js';
 import type { SavedSchedules } from './schedule/saved-schedules.js';
@@ -261,28 +262,10 @@ export class Handlers {
     await within(limitMs, started, undefined);
   }
 
-  /**
-   * Describes each plugin that has not taken its options within `limitMs`. One that was already
-   * failing is only a warning, so that it doesn't stand in the way of unrelated changes.
-   */
-  async failures(limitMs: number): Promise<ReloadFailures> {
-    const slow = `it is still starting after ${formatGoDuration(limitMs)}`;
-    const describe = async (plugins: readonly PluginRunner[], state: string) => {
-      const lines = plugins.map(async (plugin) => {
-        const settled = plugin.settled().then(() => plugin.failure);
-        const failure = await within(limitMs, settled, slow);
-        return failure === undefined ? [] : [`The plugin '${plugin.name}' is ${state}: ${failure}`];
-      });
-      return (await Promise.all(lines)).flat();
-    };
-    const failing = [...this.#runners.values()].flatMap(({ plugin }) =>
-      plugin?.failure === undefined || this.#configured.includes(plugin) ? [] : [plugin],
-    );
-    const [errors, warnings] = await Promise.all([
-      describe(this.#configured, 'not working'),
-      describe(failing, 'still not working'),
-    ]);
-    return { errors, warnings };
+  /** Describes the plugins that don't work after the latest configuration. */
+  failures(limitMs: number): Promise<ReloadFailures> {
+    const all = [...this.#runners.values()].flatMap(({ plugin }) => plugin ?? []);
+    return reloadFailures(all, this.#configured, limitMs);
   }
 
   /** Dispatches an event, coalesced as in Serf, to its handlers without blocking. */

@@ -54,7 +54,7 @@ export function leastSelections(configs: readonly HandlerConfig[]): Selection[] 
   const distinct = new Map(scopes.map((scope) => [JSON.stringify(scope), scope]));
   return [...distinct.values()].map((scope) => {
     const isImplied = ({ where }: HandlerConfig) =>
-      Object.entries(scopeOf(where)).every(([tag, pattern]) => scope[tag] === pattern);
+      Object.entries(scopeOf(where)).every(([tag, pattern]) => implies(scope[tag], pattern));
     return selectionOf(
       configs,
       configs.map((each) => (isImplied(each) ? undefined : 'another role')),
@@ -81,6 +81,12 @@ export function dependsOnTags(configs: readonly HandlerConfig[]): boolean {
   return configs.some(
     ({ runs, where }) => isPlugin(runs) && Object.keys(scopeOf(where)).length > 0,
   );
+}
+
+/** Whether the second pattern certainly matches all that the first does, as `db|web` does for `db`. */
+function implies(narrow: string | undefined, wide: string): boolean {
+  if (narrow === undefined || /[([\\]/.test(narrow + wide)) return narrow === wide;
+  return new Set(narrow.split('|')).isSubsetOf(new Set(wide.split('|')));
 }
 
 function scopeOf(where: Tags): Tags {

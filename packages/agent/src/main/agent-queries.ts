@@ -73,10 +73,12 @@ export function agentTarget(
       inventory: () => status.nodes(),
       removeMissing: () => status.removeMissing(),
       timeline({ sinceMs }: { sinceMs: number }) {
-        const { recorder } = recording() ?? {};
-        if (recorder !== undefined) return readTimeline(agent, recorder, sinceMs);
-        const needs = "'handlers', 'operators' or 'http_addr'";
-        throw new TserfError('NOT_FOUND', `only an agent with ${needs} records a timeline`);
+        const records = recording();
+        if (records !== undefined) return readTimeline(agent, records, sinceMs);
+        throw new TserfError(
+          'NOT_FOUND',
+          "this agent records no timeline (ask one that has 'handlers', 'operators' or 'http_addr')",
+        );
       },
     },
     queries: {

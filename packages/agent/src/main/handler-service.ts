@@ -159,7 +159,7 @@ export async function startHandlers(
     (event) => handlers.takeHeld(event),
   );
   const selector = new HandlerSelector(agent, async (config, node, ifUnloadable) => {
-    // An agent that is configured as Serf could be writes no more files than Serf.
+    // With a configuration that Serf could run, the agent writes no more files than Serf.
     if (config.handlers.length > 0 || agent.config.operators || agent.config.httpAddr) {
       const { Recording } = await import('../timeline/recording.js');
       recording ??= new Recording(agent, status);

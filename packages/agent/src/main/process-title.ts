@@ -12,12 +12,12 @@ export function setProcessTitle(): void {
   }
 }
 
-/** Hides a key, and the options of a join provider, because all users can read the title. */
+/** Hides a key, a token, and the options of a join provider, because all users can read the title. */
 export function titleOf(args: readonly string[]): string {
   const shown = args.map((argument, index) => {
-    if (/^--?encrypt$/.test(args[index - 1] ?? '')) return '***';
-    if (/^--?encrypt=/.test(argument)) return '-encrypt=***';
-    return /provider=/.test(argument) ? argument.replace(/^(-[\w-]+=)?.*/s, '$1***') : argument;
+    if (/^--?(encrypt|rpc-auth)$/.test(args[index - 1] ?? '')) return '***';
+    const isSecret = /^--?(encrypt|rpc-auth)=|provider=/.test(argument);
+    return isSecret ? argument.replace(/^(-[\w-]+=)?.*/s, '$1***') : argument;
   });
   return ['tserf', ...shown].join(' ');
 }

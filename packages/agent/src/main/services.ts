@@ -21,10 +21,9 @@ interface ServiceParts {
   readonly records: RecordStore;
   /** See `StartOptions.firstJoin`. */
   readonly firstJoin: Promise<void> | undefined;
+  /** The handler service resolves it, at least for every agent with an HTTP listener. */
+  readonly recorder: PromiseWithResolvers<Recorder>;
 }
-
-/** The handler service records the timeline of every agent with an HTTP listener. */
-const recorders = new WeakMap<Agent, Recorder>();
 
 interface ServiceEntry {
   readonly isEnabled: (config: AgentConfig) => boolean;
@@ -42,9 +41,9 @@ export const services: readonly ServiceEntry[] = [
     // Starts first so that it misses no events. It is always enabled because a reload may add
     // handlers.
     isEnabled: () => true,
-    async load({ records }) {
+    async load({ records, recorder }) {
       const { startHandlers } = await import('./handler-service.js');
-      return (agent) => startHandlers(agent, records, (recorder) => recorders.set(agent, recorder));
+      return (agent) => startHandlers(agent, records, recorder.resolve);
     },
   },
   {
@@ -67,10 +66,10 @@ export const services: readonly ServiceEntry[] = [
   },
   {
     isEnabled: ({ httpAddr }) => httpAddr !== '',
-    async load({ httpApp }) {
+    async load({ httpApp, recorder }) {
       const { startHttp } = await import('../http/http-service.js');
       return async (agent) =>
-        startHttp(agent, await probesOf(agent), recorders.get(agent) as Recorder, httpApp);
+        startHttp(agent, await probesOf(agent), await recorder.promise, httpApp);
     },
   },
   {

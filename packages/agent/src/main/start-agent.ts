@@ -26,6 +26,7 @@ import { dataDirOf } from '../system/data-dir.js';
 import { type Log, type LogRecord, loggerOf, logRecord } from '../system/log/log-record.js';
 import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
+import type { Recorder } from '../timeline/recorder.js';
 import { type AgentConfig, defaultConfig, reloadableOf } from './config/agent-config.js';
 import { LostEventsWarning } from './lost-events-warning.js';
 import { type Agent, services } from './services.js';
@@ -123,6 +124,7 @@ export async function startAgent(
     const discovers = config.discover !== '' || seeds.some(isProviderAddress);
     const ownJoin = seeds.length > 0 ? firstJoin : undefined;
     const searched = Promise.withResolvers<void>();
+    const recorder = Promise.withResolvers<Recorder>();
     const [, cluster, ...starts] = await Promise.all([
       keepsState && records.save(),
       startCluster(
@@ -150,7 +152,9 @@ export async function startAgent(
       // Load the services while the engine's thread is starting.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
-        .map(({ load }) => load({ httpApp, rpcListener, reload, records, firstJoin: ownJoin })),
+        .map(({ load }) =>
+          load({ httpApp, rpcListener, reload, records, recorder, firstJoin: ownJoin }),
+        ),
     ]);
     agent = new NodeAgent<AgentConfig>({
       config,

@@ -3,7 +3,7 @@ import { readJson } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
 import { nodeEntrySchema, type timelineRequest } from './protocol.js';
-import type { Recorder } from './recorder.js';
+import type { Recording } from './recording.js';
 
 const noteLimit = 5_000;
 
@@ -12,7 +12,7 @@ const concurrency = 64;
 
 export async function readTimeline(
   agent: Pick<Agent, 'ask' | 'members'>,
-  recorder: Recorder,
+  recording: Recording,
   sinceMs: number,
 ): Promise<OutputOf<typeof timelineRequest>> {
   const live = agent.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
@@ -21,7 +21,7 @@ export async function readTimeline(
     .filter(({ status, hasNoAgent }) => status === 'failed' && !hasNoAgent);
   const ask = (nodes: readonly string[]) => agent.ask(timelineQuery, { sinceMs }, { nodes });
   const [lines, replies] = await Promise.all([
-    recorder.lines(),
+    recording.recorder.lines(),
     askMembers(live, ask, { tries: 1, concurrency }),
   ]);
   const { outputs, unknown } = outputsOf(replies);
@@ -33,7 +33,7 @@ export async function readTimeline(
       .flatMap((line) => readJson(nodeEntrySchema, line) ?? [])
       .filter(({ at }) => at >= sinceMs),
     notes: notes.slice(-noteLimit),
-    isReadable: recorder.isReadable,
+    isReadable: recording.isReadable,
     silent: [...unknown.keys(), ...failed.map(({ name }) => name)],
     omitted: Math.max(0, notes.length - noteLimit),
   };

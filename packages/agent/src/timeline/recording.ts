@@ -47,7 +47,14 @@ export class Recording {
   async notes(): Promise<TimelineEntry[]> {
     this.#restoring ??= this.#restore();
     await this.#restoring;
+    // The file may have been repaired by the next call.
+    if (!this.#notes.isReadable) this.#restoring = undefined;
     return this.#agent.timeline.recent();
+  }
+
+  /** Whether the last attempt could read all files. */
+  get isReadable(): boolean {
+    return this.recorder.isReadable && this.#notes.isReadable;
   }
 
   async stop(): Promise<void> {

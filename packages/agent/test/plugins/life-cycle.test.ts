@@ -66,7 +66,8 @@ test('an onSchedule that nothing will call is a warning', async () => {
 
 test.each([
   [['-encrypt', 'KEY', '-node=a'], '-encrypt *** -node=a'],
-  [['--encrypt=KEY'], '-encrypt=***'],
+  [['--encrypt=KEY'], '--encrypt=***'],
+  [['-rpc-auth=TOKEN', '-rpc-auth', 'TOKEN'], '-rpc-auth=*** -rpc-auth ***'],
   [['-retry-join=provider=x token=T', '-join', 'provider=y token=T'], '-retry-join=*** -join ***'],
 ])('the process title hides the secrets in %j', (args, shown) => {
   expect(titleOf(['agent', ...args])).toBe(`tserf agent ${shown}`);

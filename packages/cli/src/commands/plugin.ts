@@ -118,7 +118,7 @@ function ownPackages(dir: string): Pick<Scaffold, 'version' | 'sourceOf'> {
 }
 
 /** A link within one project is relative, so that it also works in a colleague's checkout. */
-function linkTo(packageDir: string, from: string): string {
+export function linkTo(packageDir: string, from: string): string {
   const [project = ''] = packageDir.split(`${sep}node_modules${sep}`);
   const isInProject = resolve(from).startsWith(project + sep);
   return isInProject ? relative(from, packageDir).replaceAll(sep, '/') : packageDir;

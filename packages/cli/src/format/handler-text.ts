@@ -99,7 +99,10 @@ function stateText(handler: HandlerRecord, nowMs: number): string {
 }
 
 function versionText({ version, pendingVersion }: HandlerRecord) {
-  const pending = pendingVersion && ` (awaits a restart: ${pendingVersion} is installed)`;
+  const pending =
+    pendingVersion === 'none'
+      ? ' (the package has been removed)'
+      : pendingVersion && ` (awaits a restart: ${pendingVersion} is installed)`;
   return version && showValue(`version ${version}${pending ?? ''}`);
 }
 

@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { linkTo } from '../../src/commands/plugin.js';
 import { readDeclarations } from '../../src/discovery/manifest.js';
 import { run } from '../support/terminal.js';
 
@@ -46,6 +47,13 @@ test('with -command, the package declares a command, and installs no second agen
     expect(manifest.peerDependenciesMeta[peer]).toEqual({ optional: true });
     expect(range, 'later versions of tserf must do').toMatch(/^>=[\d.]+$/);
   }
+});
+
+test("a link to tserf's packages is relative only within their project", () => {
+  const agent = join(home, 'node_modules', '@tserf', 'agent');
+
+  expect(linkTo(agent, dir)).toBe('../../node_modules/@tserf/agent');
+  expect(linkTo(agent, `${home}-other`)).toBe(agent);
 });
 
 test('it never overwrites files', async () => {

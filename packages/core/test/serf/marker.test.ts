@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { asksForCrashWatch, hasMarker, withMarker } from '../../src/serf/marker.js';
+import { asksForCrashWatch, hasMarker, hasNoAgent, withMarker } from '../../src/serf/marker.js';
 import { decodeTags, encodeTags } from '../../src/wire/tags.js';
 
 test.each([true, false])('the marker does not change the decoded tags: %j', (crashWatch) => {
@@ -23,4 +23,14 @@ test('no marker is added to metadata that is full', () => {
   const full = new Uint8Array(512).fill(0xff);
 
   expect(withMarker(full, { crashWatch: true })).toBe(full);
+});
+
+test.each([
+  ['a library member', withMarker(encodeTags({}, 5), { crashWatch: true, hasAgent: false }), true],
+  ['a member of Serf', encodeTags({ role: 'web' }, 5), true],
+  ['an agent', withMarker(encodeTags({}, 5), { crashWatch: true }), false],
+  ['a member whose tags leave no room', new Uint8Array(512).fill(0xff), false],
+  ['a member with protocol 2', encodeTags({ role: 'web' }, 2), false],
+])('whether %s is known to have no agent', (_what, meta, expected) => {
+  expect(hasNoAgent(meta)).toBe(expected);
 });

@@ -27,8 +27,9 @@ export async function readTimeline(
     client.call(timelineRequest, { sinceMs }),
     readRollouts(client, sinceMs),
   ]);
+  const understood = recorded.flatMap((entry) => entrySchema.safeParse(entry).data ?? []);
   const entries = [
-    ...recorded.flatMap((entry) => entrySchema.safeParse(entry).data ?? []),
+    ...understood,
     ...notes.map(({ entry, node }) => entryOf(entry, node)),
     ...rollouts.flatMap(({ entries }) => entries),
   ];
@@ -39,6 +40,7 @@ export async function readTimeline(
     gaps: [
       ...(unheard.size > 0 ? [`no response from ${[...unheard].sort().join(', ')}`] : []),
       ...(isReadable ? [] : ['the agent cannot read its records (see "tserf status")']),
+      ...(understood.length < recorded.length ? ['some need a newer version of tserf'] : []),
       ...(isTruncated ? ['the period has too many entries'] : []),
       ...rollouts.flatMap(({ gap }) => gap ?? []),
     ],

@@ -1,3 +1,4 @@
+import { commandName } from '@tserf/agent/experimental';
 import {
   type HandlerContext,
   runCommand,
@@ -59,14 +60,8 @@ export function execTask(
     },
     onEnd({ result, reason }, { commandLine }, by) {
       context.count(result);
-      const title = `${programOf(commandLine)} ${result}${reason ? ` (${reason})` : ''}`;
+      const title = `${commandName([commandLine].flat().join(' '))} ${result}${reason ? ` (${reason})` : ''}`;
       context.timeline({ title, by, level: result === 'succeeded' ? 'info' : 'warning' });
     },
   };
-}
-
-/** Arguments and variable assignments may contain passwords, so only the audit log has them. */
-function programOf(commandLine: ExecTerms['commandLine']): string {
-  const [, program] = /^\s*([\w./\\:-]+)(?:\s|$)/.exec([commandLine].flat().join(' ')) ?? [];
-  return program === undefined ? 'a command' : `'${program}'`;
 }

@@ -2,6 +2,7 @@ import { PassThrough } from 'node:stream';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
 import { type Connect, connectToAgent } from '@tserf/command/experimental';
 import { invokeCommand, recordIo } from '@tserf/command/testing';
+import { commandLifetimeMs } from '@tserf/signing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { command } from '../../src/exec/commands/index.js';
 import { readStdin } from '../../src/exec/commands/stdin.js';
@@ -106,6 +107,32 @@ test('batches run one after the other, and none starts after a failure', async (
   expect(code).toBe(1);
   expect(await run('-batch=1', 'true')).toMatchObject({ code: 0 });
   expect((await run('-batch=0', 'true')).stderr).toContain('-batch must be a number of nodes');
+});
+
+test('a batch that starts after the first signature has expired gets a new one', async () => {
+  const ada = new TestOperator('ada');
+  await using cluster = await TestCluster.start(exec, { nodes: ['a', 'b'], operators: [ada] });
+  const { now } = Date;
+  let aheadMs = 0;
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + aheadMs);
+  onTestFinished(() => clock.mockRestore());
+  const connect: Connect = async (target) => {
+    const client = await connectToAgent(target);
+    const { ask } = client;
+    const slowly: typeof ask = async function* (query, poll, options) {
+      for await (const reply of ask(query, poll, options)) {
+        if (reply.status === 'ok' && Object(reply.output).end) aheadMs = 2 * commandLifetimeMs;
+        yield reply;
+      }
+    };
+    return Object.assign(client, { ask: slowly });
+  };
+
+  const env = cluster.node('a').env(ada);
+  const { stderr } = await invokeCommand(command, ['-batch=1', 'true'], { env, connect });
+
+  expect(aheadMs).toBeGreaterThan(0);
+  expect(stderr).toContain('Succeeded on 2 of 2 nodes');
 });
 
 describe('an open and silent standard input', () => {

@@ -134,7 +134,7 @@ export async function runCommand(
     const advice = remedy?.({ hasTimedOut: isTimeout(limited), output });
     const text = advice === undefined ? failure : `${failure}; ${advice}`;
     const exitStatus = !wasKilled && result.end.type === 'exited' ? result.end.code : undefined;
-    throw new ShellCommandError(name ?? quotedName(script), text, output, {
+    throw new ShellCommandError(name ?? commandName(script), text, output, {
       wasKilled,
       exitStatus,
     });
@@ -157,8 +157,8 @@ function prepare(command: string | readonly string[], file?: string, dir?: strin
   return { script, program: isWindows ? windowsProgram(words, dir) : shellProgram(script, dir) };
 }
 
-/** Arguments and variable assignments may contain passwords. */
-function quotedName(script: string): string {
+/** Names a command line by its program, since arguments and variable assignments may contain passwords. */
+export function commandName(script: string): string {
   const [, program] = /^\s*([\w./\\:-]+)(?:\s|$)/.exec(script) ?? [];
   return program === undefined ? 'the command' : `'${program}'`;
 }

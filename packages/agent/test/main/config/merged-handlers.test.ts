@@ -215,6 +215,17 @@ describe('entries with different where', () => {
     );
   });
 
+  test.each([
+    ['db|web', [expect.stringContaining('is defined twice')]],
+    ['cache|web', []],
+    ['(x|db|y)z', []],
+  ])('are checked together if %s includes db', async (role, expected) => {
+    await entry('b.yaml', 'where: { role: db }', app('probe'));
+    await entry('c.yaml', `where: { role: "${role}" }`, app('probe'));
+
+    expect(await problems()).toEqual(expected);
+  });
+
   test("are all checked, with their places, but don't keep other nodes from starting", async () => {
     const db = await entry('b.yaml', 'where: { role: db }', app('pg', '[]'));
     const web = await entry('c.yaml', 'where: { role: web }', 'with: { region: us }');
