@@ -31,9 +31,10 @@ const blocks = pages.flatMap(blocksOf);
 const of = (...languages: readonly string[]) =>
   blocks.filter(({ language }) => languages.includes(language));
 
-/** Tutorials, and the command that each one defines itself. */
+/** Pages with a command of their own as an example, and that command. */
 const ownCommands: Readonly<Record<string, string>> = {
   'docs/guides/writing-commands.md': 'backup',
+  'docs/reference/plugin-packages.md': 'backup',
   'examples/feature-flags/README.md': 'flag',
   'packages/rollout/README.md': 'cert',
 };
