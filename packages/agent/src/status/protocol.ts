@@ -133,10 +133,7 @@ const nodeSummarySchema = z.object({
     .optional(),
 });
 
-/**
- * The state of all services and nodes, as one agent sees it. See docs/guides/uptime.md, "Is
- * everything OK?".
- */
+/** The state of all services and nodes, as one agent sees it. See docs/reference/status.md. */
 export const clusterStatusSchema = z.object({
   atMs: time,
   /** The agent's `shutdown_grace`. */

@@ -11,7 +11,7 @@ export const command = defineAgentCommand({
   description: [
     'Shows the services that plugins such as uptime and deploy monitor, on all nodes or the given ones: whether each is up and for how long, its last failure, and its uptime over the last day, week and month.',
     'Warnings, such as a full disk or a certificate that expires soon, are listed after the services.',
-    'Exits with 1 when a service or a node is down, or a load balancer rejects a service. With no arguments, it also exits with 1 whenever "tserf status" would fail. Nodes in maintenance and warnings do not change the exit code by themselves.',
+    'Exits with 1 when a service or a node is down, or a load balancer rejects a service. With no arguments, it also exits with 1 whenever "tserf status" would fail, as for a warning. A node in maintenance does not change the exit code by itself.',
   ],
   flags: {
     watch: bool(
