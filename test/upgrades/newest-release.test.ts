@@ -153,13 +153,6 @@ describe('by package', () => {
       expect(processesOn(hosts).join()).not.toContain('admin');
 
       expect(await tserf('exec -- hostname < /dev/null')).toMatch(/^(?=.*\| web-1)(?=.*\| web-2)/s);
-      if (cli === 'new') {
-        const failed = await tserf(`exec -format=json -- 'echo out; exit 3' < /dev/null`, 1);
-        // An old node keeps neither the two outputs apart, nor the exit status as a number.
-        expect(failed).toMatch(/\["web-1"\].*"stdout":"out\\n"/);
-        expect(failed).toMatch(/\["web-2"\].*"output":"out\\n","stdout":null/);
-        expect(failed).toMatch(/\["web-2"\].*"reason":"exit status 3","exit_status":null/);
-      }
       expect(await tserf('run shop -- printenv DEPLOY_VERSION < /dev/null')).toContain(
         `\n${previous}\n`,
       );

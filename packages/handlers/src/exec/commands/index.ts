@@ -86,7 +86,15 @@ export const command = defineAgentCommand({
     let signed = await signNow();
 
     const ask = memberAsker(client, protocol.queries.poll);
-    const separatesErrors = flags.format === 'json' || undefined;
+    const separating = new Set(flags.format === 'json' ? names : []);
+    const askApart: SessionCommand['ask'] = async (node, poll) => {
+      const separatesErrors = separating.has(node) || undefined;
+      const input = poll.signedCommand ? stdin : undefined;
+      const reply = await ask(node, { ...poll, separatesErrors }, input);
+      // An agent of 0.1.0 refuses that field, and has then run nothing.
+      const isTooOld = reply?.status === 'error' && reply.code === 'INCOMPATIBLE';
+      return isTooOld && separating.delete(node) ? askApart(node, poll) : reply;
+    };
     const signal = interruptSignal(io);
     const outcomes = new Map<string, Outcome>();
     const waiting = names.toSorted(byCodePoint);
@@ -99,8 +107,7 @@ export const command = defineAgentCommand({
         plugin: '@tserf/handlers/exec',
         signedCommand: signed.text,
         ticketFor,
-        ask: (node, poll) =>
-          ask(node, { ...poll, separatesErrors }, poll.signedCommand ? stdin : undefined),
+        ask: askApart,
         output: mergedStreams(context, batch),
         signal,
       };
