@@ -120,6 +120,20 @@ test('the link from "tserf dashboard" grants send access, and its token is remov
   await expectText(page.getByLabel('Responses')).toContain('no handler responded');
 });
 
+test("after the agent's restart, a page from a link says why, and goes on without its token", async () => {
+  const { agent, port } = await startAgent('one', { rpc_anonymous: 'read' });
+  const page = await newTab();
+  await page.goto(await linkOf(agent));
+  await expectText(page.locator('.source')).toBe('Live from one');
+
+  await agent.kill();
+  await startAgent('one', { rpc_anonymous: 'read' }, port);
+
+  await expectText(page.getByRole('alert')).toContain('ends when the agent restarts');
+  await click(page, 'Continue without a token');
+  await expectText(page.locator('.source')).toBe('Live from one');
+});
+
 test.skipIf(process.platform === 'darwin')(
   'each link has its own origin, and a token that does not reveal the key',
   async () => {

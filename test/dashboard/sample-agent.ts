@@ -83,9 +83,12 @@ export class SampleAgent {
         .write(event('state', state));
     }
     if (path === 'api/history') {
-      const { kind, node, limit = 100 } = Object.fromEntries(url.searchParams);
+      const { kind, without, node, limit = 100 } = Object.fromEntries(url.searchParams);
       const found = entries.filter(
-        (each) => (!kind || each.kind === kind) && (!node || each.nodes.includes(node)),
+        (each) =>
+          (!kind || each.kind === kind) &&
+          each.type !== without &&
+          (!node || each.nodes.includes(node)),
       );
       return reply(200, {
         entries: found.slice(0, Number(limit)),

@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { phone } from './chromium.ts';
 import { SampleAgent } from './sample-agent.ts';
-import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
+import { entry, minutesAgo, pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
 import { clusterWith } from './sample-faults.ts';
 import { click, expectText, overflowPixels, patience, settle, withChromium } from './tabs.ts';
 
@@ -17,6 +17,15 @@ async function open(view: string, sample?: Sample) {
   await page.goto(agent.url(view));
   await page.locator('h1').waitFor();
   return { page, agent };
+}
+
+function withStoppedApi(): Sample {
+  const sample = clusterWith({});
+  const stop = { by: 'ada', atMs: minutesAgo(5) };
+  sample.state.services = sample.state.services.map((service) =>
+    service.name === 'api' ? { ...service, state: 'stopped', serving: 0, stop } : service,
+  );
+  return sample;
 }
 
 const rows = (page: Page) => page.locator('[data-row]');
@@ -136,7 +145,8 @@ test('a cluster without resources suggests the command for each rollout kind', a
 test.each([
   ['Cancel the rollout…', 'deploy cancel -rollout=rollout- shop', sampleCluster],
   ['Roll back to 5.11…', 'deploy rollback -to role=api api 5.11', sampleCluster],
-  ['Try 5.13 again…', 'deploy -to role=api', sampleCluster],
+  ['Start…', 'deploy start api', withStoppedApi],
+  ['Roll back to 5.11…', 'deploy rollback -start -to role=api api 5.11', withStoppedApi],
   ['Promote…', 'deploy promote -rollout=rollout- shop', pausedCluster],
 ])('"%s" shows the command to copy, and sends nothing', async (button, command, sample) => {
   const { page, agent } = await open('releases', sample());
@@ -148,6 +158,65 @@ test.each([
   await click(page, 'Close');
   await expectText(page.locator('dialog')).toBe('');
   expect(agent.posts).toEqual([]);
+});
+
+test('a command can be copied, and a failed version gets none that would lack its files', async () => {
+  const { page } = await open('releases');
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+
+  await click(page, 'Roll back to 5.11…');
+  await click(page, 'Copy');
+  await page.getByRole('button', { name: 'Copied' }).waitFor();
+  await click(page, 'Close');
+  await click(page, 'Try 5.13 again…');
+
+  expect(await page.evaluate('navigator.clipboard.readText()')).toBe(
+    'tserf deploy rollback -to role=api api 5.11',
+  );
+  await expectText(page.locator('dialog')).toContain('Repeat the “tserf deploy” command');
+  expect(await page.locator('dialog code').count()).toBe(0);
+});
+
+test('a stopped app is shown as stopped, and not as serving', async () => {
+  const sample = withStoppedApi();
+  sample.state.headline = { level: 'warning', text: 'web-1 has a warning.' };
+  const { page } = await open('releases', sample);
+
+  await expectText(page.locator('h1')).toBe('api is stopped.');
+  await expectText(page.getByLabel('api', { exact: true })).toContain('Stopped by ada');
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await expectText(page.locator('main')).toContain('web-1 has a warning. All 24 nodes are up.');
+});
+
+test('the latest entries drop a result that is corrected, and leave out tag changes', async () => {
+  const { page, agent } = await open('overview');
+  const stop = (minutes: number, type: 'incomplete' | 'succeeded', fields: object) =>
+    entry(minutes, 'release', type, { name: 'blog', action: 'stop', ...fields });
+  const tags = [1, 2, 3, 4, 5, 6].map((n) => entry(n / 100, 'node', 'tags', { nodes: ['web-1'] }));
+  const latest = () => expectText(page.locator('.latest li', { hasText: 'blog' }));
+
+  agent.change({ entries: [stop(0.2, 'incomplete', { record: 'r-provisional' })] });
+  await latest().toContain('incomplete');
+  agent.change({ entries: [...tags, stop(0.1, 'succeeded', { corrects: 'r-provisional' })] });
+
+  await latest().toMatch(/^(?!.*incomplete).*blog/);
+});
+
+test('a query goes to a list of nodes once, and its answers outlast a visit to one', async () => {
+  const { page, agent } = await open('query');
+  await page.getByLabel('Name').fill('  ');
+  await click(page, 'Send query');
+  await page.getByLabel('Name').fill('load');
+  await page.getByLabel('To').fill('web-1, web-2,db-{1,2} role=web, down=a,b');
+
+  await page.getByRole('button', { name: 'Send query' }).dblclick();
+  await page.locator('tbody a').first().click();
+  await page.locator('.node-view').waitFor();
+  await page.goBack();
+
+  await expectText(page.getByLabel('Responses')).toContain('on 4 cores');
+  const to = { name: 'web-1|web-2|db-{1,2}', role: 'web', down: 'a,b' };
+  expect(agent.posts).toEqual([['api/query', { name: 'load', to, payload: '' }]]);
 });
 
 test('the releases view explains why a reconciliation has failed or is waiting', async () => {

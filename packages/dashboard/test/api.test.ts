@@ -5,6 +5,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { type AgentOptions, handlerConfig } from '@tserf/agent';
 import { Recorder } from '@tserf/agent/http';
+import { Cluster } from '@tserf/core';
 import { pause } from '@tserf/core/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import {
@@ -220,7 +221,11 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
     reason: 'disk is full',
     nodes: { count: 12, names: ['db/1'] },
   };
-  const { json } = await pair(withPlugin('flags', { view, history: [ended] }));
+  const { json, db } = await pair(withPlugin('flags', { view, history: [ended] }));
+  // A member without an agent is not a node that has failed to respond.
+  const join = [`127.0.0.1:${db.bindAddress.port}`];
+  await using _service = await Cluster.start({ node: 'service', bind: '127.0.0.1:0', join });
+  await vi.waitFor(async () => expect((await json('/api/state')).nodes).toHaveLength(3), patient);
 
   const resource = {
     kind: { ...kind, plugin: 'flags' },
@@ -237,6 +242,9 @@ test('an agent without the plugin shows a rollout whose coordinator is gone', as
   );
 
   expect((await json('/api/state')).kinds).toEqual([resource.kind]);
+  expect((await json('/api/history?kind=release&without=started')).entries).toMatchObject([
+    { type: 'failed', record: 'r', corrects: 'r-provisional' },
+  ]);
 });
 
 test('a reader does not see the output of a failed step or reconciliation', async () => {

@@ -30,6 +30,7 @@ export {
   historyEntrySchema,
   isInEffect,
   isRolloutAction,
+  provisionalId,
   withoutCorrected,
 } from './protocol/history.js';
 export {

@@ -200,6 +200,11 @@ export const entrySchema = z.object({
     .describe('The description from a plugin, or the command that changed a secret.'),
   version: name.optional(),
   action: historyEntrySchema.shape.action.optional(),
+  record: z.string().optional().describe('Identifies the record of a release that it comes from.'),
+  corrects: z
+    .string()
+    .optional()
+    .describe('Earlier entries with this `record` were provisional. Discard any that you have.'),
   nodes: names,
   nodeCount: z
     .int()
@@ -260,6 +265,7 @@ export const historyRequestSchema = z.strictObject({
     .max(100)
     .optional()
     .describe('Comma-separated kinds of entries: `node`, `release`, `event`, `query` or `plugin`.'),
+  without: z.string().max(100).optional().describe('Leave out the entries of this `type`.'),
   node: z.string().optional().describe('Return only entries about this node.'),
   text: z
     .string()

@@ -12,8 +12,10 @@ export const entries = signal<readonly Entry[]>([]);
 
 export function addEntries(added: readonly Entry[]): void {
   const byId = new Map([...added, ...entries.value].map((entry) => [entry.id, entry]));
+  const corrected = new Set([...byId.values()].map(({ corrects }) => corrects));
   const counts = { node: 0, release: 0, event: 0, query: 0, plugin: 0 };
   entries.value = [...byId.values()]
+    .filter(({ record }) => record === undefined || !corrected.has(record))
     .sort((a, b) => b.at - a.at)
     .filter(({ kind }) => ++counts[kind] <= entriesPerKind);
 }

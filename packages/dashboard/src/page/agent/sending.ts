@@ -1,36 +1,36 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { signal } from '@preact/signals';
 import type { Run, SendRequest } from '../../api/schemas.js';
 import { errorText, stream } from './request.js';
 
 /**
- * Sends messages to nodes and tracks the latest one. `run` is updated as acks and responses arrive.
+ * Sends messages to nodes and tracks the latest one, also while another view is shown. Its `run` is
+ * updated as acks and responses arrive.
  */
-export function useSending() {
-  const [state, setState] = useState<{ run?: Run | undefined; failure?: string }>({});
-  const following = useRef(new AbortController());
-  useEffect(() => () => following.current.abort(), []);
+export function createSender() {
+  const latest = signal<{ run?: Run | undefined; failure?: string }>({});
+  let following = new AbortController();
 
   function forget(): void {
-    following.current.abort();
-    following.current = new AbortController();
-    setState({});
+    following.abort();
+    following = new AbortController();
+    latest.value = {};
   }
 
   async function follow(kind: Run['kind'], body: object, signal: AbortSignal): Promise<void> {
     let run: Run | undefined;
     let failure = 'the connection to the agent was closed, so responses may be missing';
     try {
-      for await (run of stream<Run>(kind, { body, signal })) setState({ run });
+      for await (run of stream<Run>(kind, { body, signal })) latest.value = { run };
     } catch (error) {
       if (!run) failure = errorText(error);
     }
-    if (!signal.aborted && !run?.isOver) setState({ run, failure });
+    if (!signal.aborted && !run?.isOver) latest.value = { run, failure };
   }
 
   function send(kind: Run['kind'], body: Partial<SendRequest>): void {
     forget();
-    void follow(kind, body, following.current.signal);
+    void follow(kind, body, following.signal);
   }
 
-  return { ...state, send, forget };
+  return { latest, send, forget };
 }

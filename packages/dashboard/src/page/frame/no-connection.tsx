@@ -61,11 +61,16 @@ export function SignIn() {
         />
       </label>
       {token.value !== '' && (
-        <Failure reason="the agent does not accept this token, or it has expired" />
+        <Failure reason="the agent does not accept this token: it may have expired, and a link’s token ends when the agent restarts" />
       )}
       <button type="submit" class="button primary">
         Sign in
       </button>
+      {token.value !== '' && (
+        <Button look="link" onClick={() => setToken('')}>
+          Continue without a token
+        </Button>
+      )}
       <p class="hint">
         The token is forgotten when you close this tab. On the agent’s machine, this command prints
         a link that signs you in:

@@ -1,4 +1,4 @@
-import { useSending } from '../agent/sending.js';
+import { createSender } from '../agent/sending.js';
 import { ownName, refusals } from '../agent/state.js';
 import { prefersReducedMotion } from '../browser/media.js';
 import { linkTo, linkToNode, parameter, setParameter } from '../browser/route.js';
@@ -93,8 +93,10 @@ function Summary({ center }: { center: Member }) {
   );
 }
 
+const { latest, send } = createSender();
+
 function TestMessage() {
-  const { send, failure } = useSending();
+  const { failure } = latest.value;
   const refusal = refusals.value.ping;
   return (
     <div class="stack">

@@ -58,10 +58,7 @@ function Impact() {
 
 /** A service without a check receives requests, but nobody knows whether it answers them. */
 const isEveryServiceServed = () =>
-  services.value.every(
-    ({ state, serving }) =>
-      (serving > 0 && state !== 'unchecked') || ['stopped', 'undeployed'].includes(state),
-  );
+  services.value.every(({ state, serving }) => serving > 0 && state !== 'unchecked');
 
 function nodesText(): string {
   const expected = members.value.filter(({ state }) => state !== undefined);

@@ -1,4 +1,5 @@
 import type { ComponentChildren, Ref } from 'preact';
+import { useState } from 'preact/hooks';
 import type { Node } from '../../api/schemas.js';
 import { connection, now } from '../agent/state.js';
 import { linkTo, linkToNode, linkToService } from '../browser/route.js';
@@ -87,7 +88,17 @@ export function Fact({ name, children }: { name: string; children: ComponentChil
 }
 
 export function Command({ children }: { children: string }) {
-  return <code class="command">{children}</code>;
+  const [copied, setCopied] = useState<string>();
+  const copy = () => navigator.clipboard.writeText(children).then(() => setCopied(children));
+  // Browsers only offer the clipboard over HTTPS and on localhost. A click selects the text anyway.
+  return (
+    <code class="command">
+      {children}
+      {isSecureContext && (
+        <button type="button" aria-label={copied === children ? 'Copied' : 'Copy'} onClick={copy} />
+      )}
+    </code>
+  );
 }
 
 /** A suggested command with an explanation. */

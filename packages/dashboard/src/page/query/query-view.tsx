@@ -1,5 +1,5 @@
 import { type Signal, signal } from '@preact/signals';
-import { useSending } from '../agent/sending.js';
+import { createSender } from '../agent/sending.js';
 import { refusals } from '../agent/state.js';
 import { commandLine, toFlags } from '../format/commands.js';
 import { capitalize, count, listParts } from '../format/words.js';
@@ -15,10 +15,11 @@ import { patternsOf, targetsOf } from './targets.js';
 const emptyForm = () => ({ name: signal(''), to: signal(''), payload: signal('') });
 const forms = { query: emptyForm(), event: emptyForm() };
 const chosenKind = signal<keyof typeof forms>('query');
+const { latest, send, forget } = createSender();
 
 /** Sends a query or event, and shows each response as it arrives. */
 export function QueryView() {
-  const { run, failure, send, forget } = useSending();
+  const { run, failure } = latest.value;
   const kind = chosenKind.value;
   const form = forms[kind];
   const message = {
@@ -84,7 +85,12 @@ export function QueryView() {
           <Field label="Name" text={form.name} />
           <Field label="To" text={form.to} otherwise="all nodes, or a tag: role=web" />
           <Field label="Payload" text={form.payload} otherwise="empty" />
-          <button type="submit" class="button primary" disabled={refusal !== undefined}>
+          <button
+            type="submit"
+            class="button primary"
+            disabled={refusal !== undefined}
+            onClick={ignoreSecondClick}
+          >
             {kind === 'query' ? 'Send query' : 'Send event…'}
           </button>
           <Refusal reason={refusal} />
@@ -102,6 +108,11 @@ export function QueryView() {
       </div>
     </>
   );
+}
+
+/** A handler may have side effects, so a double click sends only once. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault();
 }
 
 /**
@@ -126,6 +137,7 @@ function Field({
         value={text.value}
         placeholder={otherwise}
         required={otherwise === undefined}
+        pattern={otherwise === undefined ? '.*\\S.*' : undefined}
         onInput={({ currentTarget }) => {
           text.value = currentTarget.value;
         }}

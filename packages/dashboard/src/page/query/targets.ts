@@ -2,13 +2,17 @@ import { liveMembers, namesOf } from '../model/members.js';
 import { tagOf } from '../model/tags.js';
 
 /**
- * Parses `role=web dc=fra1` into `-to` patterns. Words without `=` are node names, and repeated
- * keys are alternatives.
+ * Parses `role=web dc=fra1` into `-to` patterns. Words without `=` are node names, which commas may
+ * also separate. Repeated keys are alternatives.
  */
 export function patternsOf(text: string): Record<string, string> {
   const patterns = new Map<string, string>();
-  for (const [, key = 'name', pattern = ''] of text.matchAll(/(?=\S)(?:([^\s=]+)=)?(\S*)/g)) {
-    patterns.set(key, patterns.has(key) ? `${patterns.get(key)}|${pattern}` : pattern);
+  for (const [, key, value = ''] of text.matchAll(/(?=\S)(?:([^\s=]+)=)?(\S*)/g)) {
+    const tag = key ?? 'name';
+    // A tag's value may contain a comma, and so may a repetition such as `{1,3}`.
+    const parts = tag === 'name' ? value.match(/(?:\{.*?\}|[^,])+/g) : [value.replace(/,$/, '')];
+    for (const pattern of parts ?? (key ? [''] : []))
+      patterns.set(tag, patterns.has(tag) ? `${patterns.get(tag)}|${pattern}` : pattern);
   }
   return Object.fromEntries(patterns);
 }

@@ -10,11 +10,12 @@ import {
   runningRollout,
   subjectOf,
 } from '../model/rollouts.js';
+import { stopOf } from '../model/services.js';
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
 
 /**
- * The actions currently available for a resource. Each explains its effect and shows its command,
+ * The actions currently available for a resource. Each explains its effect and how to run it,
  * because a web page can't sign with the operator's key.
  */
 export function Actions({ resource }: { resource: Resource }) {
@@ -31,7 +32,10 @@ export function Actions({ resource }: { resource: Resource }) {
           Cancel the {nounOf(running)}…
         </Button>
       )}
-      {broken?.action === 'update' && broken.plan && (
+      {!running && stopOf(resource) && (
+        <Button onClick={() => explainStart(resource)}>Start…</Button>
+      )}
+      {broken?.action === 'update' && (
         <Button onClick={() => explainRetry(resource, broken)}>Try {broken.version} again…</Button>
       )}
       {!running && spec?.previous !== undefined && (
@@ -71,33 +75,40 @@ function explainCancellation(resource: Resource, rollout: Rollout): void {
   });
 }
 
+function explainStart({ name, kind }: Resource): void {
+  openDialog({
+    title: `How to start ${name}`,
+    text: 'Each node starts the version that it should have.',
+    command: kindCommand(kind.command, ['start'], name),
+  });
+}
+
 function explainRollback(resource: Resource, { version, to, previous = '' }: Spec): void {
   const changing = resource.nodes.filter(
     (node) => node.state !== 'unknown' && node.desired === version && node.version !== previous,
   );
   const nodes = count(changing.length);
+  const isStopped = stopOf(resource) !== undefined;
+  const effect = isStopped
+    ? `also starts ${resource.name}, which is stopped now`
+    : `updates ${nodes}, a few at a time, and may restart services`;
   openDialog({
     title: `How to roll ${resource.name} back to ${previous}`,
-    text: `This replaces ${version}, the last version whose rollout succeeded. The rollback updates ${nodes}, a few at a time, and may restart services.`,
+    text: `This replaces ${version}, the last version whose rollout succeeded. The rollback ${effect}.`,
     command: kindCommand(
       resource.kind.command,
-      ['rollback', ...toFlags(to)],
+      ['rollback', ...(isStopped ? ['-start'] : []), ...toFlags(to)],
       resource.name,
       previous,
     ),
   });
 }
 
+/** Offers no command, because only the operator knows where the files of a failed version are. */
 function explainRetry({ name, kind }: Resource, rollout: Rollout): void {
-  const { version, to = {}, plan } = rollout;
   const nodes = count(participantCount(rollout));
-  const limits = plan
-    ? [`-canary=${plan.canary}`, `-batch=${plan.batch}`, `-max-failures=${plan.maxFailures}`]
-    : [];
-  const flags = [...toFlags(to), ...limits];
   openDialog({
-    title: `How to try ${releaseName(name, version)} again`,
-    text: `The same content is rolled out again to up to ${nodes}, a few at a time, which may restart services. Add the arguments of the original rollout to this command:`,
-    command: kindCommand(kind.command, flags),
+    title: `How to try ${releaseName(name, rollout.version)} again`,
+    text: `Repeat the “tserf ${kind.command}” command that ${rollout.by} ran, with the same files. It updates up to ${nodes}, a few at a time, and may restart services.`,
   });
 }

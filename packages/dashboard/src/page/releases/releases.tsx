@@ -17,6 +17,7 @@ import {
   runningRollout,
   subjectOf,
 } from '../model/rollouts.js';
+import { stopOf } from '../model/services.js';
 import { Ago, Command, Headline } from '../parts/text.js';
 import { Actions } from './actions.js';
 import { Failures, troubledNodes } from './failures.js';
@@ -42,7 +43,8 @@ export function Releases() {
 function rank(resource: Resource): number {
   if (runningRollout(resource)) return 0;
   if (recentFailure(resource, now.peek())) return 1;
-  return troubledNodes(resource).length > 0 ? 2 : 3;
+  if (troubledNodes(resource).length > 0) return 2;
+  return stopOf(resource) ? 3 : 4;
 }
 
 /** `resource` is the one that most needs attention. */
@@ -76,6 +78,7 @@ function Summary({ resource }: { resource: Resource }) {
         {resource.name} is <span class="problem">out of sync on {count(troubled)}.</span>
       </>
     );
+  if (stopOf(resource)) return <>{resource.name} is stopped.</>;
   const isKnown = resources.value.every(({ nodes }) =>
     nodes.every(({ state }) => state !== 'unknown'),
   );
@@ -86,6 +89,7 @@ function ResourceSection({ resource }: { resource: Resource }) {
   const { name, kind, spec } = resource;
   const rollout = runningRollout(resource) ?? brokenRollout(resource);
   const section = useRef<HTMLElement>(null);
+  const stop = stopOf(resource);
   const isLinked = parameter('resource') === name;
   useEffect(() => {
     if (isLinked && section.current?.matches('.resource + .resource'))
@@ -105,6 +109,12 @@ function ResourceSection({ resource }: { resource: Resource }) {
           </p>
         ) : (
           <p class="quiet">No rollout has succeeded yet.</p>
+        )}
+        {stop && (
+          <p class="quiet">
+            Stopped by {stop.by}
+            <Ago at={stop.atMs} />
+          </p>
         )}
         <Actions resource={resource} />
       </header>

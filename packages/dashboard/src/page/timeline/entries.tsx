@@ -55,8 +55,11 @@ const latestCount = 6;
 export function Latest({ node, service }: { node?: string; service?: string }) {
   // Fetch extra entries, because the text search also matches unrelated ones.
   const search = service ? { text: service, limit: '100' } : { limit: String(latestCount) };
-  const missing = useHistory({ ...search, ...(node && { node }) });
+  // A rollout changes the tags of each node several times.
+  const without = node ? '' : 'tags';
+  const missing = useHistory({ ...search, without, ...(node && { node }) });
   const shown = entries.value
+    .filter(({ type }) => type !== without)
     .filter(({ nodes }) => !node || nodes.includes(node))
     .filter(({ name }) => !service || name === service)
     .slice(0, latestCount);

@@ -9,11 +9,12 @@ export function newestFirst(entries: readonly Entry[]): Entry[] {
 
 /** Returns one page of the entries that match a request. */
 export function searchHistory(entries: readonly Entry[], request: HistoryRequest): History {
-  const { before, kind, node, text = '', limit } = request;
+  const { before, kind, without, node, text = '', limit } = request;
   const words = text.toLowerCase().match(/\S+/g) ?? [];
   const found = newestFirst(entries).filter((entry) => {
     if (before && byCodePoint(entry.id, before) >= 0) return false;
     if (kind && !kind.split(',').includes(entry.kind)) return false;
+    if (entry.type === without) return false;
     if (node && !entry.nodes.includes(node)) return false;
     const all = words.length > 0 ? textOf(entry) : '';
     return words.every((word) => all.includes(word));
@@ -21,6 +22,7 @@ export function searchHistory(entries: readonly Entry[], request: HistoryRequest
   return { entries: found.slice(0, limit), hasMore: found.length > limit };
 }
 
-function textOf({ id: _id, at: _at, facts, ...rest }: Entry): string {
+function textOf(entry: Entry): string {
+  const { id: _id, at: _at, record: _record, corrects: _corrects, facts, ...rest } = entry;
   return [...Object.values(rest), ...Object.values(facts)].join(' ').toLowerCase();
 }

@@ -153,12 +153,12 @@ async function selectorOf({ to }: Spec): Promise<MemberSelector> {
 }
 
 function resourceNode(
-  { name, status }: SerfMember,
+  { name, status, hasNoAgent }: SerfMember,
   reported: ReportedResource | undefined,
   desired: string | undefined,
 ): ResourceNode | undefined {
   if (reported !== undefined) return reported.here && { name, ...reported.here };
-  return desired === undefined || status === 'left'
+  return desired === undefined || status === 'left' || hasNoAgent
     ? undefined
     : { name, desired, state: 'unknown' };
 }

@@ -1,5 +1,5 @@
 import { entryId } from '@tserf/agent/http';
-import type { HistoryEntry } from '@tserf/rollout/protocol';
+import { type HistoryEntry, provisionalId } from '@tserf/rollout/protocol';
 import type { Entry } from '../../api/schemas.js';
 
 type StartedRollout = Omit<HistoryEntry, 'endedMs' | 'result' | 'nodes'>;
@@ -15,6 +15,7 @@ export function startEntry(rollout: StartedRollout, plugin: string): Entry {
     title: rollout.title,
     version,
     action,
+    record: id,
     by,
     nodes: [],
     facts: { Plugin: plugin, Coordinator: coordinator },
@@ -31,6 +32,7 @@ export function endEntry(rollout: HistoryEntry, plugin: string): Entry {
     id: entryId(at, `${id}-end`),
     at,
     type,
+    corrects: provisionalId(id),
     nodes: nodes.names,
     nodeCount: nodes.count,
     facts,
