@@ -41,7 +41,9 @@ beforeAll(async () => {
     fleet.startWeb('web-3', settings),
   ]);
   await fleet.meet(...names);
-  evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', join: seeds });
+  // It poses as an agent, or nobody would ask it.
+  const serf = { hasAgent: true };
+  evil = await Cluster.start({ node: 'evil', bind: '127.0.0.1:0', join: seeds, serf });
   evil.onQuery('_serf_tserf_plugin/', ({ name }) => {
     asked.add(name);
     const refusal = `${JSON.stringify({ code: 'NO_PLUGIN', message: 'no such plugin' })}\n`;
