@@ -201,7 +201,7 @@ export class SimulatedMembers {
   #setTags(member: MemberState, tags: Tags): void {
     if (isDeepStrictEqual(member.tags, tags)) return;
     member.tags = tags;
-    member.node = { ...member.node, meta: encodeTags(tags, 5) };
+    member.node = { ...member.node, meta: metaOf(tags) };
     this.#announce(member);
   }
 
@@ -223,7 +223,10 @@ export class SimulatedMembers {
 
 const addressOf = (index: number) => Uint8Array.of(127, 101, 0, 1 + (index % addressCount));
 
+/** Adds the marker of a tserf agent. Without it, nobody would ask the member's plugins. */
+const metaOf = (tags: Tags) => Uint8Array.of(...encodeTags(tags, 5), 0x01);
+
 function nodeOf(name: string, address: Uint8Array, port: number): PushPullNode {
-  const meta = encodeTags({}, 5);
+  const meta = metaOf({});
   return { name, address, port, meta, incarnation: 1, state: 'alive', versions: serfVersions(5) };
 }
