@@ -10,14 +10,15 @@ import {
   type QueryAddress,
 } from '@tserf/client/protocol';
 import {
-  decodeFilter,
   decodeMessage,
   decodeSerfMessage,
+  encodeFrame,
   encodeMessage,
   encodePushPull,
   encodeSerfMessage,
   encodeStreamUser,
   encodeTags,
+  FrameDecoder,
   type GossipMessage,
   openPacket,
   type PacketSeal,
@@ -77,8 +78,6 @@ export class SimulatedMembers {
   exchanges: Exchange[] = [];
   readonly #agent: { readonly host: string; readonly port: number };
   readonly #members = new Map<string, MemberState>();
-  /** The members that have yet to get their copy of a query, by its ID. */
-  readonly #awaiting = new Map<number, readonly string[]>();
   readonly #servers: Server[] = [];
   readonly #sockets: UdpSocket[] = [];
   #hasJoined = false;
@@ -137,25 +136,39 @@ export class SimulatedMembers {
     socket.on('error', () => socket.destroy());
     socket.on('data', (chunk: Buffer) => {
       const message = decoder.push(chunk);
-      if (message !== undefined) socket.end(this.#replyTo(message));
+      if (message?.type === 'hello')
+        this.#readPipeline(socket, message.hello.node, decoder.trailing);
+      else if (message !== undefined) socket.end(this.#replyTo(message));
     });
+  }
+
+  /** The agent sends each member its queries through a pipeline. */
+  #readPipeline(socket: Socket, member: string, first: Uint8Array): void {
+    const decoder = new FrameDecoder(seal);
+    let receivedBytes = 0;
+    const read = (chunk: Uint8Array) => {
+      receivedBytes += chunk.length;
+      for (const message of decoder.push(new Uint8Array(chunk)).flatMap(({ messages }) => messages))
+        if (message.type === 'serf') this.#takeQuery(member, message.payload);
+      for (const piece of encodeFrame([{ type: 'ack', receivedBytes }], seal).pieces)
+        socket.write(piece);
+    };
+    socket.removeAllListeners('data').on('data', read);
+    read(first);
   }
 
   #replyTo(message: StreamMessage): Uint8Array {
     if (message.type === 'pushPull') return this.#state();
     if (message.type === 'ping')
       return encodeMessage({ type: 'ack', sequence: message.ping.sequence, payload: undefined });
-    if (message.type === 'user') this.#takeQuery(message.body);
     return new Uint8Array();
   }
 
-  #takeQuery(body: Uint8Array): void {
+  #takeQuery(member: string, body: Uint8Array): void {
     const query = decodeSerfMessage(body);
     if (query.type !== 'query') return;
     const address = parseWireName(query.name);
     const call = decodeQuery(query.payload);
-    const filters = (query.filters ?? []).map(decodeFilter);
-    const names = filters.flatMap((filter) => (filter.type === 'node' ? filter.nodes : []));
     if (address === undefined || call === undefined) return;
     const answer = async (from: string, respond: Responder) => {
       let output: unknown;
@@ -181,21 +194,8 @@ export class SimulatedMembers {
       socket.on('error', () => socket.destroy());
       socket.end(encodeStreamUser(reply)).resume();
     };
-    const name = this.#recipientOf(query.id, names);
-    const respond = this.#members.get(name)?.respond;
-    if (respond !== undefined) void answer(name, respond);
-  }
-
-  /**
-   * The agent sends a copy of a query to each member that it names. Members share their listeners,
-   * so they take the copies in turn.
-   */
-  #recipientOf(id: number, names: readonly string[]): string {
-    const [name = '', ...rest] =
-      this.#awaiting.get(id) ?? names.filter((each) => this.#members.has(each));
-    if (rest.length > 0) this.#awaiting.set(id, rest);
-    else this.#awaiting.delete(id);
-    return name;
+    const respond = this.#members.get(member)?.respond;
+    if (respond !== undefined) void answer(member, respond);
   }
 
   #setTags(member: MemberState, tags: Tags): void {
