@@ -61,7 +61,10 @@ test('a start that fails leaves the app stopped, and one that works applies the 
   await sh('tserf run shop touch data/broken');
   await expect(output('tserf deploy start shop')).rejects.toThrow('(it is stopped again)');
   expect(await processes()).toBe('');
-  await sh('tserf status; tserf run shop rm data/broken');
+  // Going back has restored the release's readers, but not the absence of the secret.
+  const onlyWarning = /^web-1 has a warning.*stopped by.*\n\nweb-1: readable-releases: [^\n]*$/s;
+  await eventually(async () => expect(await sh('! tserf status')).toMatch(onlyWarning), soon);
+  await sh('tserf run shop rm data/broken');
 
   expect(await output('tserf deploy start shop')).toContain('Start of shop succeeded on 1 node');
 
