@@ -28,8 +28,6 @@ export function describeYamlError(
   switch (problem.code) {
     case 'TAB_AS_INDENT':
       return fail('indent with spaces, not with tabs');
-    case 'DUPLICATE_KEY':
-      return fail(`${quoted(/^[^\s:]*/.exec(here.slice(col - 1))?.[0], knownKeys)} is set twice`);
     case 'MULTIPLE_DOCS':
       return fail('a file can contain only one YAML document: remove this line');
     case 'BAD_DQ_ESCAPE':
@@ -95,6 +93,6 @@ function indentOf(line: string): number {
   return line.length - line.trimStart().length;
 }
 
-function quoted(key: string | undefined, knownKeys: ReadonlySet<string>): string {
+export function quoted(key: string | undefined, knownKeys: ReadonlySet<string>): string {
   return key !== undefined && knownKeys.has(key) ? `'${key}'` : 'this key';
 }

@@ -18,7 +18,7 @@ import {
   SourceSyntaxError,
   type SourceValue,
 } from './source-tree.js';
-import { describeYamlError, quoteIt, separatorProblem } from './yaml-errors.js';
+import { describeYamlError, quoted, quoteIt, separatorProblem } from './yaml-errors.js';
 
 interface SourceOptions {
   readonly isYaml: boolean;
@@ -44,7 +44,8 @@ export function readSource(
     version: '1.2',
     schema: 'core',
     prettyErrors: false,
-    uniqueKeys: isYaml,
+    // The library compares each key with all others, which takes seconds for a large map.
+    uniqueKeys: false,
   });
 
   const end = document.contents?.range?.[1] ?? 0;
@@ -74,7 +75,7 @@ export function readSource(
     ? 'comments must start with "#"'
     : separatorProblem(first, knownKeys);
   if (typo !== undefined) throw new SourceSyntaxError(typo, { line: 1, column: 1 });
-  return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
+  return new YamlReader(text, lines, { isYaml, knownKeys }).value(contents, 0, 0);
 }
 
 function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOptions) {
@@ -90,11 +91,13 @@ function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOpt
 class YamlReader {
   readonly #text: string;
   readonly #lines: LineCounter;
+  readonly #isYaml: boolean;
   readonly #knownKeys: ReadonlySet<string>;
 
-  constructor(text: string, lines: LineCounter, knownKeys: ReadonlySet<string>) {
+  constructor(text: string, lines: LineCounter, { isYaml, knownKeys }: Required<SourceOptions>) {
     this.#text = text;
     this.#lines = lines;
+    this.#isYaml = isYaml;
     this.#knownKeys = knownKeys;
   }
 
@@ -110,6 +113,7 @@ class YamlReader {
     }
     if (isMap(node)) {
       const entries = node.items.map((pair) => this.#entry(pair.key, pair.value, depth));
+      if (this.#isYaml) this.#rejectDuplicates(entries);
       return { type: 'map', entries, at };
     }
     if (from === to) throw new SourceSyntaxError(this.#missing(keyOffset), this.#at(keyOffset));
@@ -127,6 +131,16 @@ class YamlReader {
     // Use the key as written, so that `1.10:` is the key "1.10".
     const key = typeof node.value === 'string' ? node.value : this.#text.slice(from, to);
     return { key, at, value: this.value(value, depth + 1, from) };
+  }
+
+  #rejectDuplicates(entries: readonly SourceEntry[]): void {
+    const seen = new Set<string>();
+    for (const { key, at } of entries) {
+      if (seen.has(key)) {
+        throw new SourceSyntaxError(`${quoted(key, this.#knownKeys)} is set twice`, at);
+      }
+      seen.add(key);
+    }
   }
 
   /** Rejects aliases, anchors and tags, which are usually just strings that lack quotes. */
