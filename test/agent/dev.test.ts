@@ -75,7 +75,7 @@ test('a plugin that only has a schedule asks for -every, which calls it', async 
   const refused = await run(process.execPath, args, env);
   const dev = new Running(process.execPath, [...args, '-every=1s'], env);
 
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('add -every') });
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('pass -every') });
   await dev.printed(/dev-1: tick: tock/);
   dev.signal('SIGINT');
   expect(await dev.exited).toBe(0);

@@ -263,7 +263,10 @@ async function* pluginProblems(
     if (schedule !== undefined && hasOnSchedule === false)
       yield invalid([schedule.type], `${plugin} has no onSchedule function`);
     if (schedule === undefined && hasOnSchedule && events.length === 0)
-      yield invalid(['use'], `${plugin} only runs on a schedule: add 'every' or 'cron'`);
+      yield invalid(
+        ['use'],
+        `${plugin} only runs on a schedule: add 'every' or 'cron', or pass -every to tserf dev`,
+      );
     const triggers = schedule === undefined ? events : [...events, 'schedule'];
     // An explicit `on` has already been validated by the schema.
     for (const key of on === undefined ? keysWithoutEffect(handler, triggers) : []) {

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { cpuRatio } from '../../../core/test/cpu-time.js';
 import { SourceSyntaxError, type SourceValue } from '../../src/config/source-tree.js';
 import { readSource } from '../../src/config/yaml-source.js';
 import { knownKeys } from '../../src/main/config/decode-settings.js';
@@ -144,4 +145,15 @@ describe('a YAML file', () => {
       }),
     );
   });
+});
+
+test('the time for a map grows in proportion to its keys', async () => {
+  const mapOf = (length: number) => Array.from({ length }, (_, key) => `k${key}: 1`).join('\n');
+
+  const ratio = await cpuRatio(
+    () => readYaml(mapOf(30_000)),
+    () => Array.from({ length: 150 }, () => readYaml(mapOf(200))),
+  );
+
+  expect(ratio).toBeLessThan(8);
 });

@@ -72,8 +72,7 @@ export async function agentConfig(
   } catch (cause) {
     if (source.type !== 'plugin' || !(cause instanceof ConfigError)) throw cause;
     // The user has written flags, not an entry of `handlers`.
-    const message = cause.message.replaceAll("'handlers[0].", "'-");
-    throw new Error(message.replace("add 'every' or 'cron'", 'add -every'), { cause });
+    throw new Error(cause.message.replaceAll("'handlers[0].", "'-"), { cause });
   }
 }
 

@@ -176,3 +176,11 @@ test.each([
   expect(code).toBe(1);
   expect(stderr).toMatch(/^this is a Serf agent, which cannot list its handlers/);
 });
+
+test('it says when the package of a running plugin has been removed', async () => {
+  const handlers = [handler({ version: '1.0.0', pendingVersion: 'none' })];
+
+  const { stdout } = await run(['handlers'], fakeAgent({ handlers }));
+
+  expect(stdout).toContain('version 1.0.0 (the package has been removed)');
+});

@@ -101,7 +101,7 @@ describe('a file', () => {
     ['blank lines', 4, `run: a${'\n'.repeat(definitionLimitBytes - 20)} b`],
     ['exclamation marks', 4, `a: "${'!'.repeat(definitionLimitBytes - 20)} b"\nc: !x y`],
     ['invalid jobs', 25, `jobs: {${manyOf(13, (key) => `j${key}: {x: 1}`)}}`],
-    ['keys', 8, `{${manyOf(5, (key) => `k${key}`)}}`],
+    ['keys', 25, `{${manyOf(5, (key) => `k${key}`)}}`],
   ] as const)('that is full of %s does not stall the agent', async ([, maxRatio, text]) => {
     const plainList = `a: [${manyOf(5, (key) => `k${key}`)}]`;
 

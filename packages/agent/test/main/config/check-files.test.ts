@@ -299,7 +299,7 @@ test('a schedule that can never run is reported with its line number', async () 
       ":3:3: 'handlers[0].cron': Invalid value for hour: 25 (example: "30 3 * * mon-fri")",
       ":5:3: 'handlers[1].timezone': unknown time zone 'Mars' (example: America/New_York)",
       ":8:3: 'handlers[2].every': plugin 'untimed' has no onSchedule function",
-      ":9:3: 'handlers[3].use': plugin 'timed' only runs on a schedule: add 'every' or 'cron'",
+      ":9:3: 'handlers[3].use': plugin 'timed' only runs on a schedule: add 'every' or 'cron', or pass -every to tserf dev",
     ]
   `);
 });
