@@ -54,6 +54,8 @@ export class Owner {
     const { journal, changer } = this.#parts;
     return this.#run({ isGoingBack: true }, async (installed, change) => {
       if (journal.awaits(change.rollout)) return changer.undo(installed, change);
+      // A restart that has failed was never confirmed, so the earlier settings are still on record.
+      if (!this.#works(installed)) await changer.undo(installed, change);
       if (this.#works(installed) && (await change.resource.isStale?.(installed)) === false) return;
       await this.#apply(installed, change);
     });

@@ -137,3 +137,27 @@ test('a first release that cannot be undone leaves nothing to catch up with', as
 
   expect((await deploy('1')).end?.result).toBe('succeeded');
 });
+
+test('an undo of secrets that is repeated after a crash still restores the settings', async () => {
+  const { world, web, client } = await runningCluster(2);
+  const service = web[0].service();
+  const { secrets } = service;
+  service.settings = 'verbose';
+  const rollout = await world.finish(
+    client.setSecrets('shop', 's1', { plan: { pauseMs: minute } }),
+  );
+  await world.until(() => service.isServing && secrets.applied === 's1');
+  await world.clock.run(10 * second);
+  await world.finish(client.operator.control('cancel', 'shop/secrets', rollout));
+  await world.until(() => secrets.applied === undefined);
+  service.sicken('lasting');
+  await world.until(() => secrets.applied === 's1');
+  web[0].crash(second);
+  await world.until(() => secrets.stored === undefined);
+  await world.clock.run(second / 2);
+  service.sicken(undefined);
+
+  await world.finish(client.follow(rollout));
+
+  expect(service.active).toMatchObject({ settings: 'initial', secrets: undefined });
+});
