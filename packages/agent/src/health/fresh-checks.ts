@@ -1,4 +1,4 @@
-import { within } from '@tserf/core/internal';
+import { type AgentClock, waitAtMost } from '../system/clock.js';
 import type { CheckResult } from './check.js';
 import type { FreshCheck } from './service-report.js';
 
@@ -24,18 +24,20 @@ interface Entry {
  * docs/internals/protocol/rollouts.md, "Availability".
  */
 export class FreshChecks {
+  readonly #clock: AgentClock;
   readonly #run: (service: string) => Promise<CheckResult | undefined>;
   readonly #entries = new Map<string, Entry>();
 
   /** @param run Checks a service once. It must never reject, and must enforce its own timeout. */
-  constructor(run: (service: string) => Promise<CheckResult | undefined>) {
+  constructor(clock: AgentClock, run: (service: string) => Promise<CheckResult | undefined>) {
+    this.#clock = clock;
     this.#run = run;
   }
 
   /** Returns the cached result, if it is still fresh. */
   recent(service: string): FreshCheck | undefined {
     const latest = this.#entries.get(service)?.latest;
-    return latest && performance.now() - latest.atMs < latest.forMs ? latest.check : undefined;
+    return latest && this.#clock.nowMs() - latest.atMs < latest.forMs ? latest.check : undefined;
   }
 
   /**
@@ -48,8 +50,8 @@ export class FreshChecks {
     const entry = this.#entries.get(service) ?? { running: undefined, latest: undefined };
     this.#entries.set(service, entry);
     entry.running ??= this.#refresh(service, entry);
-    await within(waitMs, entry.running, undefined);
-    const consecutiveFailures = failuresOf(this.#entries.get(service));
+    await waitAtMost(this.#clock, waitMs, entry.running);
+    const consecutiveFailures = failuresOf(this.#entries.get(service), this.#clock.nowMs());
     return this.recent(service) ?? { status: 'running', consecutiveFailures };
   }
 
@@ -59,10 +61,10 @@ export class FreshChecks {
   }
 
   async #refresh(service: string, entry: Entry): Promise<void> {
-    const startMs = performance.now();
-    const earlierFailures = failuresOf(entry);
+    const startMs = this.#clock.nowMs();
+    const earlierFailures = failuresOf(entry, startMs);
     const check = outcomeOf(await this.#run(service), earlierFailures);
-    const atMs = performance.now();
+    const atMs = this.#clock.nowMs();
     entry.latest = { check, atMs, forMs: atMs - startMs < waitMs ? reuseMs.timely : reuseMs.late };
     entry.running = undefined;
   }
@@ -74,8 +76,8 @@ function outcomeOf(result: CheckResult | undefined, earlierFailures: number): Fr
   return { status: 'failed', problem: result.problem, consecutiveFailures: earlierFailures + 1 };
 }
 
-function failuresOf(entry: Entry | undefined): number {
+function failuresOf(entry: Entry | undefined, nowMs: number): number {
   if (entry?.latest?.check.status !== 'failed') return 0;
-  const isRecent = performance.now() - entry.latest.atMs < failureMemoryMs;
+  const isRecent = nowMs - entry.latest.atMs < failureMemoryMs;
   return isRecent ? entry.latest.check.consecutiveFailures : 0;
 }

@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogLevel, Tags } from '@tserf/core';
-import { byCodePoint, errorText, within } from '@tserf/core/internal';
+import { byCodePoint, errorText } from '@tserf/core/internal';
 import { downServices, hasUnlistedDown, mayBeDown } from '../node/tags/down-tag.js';
 import { drainedServices, drainTag, isDrained } from '../node/tags/drain-tag.js';
 import { nextPortsTag, portsTag } from '../node/tags/ports-tag.js';
+import { type AgentClock, realClock, waitAtMost } from '../system/clock.js';
 import type { CheckResult } from './check.js';
 import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
@@ -25,7 +26,12 @@ import type { Watcher } from './watcher.js';
 
 export interface NodeServicesHost extends Partial<NodePoolsHost> {
   /** Omitted for a node that has no cluster to ask. */
-  readonly balancers?: Balancers;
+  readonly balancers?: Pick<
+    Balancers,
+    'ask' | 'foresee' | 'recent' | 'poolsOf' | 'forgetConfirmation' | 'tagsAnnounced'
+  >;
+  /** Default: the real one. */
+  readonly clock?: AgentClock;
   setTag(owner: object, name: string, value: string | undefined): Promise<void>;
   /** Immediately broadcasts any `down` tag change that is being held back by rate limiting. */
   flushTags(): Promise<void>;
@@ -48,10 +54,11 @@ const firstChecksLimitMs = 2_000;
 export class NodeServices {
   readonly pools: NodePools;
   readonly #host: NodeServicesHost;
+  readonly #clock: AgentClock;
   readonly #plugins = new Set<Watcher>();
   /** Declarations by plugin. During a reload, this also contains those of stopped plugins. */
   readonly #declarations = new Map<Watcher, ReadonlyMap<string, ServiceDeclaration>>();
-  readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
+  readonly #fresh: FreshChecks;
   #reloads = 0;
   #isInMaintenance = false;
   #startupGraceEndMs: number | undefined;
@@ -65,11 +72,13 @@ export class NodeServices {
 
   constructor(host: NodeServicesHost) {
     this.#host = host;
+    this.#clock = host.clock ?? realClock;
+    this.#fresh = new FreshChecks(this.#clock, (name) => this.#checkForLease(name));
     this.pools = new NodePools({ members: () => [], ...host });
   }
 
   /**
-   * The `performance.now()` time at which the services' startup grace period expires. Undefined
+   * When the services' startup grace period expires, on the monotonic clock. Undefined
    * once the plugins have started.
    */
   get startupGraceEndMs(): number | undefined {
@@ -78,7 +87,7 @@ export class NodeServices {
 
   /** Grants a grace period to every service that is watched between now and `endStartup`. */
   beginStartup(graceMs: number): void {
-    if (graceMs > 0) this.#startupGraceEndMs = performance.now() + graceMs;
+    if (graceMs > 0) this.#startupGraceEndMs = this.#clock.nowMs() + graceMs;
   }
 
   endStartup(): void {
@@ -92,7 +101,7 @@ export class NodeServices {
    */
   async drainStarting(): Promise<void> {
     const checks = [...this.#plugins].map((plugin) => plugin.firstChecks());
-    await within(firstChecksLimitMs, Promise.all(checks), undefined);
+    await waitAtMost(this.#clock, firstChecksLimitMs, Promise.all(checks));
     this.#drainsStarting = true;
     await this.#updateDrain();
   }
@@ -221,7 +230,7 @@ export class NodeServices {
 
   /** Records the tags being announced to the cluster, and the subset that the operator set. */
   tagsAnnounced(tags: Tags, operatorTags: Tags): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.nowMs();
     const recent = this.#replaced.filter(({ atMs }) => nowMs - atMs < propagationMs);
     this.#replaced = [...recent, { tags: this.#announced, atMs: nowMs }];
     // Discard the cached success of a service that has just gone down, so that it doesn't override
@@ -335,7 +344,7 @@ export class NodeServices {
         isDrained(this.#operatorTags, name) ||
         [...this.#plugins].some((plugin) => plugin.isStarting(name)),
       declarations: this.#declarationsOf(name),
-      sinceReturnMs: performance.now() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
+      sinceReturnMs: this.#clock.nowMs() - (lastCovering?.atMs ?? Number.NEGATIVE_INFINITY),
       fresh,
       routing: this.#host.balancers?.recent(name),
       pools: this.#host.balancers?.poolsOf(name),

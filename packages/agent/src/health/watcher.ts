@@ -1,5 +1,6 @@
-import { byCodePoint, pause } from '@tserf/core/internal';
+import { byCodePoint } from '@tserf/core/internal';
 import { downTag } from '../node/tags/down-tag.js';
+import { type AgentClock, realClock } from '../system/clock.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { Supervise } from '../system/supervisor.js';
 import type { CheckResult } from './check.js';
@@ -24,6 +25,8 @@ export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'
 export interface WatcherHost {
   readonly log: Readonly<Record<'debug' | 'info' | 'warn' | 'error', (text: string) => void>>;
   readonly supervise: Supervise;
+  /** Default: the real one. */
+  readonly clock?: AgentClock;
   gauge(
     name: HealthGauge,
     value: number | undefined,
@@ -73,10 +76,11 @@ export class Watcher {
   /** States by service name. May be seeded with persisted state before calling `watch`. */
   readonly states = new Map<string, CheckState>();
   readonly #host: WatcherHost;
+  readonly #clock: AgentClock;
   readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
   readonly #onDowntime: (name: string, downtime: Downtime) => void;
   readonly #watched = new Map<string, Watched>();
-  /** Starting services, with the `performance.now()` time at which their grace period expires. */
+  /** Starting services, with the time on the monotonic clock at which their grace period expires. */
   readonly #starting = new Map<string, number>();
   #tag = '';
 
@@ -87,6 +91,7 @@ export class Watcher {
     onDowntime: (name: string, downtime: Downtime) => void = () => {},
   ) {
     this.#host = host;
+    this.#clock = host.clock ?? realClock;
     this.#onResult = onResult;
     this.#onDowntime = onDowntime;
   }
@@ -221,13 +226,14 @@ export class Watcher {
 
   #run(name: string, watched: Watched): Promise<void> {
     const { every } = watched.service;
+    const clock = this.#clock;
     /** Undefined until the service has finished starting. */
     let dueMs: number | undefined;
     const wait = (signal: AbortSignal) => {
       if (dueMs === undefined && this.isStarting(name))
-        return pause(Math.min(every, startingCheckMs), signal);
-      dueMs = nextCheckMs(dueMs, every);
-      return pause(dueMs - performance.now(), signal);
+        return clock.pause(Math.min(every, startingCheckMs), signal);
+      dueMs = nextCheckMs(clock, dueMs, every);
+      return clock.pause(dueMs - clock.nowMs(), signal);
     };
     const check = (signal: AbortSignal) => {
       if (dueMs !== undefined) return this.#checkScheduled(name, watched, signal);
@@ -288,7 +294,7 @@ export class Watcher {
     watched.inconclusive = 0;
     const before = this.states.get(name) ?? newService;
     const startsUntilMs = this.#starting.get(name) ?? Number.NEGATIVE_INFINITY;
-    if (result.problem !== undefined && performance.now() < startsUntilMs) {
+    if (result.problem !== undefined && this.#clock.nowMs() < startsUntilMs) {
       this.states.set(name, { ...before, reason: result.problem });
       if (wasInDoubt) this.#host.changed?.();
       return;
@@ -331,14 +337,14 @@ export class Watcher {
 }
 
 /** When the check after the one at `lastMs` is due, on the monotonic clock. */
-function nextCheckMs(lastMs: number | undefined, everyMs: number): number {
+function nextCheckMs(clock: AgentClock, lastMs: number | undefined, everyMs: number): number {
   if (lastMs === undefined) {
     const stepMs = Math.min(slotMs, everyMs / 5);
-    const randomMs = performance.now() + Math.random() * Math.min(everyMs, firstCheckMs);
+    const randomMs = clock.nowMs() + clock.random() * Math.min(everyMs, firstCheckMs);
     return stepMs * Math.floor(randomMs / stepMs);
   }
   const dueMs = lastMs + everyMs;
   // Skip missed checks, but keep the phase so that services stay staggered.
-  const lateMs = performance.now() - dueMs;
+  const lateMs = clock.nowMs() - dueMs;
   return lateMs > everyMs ? dueMs + everyMs * Math.floor(lateMs / everyMs) : dueMs;
 }

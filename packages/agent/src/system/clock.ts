@@ -19,3 +19,14 @@ export const realClock: AgentClock = {
   pause,
   random: () => Math.random(),
 };
+
+/** Resolves when `work` does, or after `limitMs`. */
+export async function waitAtMost(
+  clock: AgentClock,
+  limitMs: number,
+  work: Promise<unknown>,
+): Promise<void> {
+  const late = Promise.withResolvers<void>();
+  const timer = clock.after(limitMs, late.resolve);
+  await Promise.race([work, late.promise]).finally(() => timer.cancel());
+}

@@ -6,12 +6,14 @@ import type { ResourceHealth } from '../resource/resource.js';
 /** A generous overall timeout that only serves as a fallback. Each check has its own timeout. */
 const checkLimitMs = 3_600_000;
 
+type AgentServices = Pick<Services, 'watch' | 'remove' | 'declare'>;
+
 /**
  * Declares the services of this plugin's resources to the agent, which monitors their health
  * between rollouts.
  */
 export class DeclaredServices {
-  readonly #services: Services;
+  readonly #services: AgentServices;
   #watched: ReadonlySet<string> = new Set();
   /**
    * Whether a newly watched service is assumed to be up. This is true for a freshly installed
@@ -20,7 +22,7 @@ export class DeclaredServices {
    */
   #assumesUp = false;
 
-  constructor(services: Services) {
+  constructor(services: AgentServices) {
     this.#services = services;
   }
 

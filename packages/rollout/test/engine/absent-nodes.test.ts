@@ -3,9 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { graceMs } from './world/agent-inventory.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
-import { pluginNames } from './world/machine.js';
+import { type Machine, pluginNames } from './world/machine.js';
 
 const lastServing = { result: 'failed', code: 'last-serving-node' };
+const shopOn = ({ agent }: Machine) =>
+  agent?.inventory.status().services.find(({ name }) => name === 'shop');
+
 const autoscaled = {
   tags: { role: 'web' },
   services: ['shop'],
@@ -140,7 +143,7 @@ test.for([{}, { role: 'web' }])(
     web[1].crash();
     await clock.run(minute);
 
-    expect(ops.agent?.inventory.status().services).toMatchObject([{ serving: 1, total: 1 }]);
+    expect(shopOn(ops)).toMatchObject({ serving: 1, total: 1 });
     expect(await deploy('2', { to })).toMatchObject({
       end: { result: 'succeeded' },
       nodes: [{ name: 'web-1' }],
@@ -178,7 +181,7 @@ test('a dead server keeps its release in the inventory when a first release is u
   expect((await deploy('bad')).end).toMatchObject({ result: 'failed' });
   await clock.run(minute);
 
-  expect(ops.agent?.inventory.status().services).toMatchObject([{ state: 'outage' }]);
+  expect(shopOn(ops)).toMatchObject({ state: 'outage' });
 });
 
 test.for([

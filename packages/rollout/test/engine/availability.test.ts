@@ -112,7 +112,7 @@ describe('with one of two servers unavailable', () => {
   test('a reconciliation waits while the other server has stopped reporting the service', async () => {
     const { clock, web, deploy, versions } = await runningCluster(2);
     await deploy('2', { to: { zone: 'b' } });
-    Object.assign(web[1].agent?.services ?? {}, { known: () => undefined });
+    Object.assign(web[1].agent?.services.node ?? {}, { known: () => undefined });
     web[0].tags = { role: 'web', zone: 'b' };
 
     await clock.run(minute);

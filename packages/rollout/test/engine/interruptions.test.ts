@@ -1,8 +1,8 @@
 // @module-tag ci
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { NodeServices } from '../../../agent/src/health/node-services.js';
 import { fingerprintOf } from '../../src/coordinator/intent.js';
 import { ChangeJournal } from '../../src/switching/journal.js';
-import type { AgentServices } from './world/agent-services.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
@@ -28,7 +28,7 @@ describe('a target whose plugin stops while its agent keeps the lease', () => {
     const rollout = await world.finish(client.update('shop', '2', { plan }));
     await world.until(() => latest()?.pausedUntilMs);
 
-    vi.spyOn(web[0].agent?.services as AgentServices, 'probe').mockReturnValue(undefined);
+    vi.spyOn(web[0].agent?.services.node as NodeServices, 'probe').mockResolvedValue(undefined);
     await world.finish(client.operator.control('promote', 'shop', rollout));
 
     expect((await world.finish(client.follow(rollout))).end?.code).toBe('node-failed');
@@ -37,13 +37,17 @@ describe('a target whose plugin stops while its agent keeps the lease', () => {
 });
 
 test('a target does not apply if a reload has moved the resource to a service that is not leased', async () => {
-  const { world, web, begin, versions } = await runningCluster(3);
+  const { world, web, ops, begin, versions } = await runningCluster(3);
   const rollout = begin('shop.conf', 'a');
   await world.until(() => versions('shop.conf')[0] === 'a');
 
   Object.assign(web[2].engine('files').parts.host.resource('shop.conf') ?? expect.unreachable(), {
     service: 'blog',
   });
+  const { coordinator } = ops.engine('files').parts;
+  await world.until(() => coordinator.rollouts[0]?.nodes[2]?.state === 'rejected');
+  // Otherwise the node would catch up by itself after the commit.
+  web[2].refusal = 'not yet';
 
   expect((await world.finish(rollout)).nodes[2]).toMatchObject({
     state: 'rejected',

@@ -1,6 +1,6 @@
 // @module-tag ci
 import { describe, expect, test, vi } from 'vitest';
-import type { AgentServices } from './world/agent-services.js';
+import type { NodeServices } from '../../../agent/src/health/node-services.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, setWaits, statesOf } from './world/cluster.js';
@@ -138,7 +138,7 @@ test('a rollout waits for a switched node whose agent restarts', async () => {
 test('slow checks that never pass at the same time do not hold up the commit', async () => {
   const { clock, web, finish } = await halfway(3);
   for (const [index, { agent }] of web.slice(0, 2).entries())
-    vi.spyOn(agent?.services as AgentServices, 'probe').mockImplementation((name) => ({
+    vi.spyOn(agent?.services.node as NodeServices, 'probe').mockImplementation(async (name) => ({
       name,
       availability: Math.floor(clock.nowMs / 5_000) % 4 === 2 * index ? 'serving' : 'pending',
     }));

@@ -193,7 +193,7 @@ test('maintenance need not keep the last server of an app that is being stopped'
   const { world, web, client } = await runningCluster(1);
   const app = web[0].service();
   void client.operator.stop('shop');
-  await world.until(() => web[0].agent?.services.known('shop')?.availability === 'empty');
+  await world.until(() => web[0].agent?.services.node.known('shop')?.availability === 'empty');
   // The node announces the stop before it drains.
   expect(app.isServing).toBe(true);
 

@@ -41,7 +41,7 @@ describe('a migration', () => {
 
     const rollout = await untilMigrating();
     expect(latest()?.nodes.map(({ state }) => state)).toEqual(['waiting', 'migrating', 'waiting']);
-    expect(web[1].agent?.services.probe('shop')?.availability).toBe('serving');
+    expect(web[1].agent?.services.node.known('shop')?.availability).toBe('serving');
 
     expect(await world.finish(client.follow(rollout))).toMatchObject({
       end: { result: 'succeeded' },

@@ -5,8 +5,9 @@ import { runningCluster, statesOf } from './world/cluster.js';
 
 describe('a node that dies', () => {
   test('just before the rollout is skipped', async () => {
-    const { web, deploy } = await runningCluster(3);
+    const { clock, web, ops, deploy } = await runningCluster(3);
     web[1].crash();
+    clock.after(5 * second, () => ops.missing.set(web[1], 'failed'));
 
     const progress = await deploy('2');
 

@@ -52,14 +52,7 @@ test('a returning node stays out if its agent has joined before the plugin has s
 test('nodes that return together do not wait for each other', async () => {
   const { world, web } = await runningCluster(2);
   world.network.drops = ({ name }) => name === 'digest' || name === 'survey';
-  for (const machine of web) {
-    // The world's members lack the tags that plugins set.
-    machine.as = (status) => {
-      const drain = machine.agent?.services.isOut('shop') && { drain: 'shop' };
-      return { name: machine.name, status, tags: { ...machine.tags, ...drain } };
-    };
-    machine.crash(second);
-  }
+  for (const machine of web) machine.crash(second);
   const isServed = () => web.some((machine) => machine.service().isServing);
   await world.until(() => web.every(({ agent }) => agent?.isStarted));
   expect(isServed()).toBe(false);

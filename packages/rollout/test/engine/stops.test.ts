@@ -256,7 +256,7 @@ describe('a stop', () => {
 });
 
 describe('a node that runs a stopped app', () => {
-  const declaredOn = (machine: Machine) => machine.agent?.services.list()[0];
+  const declaredOn = (machine: Machine) => machine.agent?.services.node.list()[0];
 
   test('drains first if it has heard of the stop in time, and says that it still runs', async () => {
     const { world, clock, web, client, stopped } = await cluster(2);

@@ -189,7 +189,7 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     const { end } = await world.finish(bobs.follow(bobs.start('shop')));
 
     expect(end?.reason).toContain('1 must be rolled out again');
-    expect(web[0].agent?.services.list()[0]).toMatchObject({ condition: 'empty' });
+    expect(web[0].agent?.services.node.list()[0]).toMatchObject({ condition: 'empty' });
   });
 
   test('a dry run mentions its stop, although a new coordinator rejects it', async () => {

@@ -1,6 +1,7 @@
 import type { Asker } from '@tserf/agent/experimental';
 import type { Operators } from '@tserf/signing';
 import { Maintenance } from '../../../../agent/src/maintenance/maintenance.js';
+import { setOwnTags } from '../../../../agent/src/maintenance/own-record.js';
 import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';
 import { RecordStore } from '../../../../agent/src/maintenance/record-store.js';
 import {
@@ -46,6 +47,7 @@ export class AgentMaintenance {
     this.#agent = agent;
     this.store = store;
     this.isDrained = store.own !== undefined;
+    this.#setTags();
     this.running = new Maintenance({
       self: machine.name,
       store,
@@ -63,7 +65,7 @@ export class AgentMaintenance {
       knownNodes: async () => agent.inventory.status().nodes.map(({ name }) => name),
       operators: () => operators,
       isOpenToNetwork: false,
-      services: () => agent.services.list().map(({ name }) => name),
+      services: () => agent.services.node.names(),
       applyOwnRecord: async () => this.#applyOwnRecord(),
       prune: async (node) => world.reap(world.machine(node)),
       retirePlugins: async () => ({ notes: [], problems: [] }),
@@ -86,9 +88,15 @@ export class AgentMaintenance {
       const record = own && table.get(own.type === 'retired' ? 'retire' : 'maintenance', own.node);
       machine.world.monitor.maintenanceChanging(machine, record?.command.text);
       this.isDrained = own !== undefined;
-      agent.services.announce();
+      this.#setTags();
     }
     return { isDrained: this.isDrained };
+  }
+
+  #setTags(): void {
+    const { services } = this.#agent;
+    services.node.setMaintenance(this.isDrained);
+    void setOwnTags(this.store.own, (name, value) => services.setTag(this, name, value));
   }
 
   async *#ask(

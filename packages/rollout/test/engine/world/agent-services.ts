@@ -1,234 +1,130 @@
+import type { Tags } from '@tserf/core';
+import { newService } from '../../../../agent/src/health/check-state.js';
+import { NodeServices } from '../../../../agent/src/health/node-services.js';
+import { isWithdrawn } from '../../../../agent/src/health/pools/routing.js';
+import type { ServiceDeclaration } from '../../../../agent/src/health/service-report.js';
 import {
-  afterChange,
-  afterCheck,
-  type CheckState,
-  newService,
-} from '../../../../agent/src/health/check-state.js';
-import {
-  type FreshCheck,
-  isBehind,
-  type LocalService,
-  type ServiceReport,
-  serviceReport,
-} from '../../../../agent/src/health/service-report.js';
-import type { ManagedService } from '../../../src/host/host.js';
+  checkedDeclarations,
+  checkedWatch,
+  resultOfCheck,
+} from '../../../../agent/src/health/services.js';
+import { type Service as Watched, Watcher } from '../../../../agent/src/health/watcher.js';
+import { drainAll, drainTag } from '../../../../agent/src/node/tags/drain-tag.js';
+import { type PluginTag, visibleTags } from '../../../../agent/src/node/tags/visible-tags.js';
+import { DeclaredServices } from '../../../src/plugin/declared-services.js';
 import type { Agent } from './agent.js';
+import { AgentBalancers } from './agent-balancers.js';
 import type { PluginName } from './machine.js';
-import type { Service } from './service.js';
+import { ServiceTap } from './service-tap.js';
 
-const watch = { everyMs: 5_000, failures: 2, recoveries: 2 };
-const freshMs = 1_000;
-
-interface Entry {
-  readonly service: Service;
-  readonly declared: Map<PluginName, ManagedService>;
-  /** Undefined while no plugin has a check. */
-  state: CheckState | undefined;
-  fresh: { readonly check: FreshCheck; readonly atMs: number } | undefined;
-  isOut: boolean;
-  returnedMs: number;
-  /** Whether the pool has said that it uses the service since that last changed. */
-  wasConfirmed: boolean;
-}
-
-/**
- * Tracks services the way an agent does, in virtual time. Decisions come from the agent's own pure
- * functions.
- */
+/** The agent's real services and checks, on the simulated clock. */
 export class AgentServices {
+  readonly node: NodeServices;
+  /** The tags that direct requests. */
+  tags: Tags = {};
   readonly #agent: Agent;
-  readonly #entries = new Map<string, Entry>();
+  readonly #tap: ServiceTap;
+  readonly #watchers: Watcher[] = [];
+  #pluginTags: readonly PluginTag[] = [];
 
   constructor(agent: Agent) {
     this.#agent = agent;
-    for (const service of agent.machine.services.values())
-      this.#entries.set(service.name, {
-        service,
-        declared: new Map(),
-        state: undefined,
-        fresh: undefined,
-        isOut: false,
-        returnedMs: Number.NEGATIVE_INFINITY,
-        wasConfirmed: false,
-      });
-    this.#watch(agent.clock.between(0, watch.everyMs));
+    this.#tap = new ServiceTap(agent);
+    this.node = new NodeServices({
+      clock: agent.localClock,
+      balancers: new AgentBalancers(agent),
+      setTag: (owner, name, value) => this.setTag(owner, name, value),
+      async flushTags() {},
+      log: (_level, text) => agent.machine.world.violate('an unexpected error', text),
+      changed: () => agent.inventory.changed(),
+    });
   }
 
-  /** The services that plugins have added to the `drain` tag. */
+  /** The configured services that the plugins of the rollout engine have drained. */
   get drained(): string[] {
-    return [...this.#entries].flatMap(([name, entry]) => (isDrained(entry) ? name : []));
+    const own = this.#pluginTags.find(
+      ({ plugin, name }) => plugin === this.node && name === drainTag,
+    );
+    return own?.value.split(',') ?? [];
   }
 
   /** Whether the `drain` or `down` tag takes the service out of rotation. */
   isOut(name: string): boolean {
-    return this.#entries.get(name)?.isOut ?? false;
-  }
-
-  /** The services for the inventory. */
-  list(): LocalService[] {
-    return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
-      const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
-      const { stop, isStopping, startedMs } = declared.get('deploy') ?? {};
-      const facts = {
-        isBehind: isBehind([...declared.values()]),
-        ...(stop && { stop }),
-        ...(isStopping && { isStopping }),
-        ...(startedMs !== undefined && { startedMs }),
-      };
-      return declared.size === 0
-        ? []
-        : [{ name, condition: isEmpty ? 'empty' : 'ready', ...facts }];
-    });
-  }
-
-  isExpected(name: string): boolean {
-    return this.#entries.get(name)?.declared.get('deploy')?.isExpected ?? false;
+    return isWithdrawn(this.tags, name);
   }
 
   isWatched(name: string): boolean {
-    return this.#entries.get(name)?.state !== undefined;
+    return this.#watchers.some((watcher) => watcher.stateOf(name) !== undefined);
   }
 
-  declare(plugin: PluginName, services: readonly ManagedService[]): void {
-    const { monitor } = this.#agent.machine.world;
-    for (const [name, entry] of this.#entries) {
-      const before = entry.declared.get(plugin);
-      const declared = services.find((service) => service.name === name);
-      if (declared === undefined) entry.declared.delete(plugin);
-      else entry.declared.set(plugin, declared);
-      if (declared?.port !== undefined) entry.service.pool?.publish(declared.port);
-      if (before?.condition !== declared?.condition) {
-        entry.fresh = undefined;
-        if (before?.condition === 'changing' && conditionOf(entry) !== 'changing')
-          entry.state &&= afterChange(entry.state);
-        monitor.declared(entry.service, plugin, declared?.condition === 'changing');
-      }
-      if (declared?.condition === 'changing') entry.wasConfirmed = false;
-      if (isOnStandby(declared) && !before?.isDrained && this.#agent.isStarted)
-        monitor.standingBy(entry.service);
-      // A node may decide to change just before it has to return.
-      if (isOnStandby(before) && !declared?.isDrained && declared?.standing)
-        entry.service.disturb();
-      // The change has offered its version, although the `down` tag takes a few more checks to go,
-      // or maintenance keeps the node drained.
-      const isOffered = before?.isDrained && declared?.isDrained === false && !isOnStandby(before);
-      const isHeldBack = entry.state?.isDown || (this.#isNodeDrained && !isDrained(entry));
-      if (isOffered && isHeldBack && entry.service.isHealthy)
-        this.#agent.machine.world.switches.gotTraffic(entry.service, entry.service.active);
-      if (declared?.condition === 'changing' && declared.isDrained)
-        monitor.takingOut(entry.service, plugin);
-      const hasChecks = [...entry.declared.values()].some(({ checks }) => checks.length > 0);
-      const first = this.#agent.isStarted ? { ...newService, wasBad: false } : newService;
-      entry.state = hasChecks ? (entry.state ?? first) : undefined;
-    }
+  async setTag(plugin: object, name: string, value: string | undefined): Promise<void> {
+    const others = this.#pluginTags.filter((tag) => tag.plugin !== plugin || tag.name !== name);
+    this.#pluginTags = value === undefined ? others : [...others, { plugin, name, value }];
     this.announce();
-    this.#agent.inventory.changed();
   }
 
-  /** Updates the tags. */
   announce(): void {
-    for (const entry of this.#entries.values()) {
-      const isOut = this.#isDrained(entry) || (entry.state?.isDown ?? false);
-      const isReturning = entry.isOut && !isOut;
-      entry.isOut = isOut;
-      if (!isReturning) continue;
-      entry.returnedMs = this.#agent.clock.nowMs;
-      const { offered, machine } = entry.service;
-      if (offered !== undefined) machine.world.switches.gotTraffic(entry.service, offered);
-    }
+    const { machine } = this.#agent;
+    if (machine.agent !== this.#agent) return;
+    const before = this.tags;
+    const operatorTags = machine.isDrained ? { [drainTag]: drainAll } : {};
+    this.tags = visibleTags(operatorTags, this.#pluginTags);
+    machine.routingTags = this.tags;
+    this.node.tagsAnnounced(this.tags, operatorTags);
+    this.#tap.announced(before, this.tags);
   }
 
-  known(name: string): ServiceReport | undefined {
-    const entry = this.#entries.get(name);
-    const condition = entry && conditionOf(entry);
-    if (entry === undefined || condition === undefined) return undefined;
-    const { state } = entry;
-    const routing = this.#agent.machine.routing(name);
-    entry.wasConfirmed ||= condition === 'ready' && routing.state === 'used';
-    const pools = this.#agent.machine.pools ?? (entry.service.pool && ['proxy on lb']);
-    const isWanted = Boolean(pools?.length) && routing.state !== 'excluded';
-    return serviceReport({
-      name,
-      condition,
-      health: state?.isFlapping ? 'flapping' : state?.isDown ? 'down' : 'up',
-      reason: state?.reason,
-      announcedDownBy: state?.isDown ? 'checks' : undefined,
-      isAnnouncedDrained: this.#isDrained(entry),
-      isDrainedByAgent: this.#isNodeDrained,
-      declarations: [...entry.declared.values()],
-      sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
-      fresh: this.#recent(entry) ?? { status: 'none' },
-      pools,
-      routing: {
-        ...routing,
-        lacksConfirmation: isWanted && !entry.wasConfirmed,
-        forMs: this.#agent.clock.nowMs - entry.returnedMs,
-        sinceReturnMs: this.#agent.clock.nowMs - entry.returnedMs,
+  /** Does what the agent does for a plugin, apart from keeping a history of its checks. */
+  declarerFor(plugin: PluginName): DeclaredServices {
+    const watcher = this.#addWatcher(plugin);
+    const { scheduledChecks } = this.#agent.machine.world.monitor;
+    const watched = new Map<string, Watched>();
+    return new DeclaredServices({
+      watch(name, check, options = {}) {
+        const { everyMs: every, failures, recoveries } = checkedWatch(name, options);
+        if (options.assumeUp && !watched.has(name))
+          watcher.states.set(name, { ...newService, wasBad: false });
+        const run = (signal: AbortSignal) => {
+          scheduledChecks.add(signal);
+          return resultOfCheck(check, signal);
+        };
+        const service = { every, failures, recoveries, check: run };
+        watched.set(name, service);
+        if (!watcher.replaceCheck(name, service)) watcher.watch(watched);
+      },
+      remove(name) {
+        if (watched.delete(name)) watcher.watch(watched);
+      },
+      declare: (services) => {
+        const declared = checkedDeclarations(services.map(withOwner));
+        this.#tap.declaring(plugin, declared);
+        return this.node.declare(watcher, declared);
       },
     });
   }
 
-  probe(name: string): ServiceReport | undefined {
-    const entry = this.#entries.get(name);
-    if (entry?.state && conditionOf(entry) === 'ready' && this.#recent(entry) === undefined) {
-      const last = entry.fresh?.check;
-      const consecutiveFailures = 1 + (last?.status === 'failed' ? last.consecutiveFailures : 0);
-      const check: FreshCheck = entry.service.isHealthy
-        ? { status: 'passed' }
-        : { status: 'failed', problem: 'connection refused', consecutiveFailures };
-      entry.fresh = { check, atMs: this.#agent.clock.nowMs };
-      if (entry.state.isDown) this.#check(entry);
-    }
-    return this.known(name);
-  }
-
-  forgetPass(name: string): void {
-    const entry = this.#entries.get(name);
-    if (entry?.fresh?.check.status === 'passed') entry.fresh = undefined;
-  }
-
-  #isDrained(entry: Entry): boolean {
-    return this.#isNodeDrained || isDrained(entry);
-  }
-
-  get #isNodeDrained(): boolean {
-    const { machine, maintenance } = this.#agent;
-    return machine.isDrained || (maintenance?.isDrained ?? false);
-  }
-
-  #recent({ fresh }: Entry): FreshCheck | undefined {
-    return fresh && this.#agent.clock.nowMs - fresh.atMs < freshMs ? fresh.check : undefined;
-  }
-
-  #watch(ms: number): void {
-    const agent = this.#agent;
-    agent.clock.after(ms, () => {
-      if (agent.machine.agent !== agent) return;
-      for (const entry of this.#entries.values())
-        if (conditionOf(entry) !== 'changing') this.#check(entry);
-      this.#watch(watch.everyMs);
+  #addWatcher(plugin: PluginName): Watcher {
+    const { node } = this;
+    const { machine, localClock, supervise } = this.#agent;
+    const tell = (text: string) => machine.world.tell(`${machine.name} ${plugin}: ${text}`);
+    const watcher: Watcher = new Watcher({
+      log: { debug: tell, info: tell, warn: tell, error: tell },
+      clock: localClock,
+      supervise,
+      gauge() {},
+      setTag: (name, value) => this.setTag(watcher, name, value),
+      changed: () => node.checksChanged(),
+      isChanging: (name) => node.isChanging(name),
+      isRestarting: (name) => node.isRestarting(name),
     });
-  }
-
-  #check(entry: Entry): void {
-    const { state, service } = entry;
-    if (state === undefined) return;
-    const result = service.isHealthy ? {} : { problem: 'connection refused' };
-    entry.state = afterCheck(state, result, watch);
-    if (state.isDown && !entry.state.isDown) service.disturb();
-    this.announce();
+    node.add(watcher);
+    this.#watchers.push(watcher);
+    return watcher;
   }
 }
 
-function isOnStandby(declared: ManagedService | undefined): boolean {
-  return declared?.condition === 'ready' && declared.isDrained && isBehind([declared]);
-}
-
-function isDrained({ declared }: Entry): boolean {
-  return [...declared.values()].some((service) => service.isDrained);
-}
-
-function conditionOf({ declared }: Entry): ManagedService['condition'] | undefined {
-  const conditions = [...declared.values()].map(({ condition }) => condition);
-  return (['changing', 'empty', 'ready'] as const).find((each) => conditions.includes(each));
+/** A worker's service is named like `shop.worker`. */
+function withOwner(service: ServiceDeclaration): ServiceDeclaration {
+  const [app, process] = service.name.split('.');
+  return process === undefined ? service : { ...service, owner: app };
 }

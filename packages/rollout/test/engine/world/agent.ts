@@ -62,14 +62,15 @@ export class Agent {
     this.leases = new LeaseTable({
       nowMs: () => clock.nowMs,
       newToken: () => clock.newId(),
-      known: (service) => this.services.known(service),
-      probe: async (service) => this.services.probe(service),
-      forgetPass: (service) => this.services.forgetPass(service),
+      known: (service) => this.services.node.known(service),
+      probe: (service) => this.services.node.probe(service),
+      forgetPass: (service) => this.services.node.forgetPass(service),
       recordOf: (node) => this.maintenance?.store.effectOn(node),
     });
   }
 
   async start(): Promise<void> {
+    this.services.announce();
     this.maintenance = await AgentMaintenance.open(this, this.#stopping.signal, this.#operators());
     for (const plugin of this.machine.plugins) {
       const engine = await Engine.open(this.#host(plugin));
@@ -156,6 +157,7 @@ export class Agent {
             world.monitor.storedSecrets(service, version),
           ),
         );
+    const declarer = this.services.declarerFor(plugin);
     const auxiliaries = { command: 'secret', describe: () => 'set' };
     const log = (text: string) => world.tell(`${machine.name} ${plugin}: ${text}`);
     return {
@@ -187,9 +189,9 @@ export class Agent {
       ask: this.asker(plugin),
       askAgent: this.asker('agent'),
       leases: this.leases,
-      routing: async (service) => machine.routing(service),
+      routing: (service, nextPort) => this.services.node.routing(service, nextPort),
       declare: async (services) => {
-        if (machine.agent === this) this.services.declare(plugin, services);
+        if (machine.agent === this) await declarer.declare(services);
       },
       locate: async (version) => ({
         holders: content.holders(version, { includesRestricted: true }),
@@ -198,7 +200,12 @@ export class Agent {
       prefetch: (version) => content.fetch(version),
       announce: (entry) => world.monitor.announced(machine, entry),
       report() {},
-      warn: (name, problems) => void this.warnings.set(`${plugin} ${name}`, problems),
+      warn: (name, problems) => {
+        const key = `${plugin} ${name}`;
+        if (problems.join() !== (this.warnings.get(key)?.join() ?? ''))
+          log(`warning ${name}: ${problems.join('; ') || 'resolved'}`);
+        this.warnings.set(key, problems);
+      },
       supervise: this.supervise,
       clockMs: () => machine.clockMs(),
       nowMs: () => clock.nowMs,

@@ -174,7 +174,7 @@ export class Convergence {
       const { nodes = [] } = agent?.inventory.status() ?? {};
       const listed = nodes
         .filter(({ name }) => !this.#world.machine(name).hasDiedUnknown)
-        .map(({ name, services }) => `${name}(${services.toSorted()})`);
+        .map(({ name, services }) => `${name}(${services.filter(isApp).sort()})`);
       const real = remaining.map(({ name, services }) => `${name}(${[...services.keys()].sort()})`);
       if (listed.sort().join() !== real.sort().join())
         problems.push(['status lists the wrong nodes', `${listed} on ${viewer}, not ${real}`]);
@@ -283,3 +283,5 @@ export class Convergence {
 function shouldServe(service: Service): boolean {
   return service.installed.deploy !== undefined && !service.isStopped && !differs(service);
 }
+
+const isApp = (service: string) => !service.includes('.');

@@ -60,7 +60,7 @@ function* unstopped(service: Service): Generator<string> {
 
 function* misrouted(service: Service, peers: readonly Service[]): Generator<string> {
   const { machine, name } = service;
-  const isOnStandby = machine.agent?.services.known(name)?.availability === 'behind';
+  const isOnStandby = machine.agent?.services.node.known(name)?.availability === 'behind';
   if (isOnStandby && service.isHealthy && !peers.some(({ isServing }) => isServing))
     yield 'the last node stays on standby';
   if (isLeased(service)) return;

@@ -46,6 +46,8 @@ export class Machine {
   readonly isEphemeral: boolean;
   readonly services = new Map<string, Service>();
   tags: Member['tags'];
+  /** The tags that its agent has last set, such as `drain`. The other members see them at once. */
+  routingTags: Member['tags'] = {};
   disk = new Disk();
   /** Undefined while it is down. */
   agent: Agent | undefined;
@@ -134,7 +136,7 @@ export class Machine {
   }
 
   as(status: Member['status']): Member {
-    return { name: this.name, tags: this.tags, status };
+    return { name: this.name, tags: { ...this.tags, ...this.routingTags }, status };
   }
 
   members(): Member[] {

@@ -77,6 +77,8 @@ export class Monitor {
   splitMs = Number.NEGATIVE_INFINITY;
   /** The maintenance commands in progress that must not cause an outage, by their text. */
   readonly guardedCommands = new Map<string, { readonly agent: Agent; readonly sinceMs: number }>();
+  /** The signals of the checks that the agent runs, as opposed to those of a change. */
+  readonly scheduledChecks = new WeakSet<AbortSignal>();
   /** Called when a service has finished a rollout's step. */
   onSwitched: (service: Service) => void = () => {};
   /** Called when an app begins to apply a rollout's step. */

@@ -206,9 +206,10 @@ export class Service {
       timeoutMs: 3 * second,
       healthyForMs: 4 * second,
       watch: { every: 5 * second, failures: 2, recoveries: 2 },
-      check: async () => {
+      check: async (signal) => {
+        const { monitor } = this.machine.world;
         if (!this.isHealthy) throw new StepError('connection refused');
-        this.machine.world.monitor.passed(this, plugin);
+        if (!monitor.scheduledChecks.has(signal)) monitor.passed(this, plugin);
       },
       output: async () => 'no such table',
     };
