@@ -17,6 +17,7 @@ import { similarResourceHint } from '../protocol/similar-resource.js';
 import { hasVersion, type Spec, type SpecOf, type VersionSpec } from '../protocol/spec.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
+import { type RejectedSpec, RejectedSpecs } from './rejected-specs.js';
 import type { Verifier } from './verifier.js';
 
 /**
@@ -27,9 +28,6 @@ const resourcesLimit = 10_000;
 
 /** Number of rejected specs remembered to deduplicate audit log entries. */
 const auditedLimit = 1_000;
-
-/** Maximum number of resources for which to remember a rejected spec, for `status` to report. */
-const rejectedLimit = 1_000;
 
 /** @public Exported for the test of recorded formats. */
 export const specsFormat = listFormat({
@@ -44,12 +42,7 @@ interface SavedState {
   readonly file: StateFile<readonly Envelope[]>;
   readonly originals: Originals;
   readonly migrations: Migrations;
-}
-
-/** A committed spec that this node rejects because of its signer. */
-interface RejectedSpec {
-  readonly spec: Spec;
-  readonly message: string;
+  readonly rejected: RejectedSpecs;
 }
 
 /**
@@ -58,6 +51,7 @@ interface RejectedSpec {
 export class SpecStore {
   readonly originals: Originals;
   readonly migrations: Migrations;
+  readonly rejected: RejectedSpecs;
   /** Called after a new spec has been stored. */
   onChange: () => void = () => {};
   /** Returns the specs that are installed on this node. */
@@ -69,15 +63,6 @@ export class SpecStore {
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
-  /**
-   * The newest spec for this node whose signer it doesn't trust, by resource. Any member can forge
-   * such a spec. Not persisted, because anti-entropy delivers these specs again after a restart.
-   */
-  readonly #untrusted = new Map<string, RejectedSpec>();
-  /** Why it has rejected a version of each resource, whichever nodes that was for. */
-  readonly #rejectedVersions = new Map<string, string>();
-  /** The newest spec that it has rejected and that ends stops, whichever nodes that was for. */
-  readonly #rejectedStarts = new Map<string, RejectedSpec>();
   #digest: string | undefined;
   /** The digest of the specs that are on disk. */
   #savedDigest: string | undefined;
@@ -86,7 +71,8 @@ export class SpecStore {
     const file = await host.stateFile('specs.json', specsFormat);
     const originals = await Originals.open(host);
     const migrations = await Migrations.open(host);
-    const store = new SpecStore(host, verifier, { file, originals, migrations });
+    const rejected = await RejectedSpecs.open(host);
+    const store = new SpecStore(host, verifier, { file, originals, migrations, rejected });
     // Load the specs without verifying them. A spec whose key was revoked is kept but not applied,
     // so that an older spec cannot take its place.
     for (const spec of file.salvaged.flatMap((envelope) => readSpec(envelope) ?? []))
@@ -98,6 +84,7 @@ export class SpecStore {
   private constructor(host: RolloutHost, verifier: Verifier, saved: SavedState) {
     this.originals = saved.originals;
     this.migrations = saved.migrations;
+    this.rejected = saved.rejected;
     this.#file = saved.file;
     this.#verifier = verifier;
     this.#host = host;
@@ -168,7 +155,7 @@ export class SpecStore {
         'NOT_FOUND',
         `${resource} was removed or forgotten, so it has no version: roll one out first`,
       );
-    const distrust = this.#rejectedVersions.get(resource);
+    const distrust = this.rejected.reasonFor(resource);
     if (distrust !== undefined)
       return new TserfError('DENIED', `${resource} must be rolled out again: ${distrust}`);
     const known = this.resources.filter((name) => !this.isForgotten(name) && !ownerOf(kind, name));
@@ -180,7 +167,7 @@ export class SpecStore {
 
   /** Whether other members may have a version that this node lacks because of its signer. */
   hasRejectedVersion(resource: string): boolean {
-    return this.#rejectedVersions.has(resource);
+    return this.rejected.reasonFor(resource) !== undefined;
   }
 
   newest(resource: string): VersionSpec | undefined {
@@ -224,12 +211,6 @@ export class SpecStore {
     return reported !== undefined && reported.atMs > endedMs ? reported : undefined;
   }
 
-  /** Returns a spec that this node has rejected, and that may have ended a stop on other members. */
-  rejectedEndOf(stop: Spec): RejectedSpec | undefined {
-    const start = this.#rejectedStarts.get(stop.resource);
-    return start && endsStop(start.spec, stop) ? start : undefined;
-  }
-
   #isEnded(stop: Spec): boolean {
     return this.allOf(stop.resource).some((spec) => endsStop(spec, stop));
   }
@@ -245,18 +226,13 @@ export class SpecStore {
     return this.#selectors.get(spec)?.(member) ?? false;
   }
 
-  /** The specs that would be this node's desired state if it trusted their signers. */
-  get untrusted(): readonly RejectedSpec[] {
-    return [...this.#untrusted.values()].filter(({ spec }) => this.#wouldBeLatest(spec));
-  }
-
-  #wouldBeLatest(spec: Spec): boolean {
-    const { self } = this.#host;
-    if (spec.type === 'stop') return !this.#isEnded(spec) && !this.stopOf(spec.resource);
-    const known = assignsVersions(spec)
-      ? (this.desiredFor(self, spec.resource) ?? this.lastForget(spec.resource))
-      : this.latestFor(self, spec.resource);
-    return known === undefined || compare(known, spec) < 0;
+  /** A version of a needed resource that would be desired here if this node trusted its signer. */
+  rejectedVersion(isNeeded: (resource: string) => boolean): RejectedSpec<VersionSpec> | undefined {
+    const versionOf = (resource: string) => {
+      const known = this.desiredFor(this.#host.self, resource) ?? this.lastForget(resource);
+      return this.rejected.versionAfter(resource, known);
+    };
+    return this.rejected.resources.filter(isNeeded).map(versionOf).find(Boolean);
   }
 
   /**
@@ -275,6 +251,7 @@ export class SpecStore {
 
   /** Writes the specs, unless they are on disk already. Resolves to the failure, if any. */
   async save(): Promise<string | undefined> {
+    await this.rejected.save();
     const { digest } = this;
     if (digest === this.#savedDigest) return undefined;
     const failure = await this.#file.save(this.all.map((spec) => spec.envelope));
@@ -316,10 +293,7 @@ export class SpecStore {
   async #noteRejected(spec: Spec, { code, message }: Rejection): Promise<void> {
     // An operator could not replace a forged spec that is dated in the future.
     if (code === 'clock-skew' || spec.atMs > this.#host.clockMs()) return;
-    if (hasVersion(spec) && this.#rejectedVersions.size < rejectedLimit)
-      this.#rejectedVersions.set(spec.resource, message);
-    if (startedMsOf(spec) !== undefined) keepNewest(this.#rejectedStarts, { spec, message });
-    if (await this.#isTarget(spec)) keepNewest(this.#untrusted, { spec, message });
+    this.rejected.add({ spec, message }, { isTarget: await this.#isTarget(spec) });
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {
@@ -342,13 +316,6 @@ export class SpecStore {
     this.#audited.add(spec.id);
     await this.#verifier.record(spec, 'refused', reason);
   }
-}
-
-function keepNewest(byResource: Map<string, RejectedSpec>, found: RejectedSpec): void {
-  const { spec } = found;
-  const other = byResource.get(spec.resource)?.spec;
-  if (other ? compare(spec, other) > 0 : byResource.size < rejectedLimit)
-    byResource.set(spec.resource, found);
 }
 
 function assignsVersions(spec: Spec): boolean {

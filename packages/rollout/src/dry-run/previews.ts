@@ -1,6 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import { createMutex } from '@tserf/agent/experimental';
+import { has } from '../node-plan/facts.js';
 import type { NodeParts } from '../executor/executors.js';
 import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
@@ -80,7 +81,7 @@ export class Previews {
       (await verifier.accept(signed)) ?? (await executors.rejection(resource, spec));
     if (rejection !== undefined) return rejectedResult(rejection);
     const executor = executors.find(spec.resource);
-    const stateProblem = executor?.stateProblem;
+    const stateProblem = executor?.facts.stateProblem;
     if (stateProblem !== undefined) return rejectedResult(rejected('refused', stateProblem));
     const missing = await executor?.condition.missingPrerequisite();
     if (missing !== undefined) return rejectedResult(rejected('not-ready', missing));
@@ -89,12 +90,16 @@ export class Previews {
     const preview = (await resource.preview?.(spec, step)) ?? { changes: [] };
     await verifier.record(signed, 'succeeded', 'dry run');
     const { changes, isValidated, problem } = preview;
+    const stop = executor?.facts.specs.stop;
     const isUnchanged =
-      changes.length === 0 && executor?.has(spec) && !(await executor.condition.damage());
+      changes.length === 0 &&
+      executor &&
+      has(executor.facts, spec) &&
+      !(await executor.condition.damage());
     return {
       version: executor?.actual?.version,
       impact: await executor?.steps.impactOf(spec, { waiting: step }),
-      stop: executor?.stop && (await verifier.describeStop(executor.stop)),
+      stop: stop && (await verifier.describeStop(stop)),
       counts: countChanges(changes),
       changes: clipChanges(changes),
       result: isUnchanged ? 'unchanged' : isValidated ? 'validated' : 'accepted',

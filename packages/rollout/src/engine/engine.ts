@@ -8,7 +8,8 @@ import { DryRuns } from '../dry-run/dry-runs.js';
 import { Previews } from '../dry-run/previews.js';
 import { openExecutorFiles } from '../executor/executor-files.js';
 import { Executors } from '../executor/executors.js';
-import { lagOf } from '../executor/lag.js';
+import { activityOf } from '../node-plan/facts.js';
+import { lagOf } from '../node-plan/lag.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
 import { isInMaintenance, type RolloutHost } from '../host/host.js';
@@ -132,9 +133,7 @@ export class Engine {
    */
   async configured(): Promise<void> {
     const { executors } = this.parts;
-    executors.openExpected();
-    const idle = executors.all.filter(({ isRunning }) => !isRunning);
-    await Promise.all(idle.map(({ condition }) => condition.update()));
+    await executors.observeIdle();
     await executors.publish();
     this.#reconciler.retry();
     this.#warnings.refresh();
@@ -159,13 +158,14 @@ export class Engine {
 
   /** See `Rollouts.standing`. */
   standing(resource: string): 'current' | 'behind' | 'unsettled' | 'stopped' {
-    const { host, store, executors } = this.parts;
-    const executor = executors.find(resource);
-    if (executor?.stop !== undefined) return 'stopped';
+    const { host, executors } = this.parts;
+    const facts = executors.find(resource)?.facts;
+    if (facts?.specs.stop !== undefined) return 'stopped';
     // A node stays unconfirmed throughout its maintenance, although it keeps reconciling.
-    if (!executors.isConfirmed && !isInMaintenance(host, host.self.name)) return 'unsettled';
-    if (executor?.condition.activity !== 'idle') return 'unsettled';
-    return lagOf(executor, store.of(resource)) === undefined ? 'current' : 'behind';
+    if (!executors.standby.isConfirmed && !isInMaintenance(host, host.self.name))
+      return 'unsettled';
+    if (facts === undefined || activityOf(facts) !== 'idle') return 'unsettled';
+    return lagOf(facts) === undefined ? 'current' : 'behind';
   }
 
   /** Reapplies the current specs of stale resources. */

@@ -8,13 +8,14 @@ import {
   type Member,
   type RolloutHost,
 } from '../host/host.js';
-import { stopOrStartText } from '../protocol/activation.js';
+import { stateOf } from '../executor/reports.js';
+import { stopOrStartText } from '../node-plan/activation.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
 import { isForAll, type Spec } from '../protocol/spec.js';
-import type { ResourceState, Status } from '../protocol/status.js';
+import { type Remedy, type ResourceState, remediesLimit, type Status } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 
 /** Approximate number of rows per page. Each row is one resource on one node. */
@@ -35,9 +36,10 @@ interface ResourceFacts {
 
 /** Returns this node's contribution to the output of `status`. */
 export async function localStatus(
-  { host, executors, store }: EngineParts,
+  parts: EngineParts,
   { limit, ...selection }: MessageInput<'status'>,
 ): Promise<MessageReply<'status'>> {
+  const { host, executors, store } = parts;
   executors.openExpected();
   const names = selected(
     host,
@@ -48,7 +50,7 @@ export async function localStatus(
   let next = 0;
   for (; next < names.length && states.length < limit; next += limit) {
     const page = await Promise.all(
-      names.slice(next, next + limit).map((name) => executors.stateOf(name)),
+      names.slice(next, next + limit).map((name) => stateOf(parts, name)),
     );
     states.push(...page.flatMap((state) => state ?? []));
   }
@@ -173,14 +175,21 @@ function withRejectedStart(
   stop: Spec | undefined,
   lines: readonly NodeStatus[],
 ): readonly NodeStatus[] {
-  const start = stop && store.rejectedEndOf(stop);
+  const start = stop && store.rejected.endOf(stop);
   if (start === undefined) return lines;
-  return lines.map((line) => (line.isCurrent ? line : withWarning(line, stopOrStartText(start))));
+  const remedy = { code: 'stop-or-start', resource: start.spec.resource } as const;
+  return lines.map((line) =>
+    line.isCurrent ? line : withRemedy(withWarning(line, stopOrStartText(start)), remedy),
+  );
 }
 
 function withWarning(line: NodeStatus, text: string): NodeStatus {
   const warning = line.warning === undefined ? text : clipReason(`${line.warning}; ${text}`);
   return { ...line, warning };
+}
+
+function withRemedy(line: NodeStatus, remedy: Remedy): NodeStatus {
+  return { ...line, remedies: [remedy, ...(line.remedies ?? [])].slice(0, remediesLimit) };
 }
 
 function whyUnreachable(host: RolloutHost, { name, status }: Member): string {
@@ -212,7 +221,8 @@ async function withRemovedSigners(
   }
   return lines.map((line) => {
     const member = isUnexplained(line) ? host.member(line.name) : undefined;
-    return member ? { ...line, problem: problems.get(store.desiredFor(member, resource)) } : line;
+    const problem = member && problems.get(store.desiredFor(member, resource));
+    return problem ? withRemedy({ ...line, problem }, { code: 'sign-again', resource }) : line;
   });
 }
 

@@ -1,9 +1,9 @@
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { provisionalId } from '../protocol/history.js';
 import { sampleOf } from '../protocol/limits.js';
-import { compare } from '../protocol/precedence.js';
 import { versionOf } from '../protocol/spec.js';
-import type { Executor } from './executor.js';
+import { type Facts, openAdmission } from '../node-plan/facts.js';
+import { isDecided } from '../node-plan/goal.js';
 import type { NodeParts } from './executors.js';
 
 /**
@@ -12,11 +12,10 @@ import type { NodeParts } from './executors.js';
  */
 export async function recordIfAbandoned(
   { host, history, verifier }: NodeParts,
-  { admission, latest }: Executor,
+  facts: Facts,
 ): Promise<void> {
-  if (admission === undefined || admission.isFinished) return;
-  const { spec } = admission;
-  if (latest !== undefined && compare(latest, spec) >= 0) return;
+  const spec = openAdmission(facts)?.spec;
+  if (spec === undefined || isDecided(facts, spec)) return;
   await history.add({
     id: provisionalId(spec.id),
     resource: spec.resource,

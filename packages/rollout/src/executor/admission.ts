@@ -2,6 +2,7 @@ import { leaseTtlMs, renewMs } from '@tserf/agent/experimental';
 import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
+import type { AdmissionFacts } from '../node-plan/facts.js';
 import type { Impact } from '../protocol/impact.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
@@ -88,22 +89,24 @@ export class Admission {
     return this.#isFinished;
   }
 
-  get isLeased(): boolean {
-    const host = this.#host;
-    return host.leases.holderOf([resourceKey(host, this.spec.resource)])?.id === this.spec.id;
+  get facts(): AdmissionFacts {
+    const { spec } = this;
+    if (this.#isFinished) return { spec, state: 'finished', mandate: 'revoked' };
+    const nowMs = this.#host.nowMs();
+    const isLeased = this.#isLeased;
+    const unleased = nowMs - this.#leasedMs > graceMs ? 'abandoned' : 'unleased';
+    const mandate = mandateAfter(nowMs - this.#heardMs, isLeased);
+    return { spec, state: isLeased ? 'leased' : unleased, mandate };
   }
 
-  /** What the rollout allows a running step, unless it has been committed. */
-  get mandate(): Mandate {
-    const silentMs = this.#host.nowMs() - this.#heardMs;
-    if (this.#isFinished || silentMs > silenceMs + leaseTtlMs) return 'revoked';
-    if (!this.isLeased || silentMs > silenceMs) return 'suspended';
-    return silentMs > doubtMs ? 'doubtful' : 'granted';
+  /** Call this every few seconds, or the rollout counts as abandoned as soon as its lease lapses. */
+  noteLease(): void {
+    if (!this.#isFinished && this.#isLeased) this.#leasedMs = this.#host.nowMs();
   }
 
   /** Call this when the coordinator sends a step, or asks about one. */
   noteContact(): void {
-    if (this.isLeased) this.#heardMs = this.#host.nowMs();
+    if (this.#isLeased) this.#heardMs = this.#host.nowMs();
   }
 
   outcomeOf(step: StepName): StepOutcome | undefined {
@@ -126,21 +129,22 @@ export class Admission {
     await this.save();
   }
 
-  /**
-   * Whether the rollout has gone too long without holding this node's lease. Must be called every
-   * few seconds.
-   */
-  isAbandoned(): boolean {
-    const host = this.#host;
-    if (this.isLeased) this.#leasedMs = host.nowMs();
-    return host.nowMs() - this.#leasedMs > graceMs;
-  }
-
   async save(): Promise<void> {
     const { envelope } = this.spec;
     const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished };
     await this.#file.save(saved);
   }
+
+  get #isLeased(): boolean {
+    const host = this.#host;
+    return host.leases.holderOf([resourceKey(host, this.spec.resource)])?.id === this.spec.id;
+  }
+}
+
+function mandateAfter(silentMs: number, isLeased: boolean): Mandate {
+  if (silentMs > silenceMs + leaseTtlMs) return 'revoked';
+  if (!isLeased || silentMs > silenceMs) return 'suspended';
+  return silentMs > doubtMs ? 'doubtful' : 'granted';
 }
 
 /** What the coordinator needs to know about a node after a step. */

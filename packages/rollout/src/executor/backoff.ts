@@ -1,3 +1,4 @@
+import type { Failure } from '../node-plan/facts.js';
 import { ContentUnavailableError, type StepError } from '../resource/resource.js';
 import type { Attempt } from '../switching/journal.js';
 
@@ -8,29 +9,6 @@ const backoffMs = { first: 60_000, longest: 3_600_000 };
  * not mean that the version is bad, and a member that has the content may come back at any time.
  */
 const missingContentMs = 20_000;
-
-/**
- * Number of consecutive attempts that may find no content before an alert is raised. Right after
- * startup, a node may not yet know the members that have the content.
- */
-const missesBeforeAlert = 3;
-
-/** Why a spec could not be applied on this node, and when to try again. */
-export interface Failure {
-  readonly specId: string;
-  /** The number of times that the version itself has failed. */
-  readonly failures: number;
-  /** The number of consecutive attempts in which no member had the content. */
-  readonly misses: number;
-  /** When to retry, on the monotonic clock. */
-  readonly retryAtMs: number;
-  readonly error: StepError;
-  /**
-   * Whether the failure happened during reconciliation. False if it happened in a rollout step, in
-   * which case the coordinator reports it instead.
-   */
-  readonly isFromReconciliation: boolean;
-}
 
 /** The latest failures of one resource, for the desired spec and for that of the last rollout. */
 export class Backoff {
@@ -75,8 +53,4 @@ function afterFailure(
 
 export function backoffMsAfter(earlierFailures: number): number {
   return Math.min(backoffMs.longest, backoffMs.first * 2 ** earlierFailures);
-}
-
-export function shouldAlert({ isFromReconciliation, misses }: Failure): boolean {
-  return isFromReconciliation && (misses === 0 || misses >= missesBeforeAlert);
 }

@@ -1,47 +1,54 @@
 import { reasonOf } from '@tserf/agent/experimental';
-import type { RolloutHost } from '../host/host.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import { assertThat } from '../host/assert.js';
+import { inBackground, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import { activationRejection } from '../protocol/activation.js';
+import { activationRejection, unknownActionOf } from '../node-plan/activation.js';
+import { activityOf, type Facts, has, installedOf } from '../node-plan/facts.js';
+import { returnsToStopped } from '../node-plan/goal.js';
+import { hasEnded, mandateOf } from '../node-plan/mandate.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { Rejection } from '../protocol/messages.js';
-import { endsStop, startedMsOf, stopsEndedMs } from '../protocol/precedence.js';
 import {
   hasVersion,
   isSame,
   type RolloutSpec,
   type Spec,
-  type SpecOf,
   type VersionSpec,
 } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import type { ChangeContext } from '../switching/change-driver.js';
 import { DeclinedError, HaltedError } from '../switching/change-errors.js';
-import { type Change, hasTraffic, type Mandate } from '../switching/change-machine.js';
+import type { Change, Mandate } from '../switching/change-machine.js';
 import { type Attempt, ChangeJournal } from '../switching/journal.js';
 import { ResourceChanger } from '../switching/resource-changer.js';
 import type { Admission } from './admission.js';
-import { Backoff, type Failure } from './backoff.js';
-import { Condition, type ConditionParts } from './condition.js';
+import { Backoff } from './backoff.js';
+import { Condition } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
-import { hasEnded, mandateOf } from './mandate.js';
 import { OwnChanges } from './own-changes.js';
 import { Owner } from './owner-restart.js';
 import { RolloutSteps } from './rollout-steps.js';
-import { withRemedy } from './step-errors.js';
+import { specFactsOf } from './spec-facts.js';
 import { type Task, TaskRunner } from './task-runner.js';
 import type { Workings } from './workings.js';
 
-export interface ExecutorParts extends ConditionParts {
+export interface ExecutorParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
   readonly files: ExecutorFiles;
+  find(resource: string): Executor | undefined;
   open(resource: string): Executor;
-  /** Derives this plugin's services and the `drain` tag from the state of all executors. */
+  /** Derives this plugin's services and the `drain` tag from the facts of all executors. */
   publish(): Promise<void>;
 }
 
 /**
- * One resource on this node: what it has, what it should have, and what it may run. `steps` and `own`
- * change it, one task at a time. Once started, a change is either completed or rolled back.
+ * One resource on this node. It gathers the `facts` from which node-plan/ decides. `steps` and `own`
+ * change the resource, one task at a time. Once started, a change is either completed or rolled back.
  */
 export class Executor {
   readonly name: string;
@@ -52,7 +59,7 @@ export class Executor {
   readonly steps: RolloutSteps;
   /** The changes that this node makes by itself. */
   readonly own: OwnChanges;
-  /** Why the reconciliation has not started yet. */
+  /** See `Facts.waitingFor`. Only the reconciler writes it. */
   waitingFor: string | undefined;
   readonly #parts: ExecutorParts;
   readonly #host: RolloutHost;
@@ -71,13 +78,23 @@ export class Executor {
       host: parts.host,
       journal: this.#journal,
       mandateFor: (change) => this.#mandateFor(change),
-      isDesired: (spec) => isSame(spec, this.desired),
-      shouldBeStopped: () => this.returnsToStopped,
+      isDesired: (spec) => isSame(spec, this.facts.specs.desired),
+      shouldBeStopped: () => returnsToStopped(this.facts),
     });
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
-      this.condition.activity === 'idle' ? this.actual : undefined,
+      this.isChanging ? undefined : this.actual,
     );
-    this.condition = new Condition(name, parts, this.#journal, this.#changer, this.integrity);
+    const owner = ownerOf(parts.host.kind, name);
+    this.condition = new Condition(name, {
+      ...parts,
+      journal: this.#journal,
+      changer: this.#changer,
+      integrity: this.integrity,
+      facts: () => this.facts,
+      async observeOwner() {
+        if (owner !== undefined) await parts.find(owner)?.condition.observe();
+      },
+    });
     this.#tasks = new TaskRunner(name, {
       host: parts.host,
       journal: this.#journal,
@@ -86,7 +103,7 @@ export class Executor {
       integrity: this.integrity,
       publish: () => parts.publish(),
       settle: (task, error) => this.#settle(task, error),
-      hasEnded: (rollout) => hasEnded(rollout, parts.open(rollout.resource)),
+      hasEnded: (rollout) => hasEnded(rollout, parts.open(rollout.resource).facts),
       prune: () => this.#prune(),
     });
     const workings: Workings = {
@@ -110,8 +127,9 @@ export class Executor {
     void this.#tasks.last.then(() => this.integrity.open());
   }
 
-  /** Call this after aborting the host's signal. Resolves once the executor is idle. */
+  /** Resolves once the executor is idle. */
   async close(): Promise<void> {
+    assertThat(this.#host.signal.aborted, 'the plugin is stopping');
     await this.#tasks.last;
     await this.integrity.close();
   }
@@ -121,72 +139,54 @@ export class Executor {
     this.#tasks.tidyUp();
   }
 
-  /**
-   * Describes an unreadable record that this resource depends on. Until it is restored, the node
-   * leaves the installed version as it is.
-   */
-  get stateProblem(): string | undefined {
-    const { store } = this.#parts;
-    return this.#journal.problem ?? store.migrations.problem(this.name) ?? store.problem;
+  /** What is known now. It is outdated after the next `await`. */
+  get facts(): Facts {
+    const { name } = this;
+    const { host, store } = this.#parts;
+    const {
+      actual,
+      startFailure,
+      wasStopped,
+      confirmation,
+      pending,
+      attempt,
+      isOutdated,
+      problem,
+    } = this.#journal;
+    const resource = host.resource(name);
+    const isInstalled = actual !== undefined;
+    const { specs, rejected } = specFactsOf(this.#parts, name, { resource, isInstalled });
+    const task = this.#tasks.current;
+    return {
+      name,
+      command: host.kind.command,
+      isConfigured: resource !== undefined,
+      isAuxiliary: ownerOf(host.kind, name) !== undefined,
+      canBeEmpty: resource?.isEmpty !== undefined,
+      specs,
+      rejected,
+      journal: { actual, startFailure, wasStopped, confirmation, pending, attempt, isOutdated },
+      stateProblem: problem ?? store.migrations.problem(name) ?? store.problem,
+      admission: this.admission?.facts,
+      task: task && { type: task.type, stage: task.stage, spec: task.spec },
+      observed: this.condition.observed,
+      isUnhealthy: this.#changer.isUnhealthy,
+      damage: this.integrity.findingFor(actual),
+      failure: this.backoff.failureOf((specs.stop ?? specs.desired)?.id),
+      stopping: this.own.factsAbout(specs.stop),
+      waitingFor: this.waitingFor,
+      restartedBy: this.#restartedBy?.facts,
+    };
   }
 
   get actual(): VersionSpec | undefined {
     return this.#journal.actual;
   }
 
-  /**
-   * The spec that a restart would activate. Undefined if there is no version, or its files are
-   * gone.
-   */
-  get installed(): VersionSpec | undefined {
-    return this.condition.isEmpty ? undefined : this.actual;
-  }
-
-  get desired(): VersionSpec | undefined {
-    return this.#parts.store.desiredFor(this.#host.self, this.name);
-  }
-
-  /** The newest committed spec for this node. Unlike `desired`, it may have any action. */
-  get latest(): Spec | undefined {
-    return this.#parts.store.latestFor(this.#host.self, this.name);
-  }
-
-  /** The spec because of which the resource is no longer managed on this node, if any. */
-  get forgetting(): SpecOf<'forget'> | undefined {
-    return this.#parts.store.forgetFor(this.#host.self, this.name);
-  }
-
-  /** See `Condition.stop`. */
-  get stop(): SpecOf<'stop'> | undefined {
-    return this.condition.stop;
-  }
-
-  /** Whether the resource should be stopped, and is. */
-  get hasStopped(): boolean {
-    return this.own.hasCarriedOut(this.stop) && this.condition.isEmpty;
-  }
-
-  /** See `ServiceDeclaration.startedMs`. A start counts from its admission, unless it fails. */
-  get startedMs(): number | undefined {
-    const { admission } = this;
-    const admitted = admission?.isFinished === false ? [admission.spec] : [];
-    return stopsEndedMs([...this.#parts.store.allOf(this.name), ...admitted]);
-  }
-
-  /** Whether a stop has ended what ran here, and no version has proven itself since. */
-  get wasStopped(): boolean {
-    return this.#journal.wasStopped;
-  }
-
-  /** Whether a change that fails leaves the resource stopped. It never starts what wasn't running. */
-  get returnsToStopped(): boolean {
-    return this.stop !== undefined || this.wasStopped;
-  }
-
   /** The version that a rollout's spec leads to on this node, if any. */
   versionFor(spec: RolloutSpec): VersionSpec | undefined {
-    if (spec.type === 'start') return this.desired;
-    return spec.type === 'restart' ? this.installed : spec;
+    if (spec.type === 'start') return this.facts.specs.desired;
+    return spec.type === 'restart' ? installedOf(this.facts) : spec;
   }
 
   get admission(): Admission | undefined {
@@ -208,67 +208,14 @@ export class Executor {
     return this.#tasks.current?.finished ?? true;
   }
 
-  get isMigrating(): boolean {
-    return this.#tasks.current?.attempt?.step === 'migrate';
-  }
-
-  /** Whether visitors would get a release whose rollout has neither committed it nor holds the lease. */
-  get isUnleased(): boolean {
-    const { pending, confirmation } = this.#journal;
-    if (pending?.course.reason === 'abandonment') return pending.phase === 'verify';
-    if (pending !== undefined)
-      return (
-        (pending.mode === 'in-place' || hasTraffic(pending)) &&
-        !['granted', 'doubtful'].includes(this.#mandateFor(pending))
-      );
-    if (confirmation?.due !== 'after-rollout' || !this.#hasRelease) return false;
-    const executor = this.#parts.open(confirmation.rollout.resource);
-    return !hasEnded(confirmation.rollout, executor) && !executor.admission?.isLeased;
+  /** Whether the running task affects the service. */
+  get isChanging(): boolean {
+    return activityOf(this.facts) !== 'idle';
   }
 
   /** What the running task is doing. */
   get phase(): string | undefined {
     return this.#tasks.current && (this.#tasks.current.phase ?? 'changing');
-  }
-
-  /**
-   * Whether this node has the spec's version installed. False if the version's files were deleted,
-   * or were damaged by an unclean shutdown, if a rollback could not start it, or if the journal is
-   * outdated.
-   */
-  has(spec: VersionSpec | undefined): boolean {
-    if (this.#journal.isOutdated || this.#journal.startFailure !== undefined) return false;
-    const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
-    return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
-  }
-
-  /** Why the desired version or the stop failed on this node. Undefined once it is in effect. */
-  get failure(): Failure | undefined {
-    const { desired, stop } = this;
-    if (stop !== undefined) return this.hasStopped ? undefined : this.backoff.failureOf(stop.id);
-    return this.has(desired) ? undefined : this.backoff.failureOf(desired?.id);
-  }
-
-  /** The error of `failure`, or of an attempt that is still being undone, which can take minutes. */
-  get lastError(): Pick<StepError, 'message' | 'output'> | undefined {
-    const { pending, attempt } = this.#journal;
-    const isOwn = attempt?.step === undefined && !this.has(this.desired);
-    return isOwn && pending?.course.reason === 'failure'
-      ? pending.course.cause
-      : this.failure?.error;
-  }
-
-  /** Whether the node has nothing to serve, and is installing a version. */
-  get isBuilding(): boolean {
-    const isGoingBack = this.#journal.pending?.course.direction === 'back';
-    const { isEmpty, isEmptying, stop } = this.condition;
-    const hasSpec = this.#tasks.current?.spec !== undefined;
-    return isEmpty && hasSpec && !isEmptying && !isGoingBack && stop === undefined;
-  }
-
-  /** Describes `lastError` for the operator. */
-  get failureText(): string | undefined {
-    return withRemedy(this.#host.kind, this.name, this.lastError)?.message;
   }
 
   /**
@@ -278,19 +225,27 @@ export class Executor {
    */
   async rejection(version: VersionSpec, rollout?: RolloutSpec): Promise<Rejection | undefined> {
     const { verifier, store } = this.#parts;
+    const stop = store.stopOf(this.name);
+    const stopper = stop && (await verifier.describeStop(stop));
     const distrust = await verifier.rejection(version);
-    const { stop } = this;
-    const specs = [...store.allOf(this.name), ...(rollout ? [rollout] : [])];
-    const isStopRecorded = specs.some((spec) => spec.type === 'stop' || startedMsOf(spec));
-    return activationRejection(version, {
-      distrust,
-      unsupported: verifier.unsupported(version),
-      running: this.wasStopped ? undefined : this.installed,
-      stop: stop && (await verifier.describeStop(stop)),
-      endsStop: stop !== undefined && rollout !== undefined && endsStop(rollout, stop),
-      hasLostStop: this.wasStopped && !isStopRecorded,
-      command: this.#host.kind.command,
-    });
+    const unsupported = verifier.unsupported(version);
+    return activationRejection(this.facts, { version, rollout, distrust, unsupported, stopper });
+  }
+
+  /** Returns the reason that this node rejects the desired spec, such as a revoked key. */
+  async refusal(): Promise<string | undefined> {
+    const host = this.#host;
+    const resource = host.resource(this.name);
+    if (resource === undefined) return host.whyMissing(this.name);
+    const { facts } = this;
+    const { desired } = facts.specs;
+    const unknownAction = unknownActionOf(facts);
+    if (unknownAction !== undefined || desired === undefined) return unknownAction;
+    return (
+      (await this.rejection(desired))?.message ??
+      (await resource.unsupported?.(desired, host.self.name).catch(reasonOf)) ??
+      resource.refuses(desired).catch(reasonOf)
+    );
   }
 
   /** Every preparation, migration and change to a version begins with this. */
@@ -302,7 +257,7 @@ export class Executor {
 
   /** Installs a version, unless this node has it and it is intact. Resolves to whether it has. */
   async applyIfNeeded(version: VersionSpec, change: ChangeContext): Promise<boolean> {
-    if (this.has(version) && (await this.condition.isIntact())) return false;
+    if (has(this.facts, version) && (await this.condition.isIntact())) return false;
     await this.#changer.apply(version, change);
     await this.integrity.markIntact();
     return true;
@@ -332,29 +287,38 @@ export class Executor {
     return resource && this.#changer.spare.leftover(resource).catch(doubtOf);
   }
 
+  /** The auxiliary resource whose rollout has made the change in the journal. */
+  get #restartedBy(): Executor | undefined {
+    const { pending, confirmation } = this.#journal;
+    const cause = pending?.course ?? confirmation;
+    const resource = cause && 'rollout' in cause ? cause.rollout.resource : this.name;
+    return resource === this.name ? undefined : this.#parts.open(resource);
+  }
+
   #resume(): void {
     const { pending, attempt } = this.#journal;
     if (pending === undefined) return;
     if (attempt?.auxiliary === undefined) this.#resumeOwn(pending, attempt);
     else this.#resumeAsOwner(pending, attempt, attempt.auxiliary);
-    if (pending.mode === 'in-place') this.condition.activity = 'switching';
   }
 
   #resumeOwn(pending: Change, attempt: Attempt | undefined): void {
-    const spec = [...this.specs, this.admission?.spec, this.desired].find(
+    const spec = [...this.specs, this.admission?.spec, this.facts.specs.desired].find(
       (each) => each?.id === attempt?.specId,
     );
-    void this.#tasks.run({ spec, attempt }, async (change) => {
+    const running = this.#tasks.run({ spec, attempt, stage: stageOf(pending) }, async (change) => {
       await this.#changer.resume(pending, change);
       if (spec !== undefined && attempt?.step !== 'undo')
         await this.#parts.verifier.record(spec, 'succeeded');
     });
+    inBackground(this.#host, running);
   }
 
   /** The auxiliary resource's step gets the outcome. Sending it again would restart this one twice. */
   #resumeAsOwner(pending: Change, attempt: Attempt, auxiliaryName: string): void {
-    const restarting = this.#tasks.runOrThrow((change) =>
-      this.#changer.resume(pending, { ...change, attempt }),
+    const restarting = this.#tasks.runOrThrow(
+      (change) => this.#changer.resume(pending, { ...change, attempt }),
+      { stage: stageOf(pending) },
     );
     // The task logs its own failure.
     restarting.catch(reasonOf);
@@ -373,7 +337,8 @@ export class Executor {
       const output = error.output === '' ? [] : error.output.split('\n');
       log.error(`${this.name}: ${error.message}`);
       for (const line of output) log.error(`${this.name}: | ${line}`);
-      const now = { desiredId: (this.stop ?? this.desired)?.id, nowMs: this.#host.nowMs() };
+      const { stop, desired } = this.facts.specs;
+      const now = { desiredId: (stop ?? desired)?.id, nowMs: this.#host.nowMs() };
       // A halt says nothing about the version, which may have been committed without this node.
       if (attempt !== undefined && !(error instanceof HaltedError))
         this.backoff.record(attempt, error, now);
@@ -384,31 +349,17 @@ export class Executor {
 
   #mandateFor(change: Change): Mandate {
     const { course } = change;
-    if (this.#isOverruled(change)) return 'halted';
-    if (course.reason !== 'rollout' || !this.#hasRelease) return 'granted';
-    return mandateOf(course.rollout, change, this.#parts.open(course.rollout.resource));
-  }
-
-  /** Whether a stop is in force, and the change doesn't belong to a rollout that ends it. */
-  #isOverruled({ course }: Change): boolean {
-    const { stop, admission } = this;
-    if (stop === undefined) return false;
-    const isOwnRollout = course.reason === 'rollout' && course.rollout.resource === this.name;
-    return !(isOwnRollout && admission !== undefined && endsStop(admission.spec, stop));
-  }
-
-  /** False for files, and before the first release. Such changes are completed without the lease. */
-  get #hasRelease(): boolean {
-    const isAuxiliary = ownerOf(this.#host.kind, this.name) !== undefined;
-    const isRelease = !isAuxiliary && this.#host.resource(this.name)?.isEmpty !== undefined;
-    return isRelease && this.actual !== undefined;
+    const { facts } = this;
+    const name = course.reason === 'rollout' ? course.rollout.resource : this.name;
+    return mandateOf(facts, change, name === this.name ? facts : this.#parts.open(name).facts);
   }
 
   async #prune(): Promise<void> {
     // After a rollback that has not finished, the failed version may still be in use.
-    if ((this.stateProblem ?? this.#journal.startFailure) !== undefined) return;
+    const { stateProblem, journal, specs } = this.facts;
+    if ((stateProblem ?? journal.startFailure) !== undefined) return;
     const resource = this.#host.resource(this.name);
-    const { desired } = this;
+    const { desired } = specs;
     if (resource === undefined) return;
     try {
       await resource.prune([...this.#journal.specs, ...(desired ? [desired] : [])]);
@@ -416,4 +367,9 @@ export class Executor {
       this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }
   }
+}
+
+/** A service whose change resumes in place is drained before the node joins the cluster. */
+function stageOf({ mode }: Change): Task['stage'] {
+  return mode === 'in-place' ? 'switching' : 'working';
 }

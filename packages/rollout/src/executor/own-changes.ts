@@ -1,20 +1,20 @@
+import { assertThat } from '../host/assert.js';
+import { drainsForStop } from '../node-plan/actions.js';
+import { isIdle, type StopFacts } from '../node-plan/facts.js';
 import type { Spec, SpecOf, VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import type { ChangeContext } from '../switching/change-driver.js';
+import type { TaskRunner } from './task-runner.js';
 import type { Workings } from './workings.js';
 
-/** A node that gets a stop this soon is in contact, although its announcement was lost or overtaken. */
-const freshMs = 10_000;
-
-/** The changes that a node makes to one resource without a rollout. The executor must be idle. */
+/** The changes that a node makes to one resource without a rollout. */
 export class OwnChanges {
-  /** The ID of the last stop that its coordinator has sent to this node. */
-  announcedId: string | undefined;
   readonly #workings: Workings;
-  /** The ID of the last stop that this agent has carried out. */
-  #stopId: string | undefined;
-  /** The same for the last one that it has tried to carry out. */
-  #attemptedId: string | undefined;
+  /** The last stop that its coordinator has sent to this node. */
+  #announced: { readonly id: string; readonly atMs: number } | undefined;
+  /** The last stop that this agent has tried to carry out. */
+  #tried: { readonly id: string; readonly progress: 'tried' | 'done' } | undefined;
 
   constructor(workings: Workings) {
     this.#workings = workings;
@@ -26,13 +26,14 @@ export class OwnChanges {
     step: 'prepare' | 'apply',
     { mustOverlap = false } = {},
   ): Promise<boolean> {
-    const { executor, changer, tasks, verifier } = this.#workings;
-    const options = { spec, attempt: executor.attempt(spec), isPreparing: step === 'prepare' };
-    return tasks.run({ ...options, mustOverlap }, async (change) => {
-      const { actual, condition, integrity, stateProblem } = executor;
+    const { executor, journal, changer, verifier } = this.#workings;
+    const type = step === 'prepare' ? step : 'change';
+    const attempt = executor.attempt(spec);
+    return this.#tasks.run({ type, spec, attempt, mustOverlap }, async (change) => {
+      const { observed, stateProblem } = executor.facts;
       if (stateProblem !== undefined) throw new StepError(stateProblem);
       // Otherwise, a version that is installed again but doesn't start would count as in place.
-      if (condition.isEmpty && actual !== undefined) await integrity.markEmpty(actual);
+      if (observed.isEmpty && journal.actual) await executor.integrity.markEmpty(journal.actual);
       await executor.throwIfRefused(spec, change.resource);
       if (step === 'prepare') return changer.prepare(spec, change);
       await executor.applyIfNeeded(spec, change);
@@ -45,9 +46,9 @@ export class OwnChanges {
    * give a different result. Resolves to the error, if any.
    */
   async refresh(actual: VersionSpec, { mustOverlap = false } = {}): Promise<StepError | undefined> {
-    const { executor, changer, tasks } = this.#workings;
+    const { executor, changer } = this.#workings;
     let error: StepError | undefined;
-    await tasks.run({ mustOverlap }, async (change) => {
+    await this.#tasks.run({ mustOverlap }, async (change) => {
       try {
         await executor.throwIfRefused(actual, change.resource);
         await changer.apply(actual, change);
@@ -66,63 +67,68 @@ export class OwnChanges {
 
   /** Undoes an installed version that was never committed. */
   discard(): Promise<boolean> {
-    const { journal, changer, tasks } = this.#workings;
+    const { journal, changer } = this.#workings;
     const committed = journal.before?.envelope.commit === undefined ? undefined : journal.before;
-    return tasks.run({}, (change) => changer.undo(committed, change));
+    return this.#tasks.run({}, (change) => changer.undo(committed, change));
   }
 
   /** Stops managing the resource, leaving the installed version in place. */
   forget(spec: SpecOf<'forget'>): Promise<boolean> {
-    const { executor, journal, tasks, verifier } = this.#workings;
-    return tasks.run({}, async () => {
+    const { executor, journal, verifier } = this.#workings;
+    return this.#tasks.run({}, async () => {
       executor.steps.dropAdmission();
       await journal.forget();
       await verifier.record(spec, 'succeeded', 'forget');
     });
   }
 
-  /**
-   * Ends all that the resource runs. A node that hears of the stop late doesn't drain first,
-   * because the operator may already be relying on the stop.
-   */
+  /** Ends all that the resource runs. */
   async stop(stop: SpecOf<'stop'>): Promise<void> {
-    const { executor, host, changer, tasks, verifier } = this.#workings;
-    const wasRunning = !executor.condition.isEmpty;
-    const isFresh = Math.abs(host.clockMs() - stop.atMs) < freshMs;
-    const drains = stop.id === this.announcedId || isFresh || this.hasCarriedOut(stop);
-    this.#attemptedId = stop.id;
-    const stopping = tasks.run({ attempt: executor.attempt(stop) }, async (change) => {
+    const { executor, host, changer, verifier } = this.#workings;
+    const { facts } = executor;
+    const { id } = stop;
+    const drains = drainsForStop(facts, stop, host.clockMs());
+    if (this.#tried?.id !== id) this.#tried = { id, progress: 'tried' };
+    await this.#tasks.run({ type: 'empty', attempt: executor.attempt(stop) }, async (change) => {
       await changer.stop(change, { drains }).catch(async (error) => {
         await verifier.record(stop, 'failed', stepError(error).message);
         throw error;
       });
-      this.#stopId = stop.id;
-      if (!wasRunning) return;
+      this.#tried = { id, progress: 'done' };
+      if (facts.observed.isEmpty) return;
       host.log.info(`${executor.name}: stopped`);
       await verifier.record(stop, 'succeeded', 'stop');
     });
-    executor.condition.isEmptying = true;
-    await stopping;
   }
 
-  /** Whether a stop has come from its coordinator, and this node has yet to act on it. */
-  isJustAnnounced(stop: Spec | undefined): boolean {
-    return stop !== undefined && stop.id === this.announcedId && stop.id !== this.#attemptedId;
+  noteAnnounced({ id }: SpecOf<'stop'>): void {
+    if (this.#announced?.id !== id) this.#announced = { id, atMs: this.#workings.host.nowMs() };
   }
 
-  hasCarriedOut(stop: Spec | undefined): boolean {
-    return stop !== undefined && stop.id === this.#stopId;
+  factsAbout(stop: Spec | undefined): StopFacts {
+    const ifCurrent = <Note extends { readonly id: string }>(note: Note | undefined) =>
+      note?.id === stop?.id ? note : undefined;
+    return {
+      announcedMs: ifCurrent(this.#announced)?.atMs,
+      progress: ifCurrent(this.#tried)?.progress ?? 'untried',
+    };
   }
 
   /** Drains the service, then calls `work` to delete the installed version. */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const { executor, changer, tasks } = this.#workings;
-    if (executor.stateProblem !== undefined) throw new StepError(executor.stateProblem);
-    await tasks.runOrThrow(async (change) => {
+    const { executor, changer } = this.#workings;
+    const { stateProblem } = executor.facts;
+    if (stateProblem !== undefined) throw new StepError(stateProblem);
+    const removal = (change: ChangeContext) => {
       executor.steps.dropAdmission();
-      executor.condition.isEmptying = true;
-      await this.#workings.publish();
       return changer.uninstall(change, work);
-    });
+    };
+    await this.#tasks.runOrThrow(removal, { type: 'empty' });
+  }
+
+  get #tasks(): TaskRunner {
+    const { executor, tasks } = this.#workings;
+    assertThat(isIdle(executor.facts), `${executor.name} is idle when the node changes it`);
+    return tasks;
   }
 }

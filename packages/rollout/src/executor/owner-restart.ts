@@ -3,7 +3,8 @@
 import type { RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { StepName } from '../protocol/messages.js';
-import type { Spec, VersionSpec } from '../protocol/spec.js';
+import { type Facts, has, installedOf } from '../node-plan/facts.js';
+import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from '../switching/change-driver.js';
@@ -20,9 +21,7 @@ interface OwnerParts {
   readonly tasks: TaskRunner;
   readonly executor: {
     readonly name: string;
-    readonly installed: VersionSpec | undefined;
-    readonly stop: Spec | undefined;
-    has(spec: VersionSpec): boolean;
+    readonly facts: Facts;
     throwIfRefused(version: VersionSpec, resource: ManagedResource): Promise<void>;
   };
 }
@@ -74,9 +73,10 @@ export class Owner {
     const { host, journal, tasks, executor } = this.#parts;
     while (tasks.current !== undefined && !host.signal.aborted) await tasks.last;
     if (journal.problem !== undefined) throw new StepError(journal.problem);
-    const { installed } = executor;
+    const { facts } = executor;
+    const installed = installedOf(facts);
     // An owner that is about to be stopped gets the change with its next start.
-    if (installed === undefined || executor.stop !== undefined) return;
+    if (installed === undefined || facts.specs.stop !== undefined) return;
     const { enter, remark, signal, mustOverlap, rollout } = this.#step;
     const attempt =
       this.#step.attempt?.step === 'apply'
@@ -95,7 +95,8 @@ export class Owner {
   }
 
   #works(installed: VersionSpec): boolean {
-    return this.#parts.executor.has(installed) && !this.#parts.changer.isUnhealthy;
+    const { facts } = this.#parts.executor;
+    return has(facts, installed) && !facts.isUnhealthy;
   }
 
   async #apply(installed: VersionSpec, change: ChangeContext): Promise<void> {

@@ -1,4 +1,7 @@
-import { orTimeout } from '../host/host.js';
+import { inBackground, orTimeout } from '../host/host.js';
+import { installedOf } from '../node-plan/facts.js';
+import { returnsToStopped } from '../node-plan/goal.js';
+import { withRemedy } from '../node-plan/status.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Impact } from '../protocol/impact.js';
 import type { HaltType, MessageInput, MessageReply, StepName } from '../protocol/messages.js';
@@ -17,7 +20,7 @@ import { foreseeImpact, type WaitingStep } from '../switching/overlap.js';
 import { Admission, type Aftermath, outcomeOf } from './admission.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { performWithOwner, undoIfFailed } from './owner-restart.js';
-import { lateFailure, withRemedy } from './step-errors.js';
+import { lateFailure } from './step-errors.js';
 import { stepOf, type Task } from './task-runner.js';
 import type { AffectedExecutor, Workings } from './workings.js';
 
@@ -63,7 +66,7 @@ export class RolloutSteps {
 
   abortPreparation(): void {
     const { current } = this.#workings.tasks;
-    if (current?.isPreparing) current.aborter.abort();
+    if (current?.type === 'prepare') current.aborter.abort();
   }
 
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
@@ -79,12 +82,14 @@ export class RolloutSteps {
     const attempt = executor.attempt(spec, step);
     this.#admission?.declined.delete(step);
     const isGoingBack = step === 'undo' || step === 'revert';
-    const options = { spec, attempt, isPreparing, isGoingBack, sources, mustOverlap };
-    void tasks.run(options, (change) => {
+    const type = step === 'prepare' || step === 'migrate' ? step : 'change';
+    const options = { type, spec, attempt, isGoingBack, sources, mustOverlap } as const;
+    const running = tasks.run(options, (change) => {
       if (owner === undefined) return this.#perform(step, spec, change, failure);
       const perform = this.#alone(spec, change);
       return performWithOwner(step, perform, owner.asOwner(change, failure), host.signal);
     });
+    inBackground(host, running);
     return 'started';
   }
 
@@ -127,16 +132,17 @@ export class RolloutSteps {
   ): Promise<Impact> {
     const { host, executor, journal } = this.#workings;
     const owner = this.#restartedOwner(spec);
-    if (owner !== undefined) return foreseeImpact(host, owner.name, owner.installed, waiting);
+    if (owner !== undefined)
+      return foreseeImpact(host, owner.name, installedOf(owner.facts), waiting);
     const previous = journal.actual?.id === spec.id ? journal.before : journal.actual;
-    const back = executor.returnsToStopped ? undefined : previous;
+    const back = returnsToStopped(executor.facts) ? undefined : previous;
     const version = isGoingBack ? back : executor.versionFor(spec);
     return foreseeImpact(host, executor.name, version, waiting);
   }
 
   /** If a task was a step of this admission, records its outcome for the coordinator to poll. */
   async settle(admission: Admission, task: Task, error: StepError | undefined): Promise<void> {
-    const { host, executor } = this.#workings;
+    const { executor } = this.#workings;
     const step = task.attempt?.specId === admission.spec.id ? task.attempt.step : undefined;
     if (step === undefined) return;
     if (error instanceof DeclinedError) {
@@ -145,7 +151,7 @@ export class RolloutSteps {
     }
     const waiting = error === undefined ? stepOf(task) : undefined;
     const aftermath = await this.#aftermath(admission.spec, step, waiting);
-    const outcome = outcomeOf(withRemedy(host.kind, executor.name, error), aftermath);
+    const outcome = outcomeOf(withRemedy(executor.facts, error), aftermath);
     // A later admission has taken over the file.
     if (this.#admission === admission)
       await admission.record(step, { ...outcome, remark: task.remark });
@@ -167,9 +173,10 @@ export class RolloutSteps {
     const { host, executor, tasks } = this.#workings;
     const spec = this.#admission?.spec;
     if (spec?.id !== attempt.specId || executor.isRunning) return;
-    void tasks.run({ spec, attempt }, (change) =>
+    const running = tasks.run({ spec, attempt }, (change) =>
       undoIfFailed(restarting, this.#alone(spec, change), host.signal),
     );
+    inBackground(host, running);
     tasks.current?.aborter.signal.addEventListener('abort', abortRestart);
   }
 
@@ -194,7 +201,7 @@ export class RolloutSteps {
     const { host, executor, store, journal, changer, verifier } = this.#workings;
     // A change that has already been made can be rolled back with the journal alone.
     const isGoingBack = step === 'revert' || step === 'undo';
-    const problem = isGoingBack ? journal.problem : executor.stateProblem;
+    const problem = isGoingBack ? journal.problem : executor.facts.stateProblem;
     if (problem !== undefined) throw new StepError(problem);
     const version = executor.versionFor(spec);
     if (version === undefined) throw new StepError('it has no release');
@@ -220,7 +227,7 @@ export class RolloutSteps {
         return changer.revert(error, isFromSpec ? 'update' : 'restart', change);
       }
       case 'undo':
-        if (!isFromSpec && !executor.returnsToStopped) return;
+        if (!isFromSpec && !returnsToStopped(executor.facts)) return;
         await changer.undo(isFromSpec ? journal.before : journal.actual, change);
         return verifier.record(spec, 'failed', 'undone, because the rollout did not succeed');
     }
@@ -233,7 +240,7 @@ export class RolloutSteps {
       return executor.integrity.markIntact();
     }
     if ((await executor.applyIfNeeded(version, change)) || !hasVersion(spec)) return;
-    const { desired } = executor;
+    const { desired } = executor.facts.specs;
     // An interrupted rollout has made this change, which is now this one's to undo.
     if (change.rollout && desired !== undefined && isSame(journal.before, desired))
       await journal.adopt(spec, change.rollout);

@@ -4,6 +4,7 @@ import { postdatedSpecs } from '../desired-state/signing-order.js';
 import { orTimeout } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
+import { has, installedOf } from '../node-plan/facts.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
@@ -55,9 +56,9 @@ export class Target {
     if (resource === undefined)
       return { status: 'not-a-target', reason: clipReason(host.whyMissing(name)) };
     const service = this.#interruptedService(message);
-    const executor = executors.find(name);
-    const isExpected = store.desiredFor(host.self, name) !== undefined || executor?.wasStopped;
-    const isInstalled = executor?.installed !== undefined;
+    const facts = executors.find(name)?.facts;
+    const isExpected = store.desiredFor(host.self, name) !== undefined || facts?.journal.wasStopped;
+    const isInstalled = facts !== undefined && installedOf(facts) !== undefined;
     return {
       status: 'target',
       service,
@@ -81,9 +82,10 @@ export class Target {
     const rejection = await this.#serialize(() => this.#accept(spec, message));
     if (rejection !== undefined) return rejection;
     const executor = this.#parts.executors.open(spec.resource);
-    if (executor.stateProblem !== undefined) return rejected('refused', executor.stateProblem);
+    const { stateProblem, journal } = executor.facts;
+    if (stateProblem !== undefined) return rejected('refused', stateProblem);
     const version = executor.versionFor(spec);
-    if (version === undefined && spec.type === 'start' && executor.wasStopped)
+    if (version === undefined && spec.type === 'start' && journal.wasStopped)
       return rejected('not-a-target', forgottenText(this.#parts.host.kind.command));
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
     const refusal =
@@ -100,18 +102,18 @@ export class Target {
     if (prerequisite === undefined) return { status: 'verifying' };
     if (prerequisite.missing !== undefined) return rejected('not-ready', prerequisite.missing);
 
-    if (message.verifies && executor.has(version) && executor.integrity.isVerifiable) {
+    if (message.verifies && has(executor.facts, version) && executor.integrity.isVerifiable) {
       const verified = executor.integrity.verify(spec.id).then(() => true);
       if (!(await orTimeout(this.#parts.host, verifyWaitMs, verified)))
         return { status: 'verifying' };
     }
     const [damage, impact] = await Promise.all([
-      executor.has(version) ? executor.condition.damage() : undefined,
+      has(executor.facts, version) ? executor.condition.damage() : undefined,
       executor.steps.impactOf(spec),
     ]);
     // Don't report the version as installed while a change is running, since that change may be
     // switching to another version.
-    if (!executor.has(version) || executor.condition.activity !== 'idle')
+    if (!has(executor.facts, version) || executor.isChanging)
       return { status: 'admitted', holds: 'other', impact };
     if (damage === undefined) return { status: 'admitted', holds: 'intact', impact };
     return { status: 'admitted', holds: 'damaged', damage: clipReason(damage), impact };
@@ -200,7 +202,7 @@ export class Target {
     const executor = this.#executorOf(control);
     // Without leases, there is no telling whether the service can spare this node.
     await Promise.all([
-      executor && recordIfAbandoned(this.#parts, executor),
+      executor && recordIfAbandoned(this.#parts, executor.facts),
       executor?.steps.halt('halt-unless-serving'),
       executor?.steps.finish(),
     ]);
@@ -226,7 +228,7 @@ export class Target {
     const state = last?.hasExited === false ? 'interrupted' : 'idle';
     const migrate = resource.hasMigration?.(content) === false ? undefined : resource.migrate;
     return {
-      migration: executor?.isMigrating ? 'running' : migrate && state,
+      migration: executor?.facts.task?.type === 'migrate' ? 'running' : migrate && state,
       migrated: keys.length > 0 ? keys : undefined,
     } as const;
   }
@@ -261,9 +263,9 @@ export class Target {
     if (refusal !== undefined) return refusal;
     const executor = executors.open(spec.resource);
     await Promise.all([
-      recordIfAbandoned(this.#parts, executor),
+      recordIfAbandoned(this.#parts, executor.facts),
       executor.steps.admit(spec),
-      executor.condition.update(),
+      executor.condition.observe(),
       hasVersion(spec) && store.originals.add(spec),
     ]);
     return undefined;

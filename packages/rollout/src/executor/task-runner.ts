@@ -1,5 +1,7 @@
 import { reasonOf } from '@tserf/agent/experimental';
+import { assertThat } from '../host/assert.js';
 import type { RolloutHost } from '../host/host.js';
+import type { TaskFacts } from '../node-plan/facts.js';
 import { clipReason } from '../protocol/limits.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
@@ -16,11 +18,10 @@ import type { Integrity } from './integrity.js';
 interface TaskOptions {
   readonly spec?: Spec | undefined;
   readonly attempt?: Attempt | undefined;
-  /**
-   * Whether the task only prepares a version. Such a task changes nothing that is in use, so it can
-   * be aborted.
-   */
-  readonly isPreparing?: boolean;
+  /** Default: `change`. Only a task that prepares a version can be aborted without a trace. */
+  readonly type?: TaskFacts['type'];
+  /** Set for a change that resumes while its service is unavailable. */
+  readonly stage?: TaskFacts['stage'];
   /** Whether the task undoes the last change. */
   readonly isGoingBack?: boolean;
   readonly sources?: readonly string[];
@@ -28,6 +29,8 @@ interface TaskOptions {
 }
 
 export interface Task extends TaskOptions {
+  readonly type: TaskFacts['type'];
+  stage: TaskFacts['stage'];
   /** Whether the service had no release before the task. */
   readonly awaitsRelease: boolean;
   readonly drain: Drain;
@@ -76,15 +79,22 @@ export class TaskRunner {
   }
 
   /** Starts a task after the cleanup of the previous one. Resolves to whether it succeeded. */
-  run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
+  async run(
+    options: TaskOptions,
+    work: (change: ChangeContext) => Promise<void>,
+  ): Promise<boolean> {
     const { host, condition } = this.#parts;
+    // A plugin that stops leaves its last task unfinished.
+    if (host.signal.aborted) return false;
+    assertThat(this.#current === undefined, `${this.#name} has one task at a time`);
     const { awaitsRelease, availability } = condition;
     const drain = new Drain(host, availability);
     const aborter = new AbortController();
     const finished = this.#last.then(() => this.#execute(task, work));
-    const task: Task = { ...options, awaitsRelease, drain, phase: undefined, aborter, finished };
+    const { type = 'change', stage = 'working' } = options;
+    const progress = { type, stage, phase: undefined, aborter, finished };
+    const task: Task = { ...options, ...progress, awaitsRelease, drain };
     this.#current = task;
-    if (!task.isPreparing && task.attempt?.step !== 'migrate') condition.activity = 'changing';
     // Make the next task wait for the cleanup too, because operations on a resource must not
     // overlap.
     this.#last = finished.then(async (isDone) => {
@@ -144,12 +154,11 @@ export class TaskRunner {
     // A resource's getters may throw. The task must end anyway, because later tasks wait for it,
     // and reconciliation publishes the state again.
     const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
-    await condition.update().catch(log);
-    condition.activity = 'idle';
-    condition.isEmptying = false;
+    await condition.observe().catch(log);
+    task.stage = 'ended';
     await this.#parts.publish().catch(log);
     changer.downtime.clear();
-    const isDropped = task.isPreparing && task.aborter.signal.aborted;
+    const isDropped = task.type === 'prepare' && task.aborter.signal.aborted;
     if (!isDropped) await this.#parts.settle(task, error).catch(log);
     this.#current = undefined;
     return error === undefined && !isDropped;
@@ -174,9 +183,9 @@ export class TaskRunner {
       sources: task.sources ?? [],
       isReconciling: task.attempt?.step === undefined,
       setSwitching: async (isSwitching) => {
-        if (!isSwitching) await condition.update();
+        if (!isSwitching) await condition.observe();
         integrity.beginChange();
-        condition.activity = isSwitching ? 'switching' : 'changing';
+        task.stage = isSwitching ? 'switching' : 'working';
         await this.#parts.publish();
       },
     };

@@ -5,14 +5,21 @@ import type { RolloutSpec, Spec, VersionSpec } from '../protocol/spec.js';
 import type { ChangeContext } from '../switching/change-driver.js';
 import type { Attempt, ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
-import type { Condition, ConditionParts } from './condition.js';
+import type { Condition } from './condition.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
+import type { Facts } from '../node-plan/facts.js';
 import type { ExecutorFiles } from './executor-files.js';
 import type { Integrity } from './integrity.js';
 import type { Owner } from './owner-restart.js';
 import type { TaskRunner } from './task-runner.js';
 
 /** The parts of one executor. No other executor gets its journal, its changer or its tasks. */
-export interface Workings extends ConditionParts {
+export interface Workings {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
   readonly executor: OwnExecutor;
   readonly journal: ChangeJournal;
   readonly changer: ResourceChanger;
@@ -26,7 +33,7 @@ export interface Workings extends ConditionParts {
 export interface AffectedExecutor {
   readonly name: string;
   readonly condition: Condition;
-  readonly installed: VersionSpec | undefined;
+  readonly facts: Facts;
   readonly isRunning: boolean;
   readonly switching: {
     readonly isSteady: boolean;
@@ -41,10 +48,6 @@ export interface AffectedExecutor {
 interface OwnExecutor extends AffectedExecutor {
   readonly integrity: Integrity;
   readonly steps: { dropAdmission(): void };
-  readonly actual: VersionSpec | undefined;
-  readonly desired: VersionSpec | undefined;
-  readonly stateProblem: string | undefined;
-  readonly returnsToStopped: boolean;
   versionFor(spec: RolloutSpec): VersionSpec | undefined;
   attempt(spec: Spec, step?: Attempt['step']): Attempt;
   throwIfRefused(

@@ -6,6 +6,7 @@ import { printable, shellWord, TserfError } from '@tserf/agent/plugin';
 import { savedRolloutFormat } from '../coordinator/saved-rollout.js';
 import { migrationsFormat } from '../desired-state/migrations.js';
 import { originalsFormat } from '../desired-state/originals.js';
+import { rejectedSpecsFormat } from '../desired-state/rejected-specs.js';
 import { specsFormat } from '../desired-state/spec-store.js';
 import { openExecutorFiles } from '../executor/executor-files.js';
 import { historyFormat } from '../history/history-store.js';
@@ -26,6 +27,7 @@ type Context = StateCheckContext<{ readonly unsigned: boolean }>;
 export async function checkState(settings: Settings, context: Context): Promise<void> {
   const state = engineState(context);
   const specsFile = await state.stateFile('specs.json', specsFormat);
+  await state.stateFile('rejected-specs.json', rejectedSpecsFormat);
   await state.stateFile('history.json', historyFormat);
   await state.stateDirectory('originals', originalsFormat);
   await state.stateDirectory('migrations', migrationsFormat);

@@ -1,5 +1,6 @@
 import type { Engine } from '../engine/engine.js';
-import type { Executor } from '../executor/executor.js';
+import { stateOf } from '../executor/reports.js';
+import { type Facts, failureOf } from '../node-plan/facts.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { takeFitting } from '../protocol/limits.js';
 import { batchSize, failureLimit } from '../protocol/plan.js';
@@ -26,9 +27,9 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
     const progress = rollouts.findLast(({ resource }) => resource === name);
     const forget = newest ? undefined : store.lastForget(name);
     if (forget && (progress === undefined || compare(progress.spec, forget) < 0)) return [];
-    const state = await executors.stateOf(name);
+    const state = await stateOf(engine.parts, name);
     const spec = newest && (await specOf(newest, engine));
-    const here = state && hereOf(state, executors.find(name));
+    const here = state && hereOf(state, executors.find(name)?.facts);
     return [{ name, here, spec, rollout: progress && rolloutOf(progress) }];
   });
   return {
@@ -39,23 +40,20 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
   };
 }
 
-function hereOf(
-  resourceState: ResourceState,
-  executor: Executor | undefined,
-): ResourceView['here'] {
+function hereOf(resourceState: ResourceState, facts: Facts | undefined): ResourceView['here'] {
   const { version, desired, isCurrent, phase, leasedTo, problem, output } = resourceState;
   if ((version ?? desired ?? phase) === undefined) return undefined;
   // Don't report a node as behind during a rollout, since the new version only becomes the desired
   // version once it is committed.
   const isFine = isCurrent || leasedTo !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
-  const reconciliation = isCurrent ? undefined : reconciliationOf(executor);
+  const reconciliation = isCurrent ? undefined : reconciliationOf(facts);
   return { version, desired, state, reconciliation, problem, output };
 }
 
-function reconciliationOf(executor: Executor | undefined): 'failed' | 'waiting' | undefined {
-  if (executor?.failure !== undefined) return 'failed';
-  return executor?.waitingFor === undefined ? undefined : 'waiting';
+function reconciliationOf(facts: Facts | undefined): 'failed' | 'waiting' | undefined {
+  if (facts && failureOf(facts)) return 'failed';
+  return facts?.waitingFor === undefined ? undefined : 'waiting';
 }
 
 /**

@@ -16,6 +16,23 @@ export const rolloutRefSchema = z.object({ rollout: idSchema, coordinator: nameS
 /** Identifies a rollout and its coordinator. */
 export type RolloutRef = Readonly<z.output<typeof rolloutRefSchema>>;
 
+/** Maximum number of remedies in a node's state. */
+export const remediesLimit = 8;
+
+/**
+ * What a problem or a warning asks the operator to do.
+ *
+ * - `stop-or-start`: repeat one of them with a trusted key, because the nodes may disagree.
+ * - `sign-again`: roll the resource out again with a trusted key.
+ * - `repeat`: repeat the rollout, because the node's own attempt has failed.
+ */
+const remedySchema = z.object({
+  code: z.enum(['stop-or-start', 'sign-again', 'repeat']),
+  resource: resourceSchema,
+});
+
+export type Remedy = Readonly<z.output<typeof remedySchema>>;
+
 const stateSchema = z.object({
   /** The node's installed version. */
   version: versionNameSchema.optional(),
@@ -41,6 +58,7 @@ const stateSchema = z.object({
    * version that cannot be deleted.
    */
   warning: reasonSchema.optional(),
+  remedies: z.array(remedySchema).max(remediesLimit).optional().catch(undefined),
   /** The output of the failed attempt to apply the desired version on this node. */
   output: outputSchema.optional(),
 });

@@ -1,6 +1,9 @@
 // See docs/internals/protocol/rollouts.md, "First releases".
 
 import type { NodeParts } from '../executor/executors.js';
+import { awaitedVersionText } from '../node-plan/activation.js';
+import { has } from '../node-plan/facts.js';
+import { failureTextOf } from '../node-plan/status.js';
 import { clipReason } from '../protocol/limits.js';
 
 /**
@@ -22,12 +25,15 @@ async function lackingResource(
   if (store.problem !== undefined) return clipReason(store.problem);
   executors.openExpected();
   const isNeeded = (name: string) => host.resource(name)?.service === service;
-  const lacking = executors.all.find((executor) => {
-    const { name, desired } = executor;
-    if (!isNeeded(name)) return false;
-    return desired !== undefined && !executor.has(desired);
+  const lacking = executors.all.find(({ name, facts }) => {
+    const { desired } = facts.specs;
+    return isNeeded(name) && desired !== undefined && !has(facts, desired);
   });
-  if (lacking === undefined) return executors.waitForRejected(isNeeded);
-  const problem = lacking.stateProblem ?? lacking.failureText ?? (await executors.refusal(lacking));
+  if (lacking === undefined) {
+    const rejected = store.rejectedVersion(isNeeded);
+    return rejected && awaitedVersionText(rejected);
+  }
+  const { facts } = lacking;
+  const problem = facts.stateProblem ?? failureTextOf(facts) ?? (await lacking.refusal());
   return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
 }

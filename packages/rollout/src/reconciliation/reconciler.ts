@@ -3,17 +3,25 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import { selectedNames } from '../desired-state/placement.js';
 import { recordIfAbandoned } from '../executor/abandoned-rollout.js';
-import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
+import { backoffMsAfter } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { Wakeup } from '../host/wakeup.js';
-import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
-import { compare, endsStop } from '../protocol/precedence.js';
-import { isSame, type VersionSpec } from '../protocol/spec.js';
+import {
+  type Action,
+  actionsOf,
+  isStillDue,
+  type OwnChange,
+  type Pacing,
+  syncsBeforeStop,
+} from '../node-plan/actions.js';
+import { failureTextOf } from '../node-plan/status.js';
+import { isSame, type SpecOf, type VersionSpec } from '../protocol/spec.js';
 import { DeclinedError, HaltedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';
 
@@ -43,7 +51,7 @@ const reloadLagMs = 3_000;
 
 /** This node's progress toward one spec. */
 interface SpecProgress {
-  readonly specId: string;
+  readonly specId: string | undefined;
   isPrepared: boolean;
   isAudited: boolean;
   isAlerted: boolean;
@@ -60,8 +68,8 @@ interface SpecProgress {
 }
 
 /**
- * Continuously compares this node's actual state with the desired state, and changes the node to
- * match. It never changes other nodes.
+ * The loop that brings this node to its goal. Each round observes the resources, publishes their
+ * services, asks node-plan/actions.ts what to do, and does that. It never changes other nodes.
  */
 export class Reconciler {
   readonly #parts: NodeParts;
@@ -97,8 +105,10 @@ export class Reconciler {
     const host = this.#host;
     for (const untilMs = host.nowMs() + startMs; host.nowMs() < untilMs;) {
       await this.#wakeup.sleep(Math.ceil(untilMs - host.nowMs()));
-      for (const executor of this.#parts.executors.all)
-        if (executor.stop !== undefined && !executor.condition.isEmpty) this.#compare(executor);
+      for (const executor of this.#parts.executors.all) {
+        const { specs, observed } = executor.facts;
+        if (specs.stop !== undefined && !observed.isEmpty) this.#act(executor);
+      }
     }
   }
 
@@ -107,17 +117,16 @@ export class Reconciler {
     const { executors } = this.#parts;
     this.#inspectedMs ??= host.nowMs();
     this.#noteMaintenance();
-    const opened = executors.openExpected();
     const isDue = host.nowMs() - this.#inspectedMs > inspectMs;
     if (isDue) this.#inspectedMs = host.nowMs();
     const inspected = executors.all.filter(
-      (each) => !each.isRunning && (isDue || executors.isDrained(each.name)),
+      (each) => !each.isRunning && (isDue || executors.declarationOf(each.name)?.drain),
     );
-    for (const { condition } of inspected) inBackground(host, condition.update());
+    for (const { condition } of inspected) inBackground(host, condition.observe());
     executors.tidyUp();
-    await Promise.all(opened.map(({ condition }) => condition.update()));
+    await executors.observeNew();
     const errors = await executors.publish();
-    for (const executor of executors.all) if (!errors.has(executor.name)) this.#compare(executor);
+    for (const executor of executors.all) if (!errors.has(executor.name)) this.#act(executor);
     host.report([...errors].map(([name, error]) => `${name}: ${reasonOf(error)}`));
   }
 
@@ -155,101 +164,84 @@ export class Reconciler {
     this.#wasInMaintenance = isIn;
   }
 
-  #compare(executor: Executor): void {
-    const { admission, desired, forgetting, latest, stop, actual, failure } = executor;
-    if (admission !== undefined && !admission.isFinished) {
-      const isDecided = latest !== undefined && compare(latest, admission.spec) >= 0;
-      const isStopped = stop !== undefined && !endsStop(admission.spec, stop);
-      if (!isDecided && !isStopped && !admission.isAbandoned()) return;
-      inBackground(this.#host, recordIfAbandoned(this.#parts, executor));
-      inBackground(this.#host, executor.steps.finish());
-    }
-    if (stop !== undefined) executor.steps.abortPreparation();
-    if (executor.isRunning || this.#active.has(executor)) return;
-    if (executor.stateProblem !== undefined) return;
-    if (stop !== undefined) {
-      const isDue = !executor.hasStopped && this.#host.nowMs() >= (failure?.retryAtMs ?? 0);
-      if (isDue) this.#start(executor, this.#stop(executor));
-      return;
-    }
-    const uncommitted = this.#uncommittedAuxiliary(executor);
-    if (uncommitted !== undefined && isOrphaned(uncommitted, executor)) {
-      this.#start(executor, this.#discard(executor, uncommitted));
-      return;
-    }
-    // The journal remembers the commit, so that losing the specs never discards a committed version.
-    if (uncommitted !== undefined && desired !== undefined && executor.has(desired))
-      inBackground(this.#host, executor.own.markCommitted(desired));
-    if (forgetting !== undefined) {
-      const isConfigured = this.#host.resource(executor.name) !== undefined;
-      const isUnderstood = this.#parts.verifier.unsupported(forgetting) === undefined;
-      if (actual !== undefined && isConfigured && isUnderstood)
-        void executor.own.forget(forgetting);
-      return;
-    }
-    const spec = desired ?? actual;
-    if (spec === undefined) return;
-    const progress = this.#progressFor(executor, spec);
-    const nowMs = this.#host.nowMs();
-    if (failure !== undefined && !progress.isAlerted && shouldAlert(failure)) {
-      progress.isAlerted = true;
-      inBackground(this.#host, this.#record(spec, 'failed', nowMs, executor.failureText));
-    }
-    if (desired !== undefined && executor.has(desired)) this.#prefetchPrevious(spec, progress);
-    if (nowMs < progress.notBeforeMs || this.#active.size >= parallelLimit) return;
-
-    const isBehind = desired !== undefined && !executor.has(desired);
-    if (isBehind && nowMs >= (failure?.retryAtMs ?? 0))
-      this.#start(executor, this.#converge(executor, desired, progress));
-    else if (
-      actual !== undefined &&
-      nowMs >= progress.refreshAtMs &&
-      this.#maybeStale.delete(executor)
-    )
-      this.#start(executor, this.#refresh(executor, actual, progress));
+  #act(executor: Executor): void {
+    executor.admission?.noteLease();
+    const progress = this.#progressFor(executor);
+    for (const action of actionsOf(executor.facts, this.#pacingOf(executor, progress)))
+      inBackground(this.#host, this.#perform(action, executor, progress));
   }
 
-  /** Returns the installed spec of an auxiliary resource, unless its commit has been recorded. */
-  #uncommittedAuxiliary({ name, actual }: Executor): VersionSpec | undefined {
-    const host = this.#host;
-    if (actual?.envelope.commit !== undefined || ownerOf(host.kind, name) === undefined)
-      return undefined;
-    return host.resource(name) && actual;
+  #pacingOf(executor: Executor, progress: SpecProgress): Pacing {
+    return {
+      ...progress,
+      nowMs: this.#host.nowMs(),
+      isBusy: this.#active.has(executor),
+      hasRoom: this.#active.size < parallelLimit,
+      refreshAtMs: this.#maybeStale.has(executor) ? progress.refreshAtMs : Number.POSITIVE_INFINITY,
+    };
+  }
+
+  async #perform(action: Action, executor: Executor, progress: SpecProgress): Promise<unknown> {
+    switch (action.type) {
+      case 'finish-admission':
+        return Promise.all([
+          recordIfAbandoned(this.#parts, executor.facts),
+          executor.steps.finish(),
+        ]);
+      case 'abort-preparation':
+        return executor.steps.abortPreparation();
+      case 'mark-committed':
+        return executor.own.markCommitted(action.spec);
+      case 'alert':
+        progress.isAlerted = true;
+        return this.#record(
+          action.spec,
+          'failed',
+          this.#host.nowMs(),
+          failureTextOf(executor.facts),
+        );
+      case 'prefetch':
+        return this.#prefetchPrevious(action.spec, progress);
+      default:
+        this.#active.add(executor);
+        return this.#change(action, executor, progress).finally(() =>
+          this.#active.delete(executor),
+        );
+    }
+  }
+
+  async #change(change: OwnChange, executor: Executor, progress: SpecProgress): Promise<unknown> {
+    switch (change.type) {
+      case 'stop':
+        return this.#stop(executor, change.spec);
+      case 'converge':
+        return this.#converge(executor, change.spec, progress);
+      case 'refresh':
+        return this.#refresh(executor, change.spec, progress);
+      case 'discard':
+        return this.#discard(executor, change.spec, progress);
+      case 'forget':
+        return executor.own.forget(change.spec);
+    }
+  }
+
+  async #stop(executor: Executor, spec: SpecOf<'stop'>): Promise<void> {
+    if (syncsBeforeStop(executor.facts, this.#host.nowMs())) await this.#parts.antiEntropy.sync();
+    await executor.condition.observe();
+    if (isStillDue({ type: 'stop', spec }, executor.facts)) await executor.own.stop(spec);
   }
 
   /** Undoes an interrupted first rollout, unless this node has merely missed its commit. */
-  async #discard(executor: Executor, spec: VersionSpec): Promise<void> {
-    const progress = this.#progressFor(executor, spec);
-    if (this.#host.nowMs() < progress.notBeforeMs) return;
+  async #discard(executor: Executor, spec: VersionSpec, progress: SpecProgress): Promise<void> {
     progress.notBeforeMs = this.#host.nowMs() + waitMs.longest;
     if (!(await this.#parts.antiEntropy.catchUp())) return;
-    if (executor.actual === spec && isOrphaned(spec, executor) && isFree(executor))
-      await executor.own.discard();
-  }
-
-  #start(executor: Executor, work: Promise<void>): void {
-    this.#active.add(executor);
-    inBackground(
-      this.#host,
-      work.finally(() => this.#active.delete(executor)),
-    );
-  }
-
-  /** Needs no lease and no escort, because the operator has asked for the downtime. */
-  async #stop(executor: Executor): Promise<void> {
-    // The node may have missed the start that followed. Right after the announcement it must not
-    // sync, or its peer could get the stop before its own announcement.
-    const isJustAnnounced = executor.own.isJustAnnounced(executor.stop);
-    if (!executor.condition.isEmpty && !isJustAnnounced) await this.#parts.antiEntropy.sync();
-    await executor.condition.update();
-    const { stop } = executor;
-    if (stop !== undefined && isIdle(executor)) await executor.own.stop(stop);
+    if (isStillDue({ type: 'discard', spec }, executor.facts)) await executor.own.discard();
   }
 
   async #converge(executor: Executor, spec: VersionSpec, progress: SpecProgress): Promise<void> {
     const { verifier, antiEntropy, store } = this.#parts;
     const beganMs = this.#host.nowMs();
-    const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
+    const isDue = () => isStillDue({ type: 'converge', spec }, executor.facts);
     if (await this.#mustWait(executor)) return;
     if (!progress.isPrepared) {
       // Sync first, so that a node that missed a commit or was offline does not restart its service
@@ -258,21 +250,22 @@ export class Reconciler {
       // The sync may have revealed another prerequisite, such as a secret.
       if (await this.#mustWait(executor)) return;
       executor.waitingFor = undefined;
-      if (!progress.isAudited && isStillDue()) {
+      if (!progress.isAudited && isDue()) {
         progress.isAudited = true;
         await verifier.recordReconciliation(spec);
       }
-      if (!isStillDue()) return;
+      if (!isDue()) return;
       progress.isPrepared = await executor.own.reconcile(spec, 'prepare');
       if (!progress.isPrepared) return;
       this.#prefetchPrevious(spec, progress);
     }
     // Until it has succeeded, this replaces the refreshes, which must not wait for other nodes.
-    const isRetry = isSame(executor.actual, spec) && executor.condition.startProblem !== undefined;
+    const { actual, startFailure } = executor.facts.journal;
+    const isRetry = isSame(actual, spec) && startFailure !== undefined;
     const isLocal = isRetry && onlyReloads(this.#host.resource(executor.name));
     const leases = new ReconciliationLeases(this.#host, store, spec, { isLocal });
     const change = async () => {
-      if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
+      if ((await this.#mustWait(executor)) || !isDue() || !leases.isValid) return;
       progress.isPrepared = false;
       if (!(await executor.own.reconcile(spec, 'apply', leases))) return;
       await this.#record(spec, 'succeeded', beganMs);
@@ -285,7 +278,7 @@ export class Reconciler {
    * prerequisite for its first release. Neither case counts as a failure, so there is no backoff.
    */
   async #mustWait(executor: Executor): Promise<boolean> {
-    if ((await this.#parts.executors.refusal(executor)) !== undefined) return true;
+    if ((await executor.refusal()) !== undefined) return true;
     const missing = await executor.condition.missingPrerequisite();
     if (missing !== undefined) this.#noteWait(executor, missing);
     return missing !== undefined;
@@ -297,6 +290,7 @@ export class Reconciler {
   }
 
   async #refresh(executor: Executor, actual: VersionSpec, progress: SpecProgress): Promise<void> {
+    this.#maybeStale.delete(executor);
     const resource = this.#host.resource(executor.name);
     if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
@@ -306,7 +300,7 @@ export class Reconciler {
     const isLocal = onlyReloads(resource);
     const leases = new ReconciliationLeases(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, leases, progress, async () => {
-      if (executor.actual !== actual || !isFree(executor) || !leases.isValid) return;
+      if (!isStillDue({ type: 'refresh', spec: actual }, executor.facts) || !leases.isValid) return;
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
       const error = await executor.own.refresh(actual, leases);
@@ -350,10 +344,6 @@ export class Reconciler {
     progress.notBeforeMs = host.nowMs() + backoffMs * host.random();
   }
 
-  /**
-   * Fetches the previous version in the background, so that a rollback works even after every node
-   * has been replaced.
-   */
   #prefetchPrevious({ resource, before }: VersionSpec, progress: SpecProgress): void {
     const host = this.#host;
     if (before === undefined || host.nowMs() < progress.prefetchAtMs) return;
@@ -367,9 +357,12 @@ export class Reconciler {
     });
   }
 
-  #progressFor(executor: Executor, { id }: VersionSpec): SpecProgress {
+  /** The progress begins afresh with each desired spec. */
+  #progressFor(executor: Executor): SpecProgress {
+    const { id } =
+      this.#parts.store.desiredFor(this.#host.self, executor.name) ?? executor.actual ?? {};
     const known = this.#progress.get(executor);
-    if (known?.specId === id) return known;
+    if (known !== undefined && known.specId === id) return known;
     const progress: SpecProgress = {
       specId: id,
       isPrepared: false,
@@ -413,25 +406,10 @@ export class Reconciler {
   }
 }
 
-/** Whether the desired state neither replaces an uncommitted spec nor forgets it. */
-function isOrphaned(spec: VersionSpec, { desired, forgetting }: Executor): boolean {
-  return desired === undefined && (forgetting === undefined || compare(spec, forgetting) > 0);
-}
-
 /**
  * A file without a drain period only triggers a reload, which interrupts nothing, so applying it
  * again needs no other node. Waiting for one could leave a load balancer pointing at dead servers.
  */
 function onlyReloads(resource: ManagedResource | undefined): boolean {
   return resource?.drainMs === undefined && resource?.isEmpty === undefined;
-}
-
-/** Whether neither a task nor a rollout is using the resource. */
-function isIdle({ isRunning, admission }: Executor): boolean {
-  return !isRunning && (admission?.isFinished ?? true);
-}
-
-/** Whether the node may apply a version on its own. */
-function isFree(executor: Executor): boolean {
-  return isIdle(executor) && executor.stop === undefined;
 }

@@ -4,12 +4,10 @@ import {
   isOutOfService,
   mayBeInPool,
   nodesWithRelease,
-  type ServiceAvailability,
   serviceKey,
 } from '@tserf/agent/experimental';
 import { type InventoryNode, isDrained, mayBeDown } from '@tserf/agent/plugin';
 import type { NodeParts } from '../executor/executors.js';
-import type { Lag } from '../executor/lag.js';
 import {
   askEach,
   isInMaintenance,
@@ -19,42 +17,7 @@ import {
   shuffled,
 } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
-
-/** What decides whether a node that is behind stays out of rotation. */
-interface StandbyFacts {
-  readonly lag: Lag;
-  /** Whether this node gets no requests at the moment, for any reason. */
-  readonly isOut: boolean;
-  /** Whether a rollout, a command or another node has leased this one, and may count on it. */
-  readonly isReliedOn: boolean;
-  /** Fresh reports from other nodes of the service that are in all of this node's pools. */
-  readonly others: readonly PeerReport[];
-}
-
-interface PeerReport {
-  readonly node: string;
-  readonly availability: ServiceAvailability;
-  readonly pools: readonly string[] | undefined;
-  readonly isBehind: boolean;
-  /** Whether its tags keep it in rotation. */
-  readonly isRouted: boolean;
-}
-
-/**
- * Returns the up-to-date node that serves in place of one that is behind. Without a substitute, the
- * node that is behind has to serve.
- */
-function substituteFor({ lag, isOut, isReliedOn, others }: StandbyFacts): string | undefined {
-  if (!isOut && (isReliedOn || lag === 'diverged' || lag === 'unleased')) return undefined;
-  const current = others.filter((other) => !other.isBehind && other.availability === 'serving');
-  // Changing the tags of many nodes must not put all the load on a few.
-  if (!isOut && lag === 'reassigned' && 2 * current.length < others.length + 1) return undefined;
-  // It takes less to stay out than to go out, so a substitute's reload or restart causes no flapping.
-  const isEnough = ({ availability, isRouted }: PeerReport) =>
-    availability === 'serving' ||
-    (isOut && (availability === 'pending' || (availability === 'changing' && isRouted)));
-  return others.find((other) => !other.isBehind && isEnough(other))?.node;
-}
+import { type PeerReport, substituteFor } from '../node-plan/standby.js';
 
 /** How long a node that has started waits to hear from a peer, and how often it tries. */
 const confirmMs = { limit: 10_000, retry: 250 };
@@ -85,19 +48,17 @@ export class Standby {
 
   /** Call this before the services are first declared. */
   async prepare(): Promise<void> {
-    await this.#doubt();
-    if (!this.#hasJoined) return;
-    // After a quick restart of the plugin, the node has not been away. But on a busy machine, an
-    // agent that starts may join before its plugins are running.
     const { host, executors } = this.#parts;
     const nodes = await host.inventory();
     const own = nodes.find(({ name }) => name === host.self.name)?.services ?? [];
-    for (const service of executors.onStandby) {
-      const wasAway = own.some(({ name, doubt }) => name === service && doubt === 'no-plugin');
-      if (!wasAway || this.#likelySubstitutes(service, nodes).length === 0)
-        executors.onStandby.delete(service);
-    }
-    executors.isConfirmed = executors.onStandby.size === 0;
+    // After a quick restart of the plugin, the node has not been away. But on a busy machine, an
+    // agent that starts may join before its plugins are running.
+    const wasAway = (service: string) =>
+      own.some(({ name, doubt }) => name === service && doubt === 'no-plugin') &&
+      this.#likelySubstitutes(service, nodes).length > 0;
+    const shared = this.#servicesElsewhere(nodes);
+    const services = this.#hasJoined ? shared.filter(wasAway) : shared;
+    executors.changeStandby({ type: 'doubt', services });
   }
 
   start(): void {
@@ -114,13 +75,13 @@ export class Standby {
     return liveNames(this.#host).some((name) => name !== this.#host.self.name);
   }
 
-  /** Puts the services that other nodes run too on standby, since this one may miss a rollout. */
-  async #doubt(): Promise<void> {
-    const { host, executors } = this.#parts;
-    for (const { name, services } of await host.inventory())
-      for (const service of name === host.self.name ? [] : services)
-        if (service.condition !== 'empty') executors.onStandby.add(service.name);
-    executors.isConfirmed = executors.onStandby.size === 0;
+  /** The services that other nodes run, and so may change while this one is away. */
+  #servicesElsewhere(nodes: readonly InventoryNode[]): string[] {
+    const others = nodes.filter(({ name }) => name !== this.#host.self.name);
+    const running = others
+      .flatMap(({ services }) => services)
+      .filter(({ condition }) => condition !== 'empty');
+    return [...new Set(running.map(({ name }) => name))];
   }
 
   async #confirm(): Promise<void> {
@@ -128,13 +89,13 @@ export class Standby {
     this.#slowPeerUntilMs = host.nowMs() + slowPeerMs;
     try {
       await this.#awaitSpecs();
-      await Promise.all(executors.openExpected().map(({ condition }) => condition.update()));
+      await executors.observeNew();
     } finally {
-      executors.isConfirmed = true;
+      executors.changeStandby({ type: 'confirm' });
     }
     await executors.publish();
     // The member list may still be incomplete, so this node cannot tell yet whether it is the last.
-    if (executors.onStandby.size > 0) await host.pause(roundMs);
+    if (executors.standby.services.size > 0) await host.pause(roundMs);
   }
 
   /** Resolves once this node has a peer's specs, or none of its services can wait any longer. */
@@ -142,7 +103,7 @@ export class Standby {
     const { host, executors, antiEntropy } = this.#parts;
     const untilMs = host.nowMs() + confirmMs.limit;
     let search: Promise<boolean> | undefined;
-    while (executors.onStandby.size > 0) {
+    while (executors.standby.services.size > 0) {
       if (this.#hasJoined) search ??= antiEntropy.search();
       const isComplete = search ? await orTimeout(host, confirmMs.retry, search) : false;
       if (isComplete) return;
@@ -158,23 +119,27 @@ export class Standby {
   async #returnUnserved(): Promise<void> {
     const { host, executors } = this.#parts;
     const nodes = await host.inventory();
-    const unserved = [...executors.onStandby].filter(
+    const unserved = [...executors.standby.services].filter(
       (service) => this.#slowPeers(service, nodes).length === 0,
     );
-    for (const service of unserved) executors.onStandby.delete(service);
-    if (unserved.length > 0) await executors.publish();
+    if (unserved.length === 0) return;
+    executors.changeStandby({ type: 'return', services: unserved });
+    await executors.publish();
   }
 
   async #round(): Promise<void> {
     const { host, executors } = this.#parts;
     if (isInMaintenance(host, host.self.name)) {
-      if (executors.isConfirmed) await this.#doubt();
+      if (executors.standby.isConfirmed) {
+        const services = this.#servicesElsewhere(await host.inventory());
+        executors.changeStandby({ type: 'doubt', services });
+      }
       await executors.publish();
       return;
     }
-    if (!executors.isConfirmed) await this.#confirm();
+    if (!executors.standby.isConfirmed) await this.#confirm();
     const services = [...executors.lags().keys()];
-    if (services.length + executors.onStandby.size === 0) return;
+    if (services.length + executors.standby.services.size === 0) return;
     // Declare before asking. Of two nodes that fall behind together, at least one then sees that the
     // other is no substitute.
     await executors.publish();
@@ -186,12 +151,12 @@ export class Standby {
     const { host, executors } = this.#parts;
     const substitute = await this.#findSubstitute(service, nodes);
     this.#substitutes.set(service, substitute);
-    if (executors.onStandby.has(service) === (substitute !== undefined)) return;
+    if (executors.standby.services.has(service) === (substitute !== undefined)) return;
     if (substitute === undefined) {
-      executors.onStandby.delete(service);
+      executors.changeStandby({ type: 'return', services: [service] });
       host.log.info(`${service}: no longer drained, because no up-to-date node is serving`);
     } else {
-      executors.onStandby.add(service);
+      executors.changeStandby({ type: 'drain', services: [service] });
       host.log.info(`${service}: drained until it has caught up`);
     }
     await executors.publish();
@@ -204,7 +169,7 @@ export class Standby {
     const { host, executors } = this.#parts;
     const candidates = this.#candidates(service, nodes);
     const last = candidates.filter(
-      (name) => executors.onStandby.has(service) && name === this.#substitutes.get(service),
+      (name) => executors.standby.services.has(service) && name === this.#substitutes.get(service),
     );
     const rest = candidates.filter((name) => !last.includes(name)).slice(0, searchWidth);
     const silent = new Set([...last, ...rest]);
@@ -221,7 +186,8 @@ export class Standby {
   /** Returns the peers that keep a service on standby even if they don't respond. */
   #slowPeers(service: string, nodes: readonly InventoryNode[]): string[] {
     const { host, executors } = this.#parts;
-    if (!executors.onStandby.has(service) || host.nowMs() >= this.#slowPeerUntilMs) return [];
+    if (!executors.standby.services.has(service) || host.nowMs() >= this.#slowPeerUntilMs)
+      return [];
     return this.#likelySubstitutes(service, nodes);
   }
 
@@ -230,7 +196,7 @@ export class Standby {
     const lag = executors.lags().get(service)?.worst;
     const { availability: own, pools = [] } = host.leases.availability(service) ?? {};
     const others = reports.filter((other) => pools.every((pool) => mayBeInPool(other, pool)));
-    const isOut = executors.onStandby.has(service) || isOutOfService(own);
+    const isOut = executors.standby.services.has(service) || isOutOfService(own);
     const holder = host.leases.holderOf([serviceKey(service)]);
     const isOwnLease = holder?.isPreemptible && holder.coordinator === host.self.name;
     const isReliedOn = holder !== undefined && !isOwnLease;
@@ -266,7 +232,7 @@ export class Standby {
     const scope = { keys: [serviceKey(service)], services: [service] };
     const ask = (name: string) => this.#host.askAgent(name, 'survey', scope);
     // A lost message must not end a drain. But retries age the other replies, which must not start one.
-    const tries = this.#parts.executors.onStandby.has(service) ? 3 : 1;
+    const tries = this.#parts.executors.standby.services.has(service) ? 3 : 1;
     const { replies } = await askEach(names, ask, { tries });
     return [...replies].flatMap(([node, { reply }]) => {
       const { availability, pools, isBehind = false } = reply?.services[0] ?? {};

@@ -1,6 +1,6 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
-import type { Executor } from '../executor/executor.js';
+import { isIdle } from '../node-plan/facts.js';
 import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';
 import type { HistoryEntry } from '../protocol/history.js';
@@ -52,18 +52,16 @@ async function uninstallWhenIdle(
   // Sync first, since this node may have missed the `forget` or a later rollout.
   await antiEntropy.sync();
   for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
-    const { desired } = executor;
+    const { facts } = executor;
+    const { desired } = facts.specs;
     if (desired !== undefined)
       throw new TserfError(
         'CONFLICT',
         `${name} ${desired.version} is still the desired state on this node`,
       );
-    const obstacle = host.leases.holderOf(keys)?.description ?? ownObstacle(executor);
+    const own = isIdle(facts) ? undefined : `a change of ${name}`;
+    const obstacle = host.leases.holderOf(keys)?.description ?? own;
     if (obstacle === undefined) return executor.own.uninstall(work);
     if (host.nowMs() > untilMs) throw new TserfError('BUSY', `${obstacle} is still in progress`);
   }
-}
-
-function ownObstacle({ name, isRunning, admission }: Executor): string | undefined {
-  return isRunning || admission?.isFinished === false ? `a change of ${name}` : undefined;
 }

@@ -1,5 +1,8 @@
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
+import { whyBehind } from '../executor/reports.js';
+import { failureOf } from '../node-plan/facts.js';
+import { lastErrorOf } from '../node-plan/status.js';
 import { Wakeup } from '../host/wakeup.js';
 import { scopeOf } from '../leases/keys.js';
 
@@ -46,8 +49,8 @@ export class ResourceWarnings {
   async #round(): Promise<void> {
     const { host, executors } = this.#parts;
     // Failures come first, because a long warning is cut off.
-    const rank = ({ lastError }: Executor) => (lastError === undefined ? 1 : 0);
-    const sorted = executors.all.toSorted((one, other) => rank(one) - rank(other));
+    const failed = executors.all.filter(({ facts }) => lastErrorOf(facts) !== undefined);
+    const sorted = [...new Set([...failed, ...executors.all])];
     const behind = await Promise.all(sorted.map((executor) => this.#whyBehind(executor)));
     host.warn(
       'behind',
@@ -58,18 +61,19 @@ export class ResourceWarnings {
   }
 
   async #whyBehind(executor: Executor): Promise<string | undefined> {
-    const { host, executors } = this.#parts;
-    const why = await executors.whyBehind(executor);
+    const { host } = this.#parts;
+    const why = await whyBehind(this.#parts, executor);
     if (why === undefined) {
       this.#behindSinceMs.delete(executor);
       return undefined;
     }
+    const { facts } = executor;
     // Undoing a change of secrets makes an app stale until the same step has restarted it.
-    if (!this.#behindSinceMs.has(executor) && executor.condition.isStale && this.#isBusy(executor))
+    if (!this.#behindSinceMs.has(executor) && facts.observed.isStale && this.#isBusy(executor))
       return undefined;
     const sinceMs = this.#behindSinceMs.get(executor) ?? host.nowMs();
     this.#behindSinceMs.set(executor, sinceMs);
-    const isNew = executor.actual === undefined && executor.failure === undefined;
+    const isNew = executor.actual === undefined && failureOf(facts) === undefined;
     return isNew && host.nowMs() - sinceMs < firstVersionMs ? undefined : why;
   }
 

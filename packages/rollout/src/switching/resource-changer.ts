@@ -1,4 +1,5 @@
 import { reasonOf } from '@tserf/agent/experimental';
+import { assertThat } from '../host/assert.js';
 import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { VersionSpec } from '../protocol/spec.js';
@@ -44,17 +45,16 @@ interface ChangerParts {
 
 /**
  * Begins the changes of one resource, and records how they end. Each rejects unless it completes,
- * with a message that says what is running now. Calls must not overlap.
+ * with a message that says what is running now.
  */
 export class ResourceChanger {
-  /** Whether the last change left the resource without a healthy version. */
-  isUnhealthy = false;
   readonly downtime = new ChangeDowntime();
   readonly spare: Spare;
   readonly #parts: ChangerParts;
   readonly #host: RolloutHost;
   readonly #journal: ChangeJournal;
   readonly #calls: ResourceCalls;
+  #isUnhealthy = false;
   #driver: ChangeDriver | undefined;
   /** So that a lasting problem is logged once. */
   #confirmProblem: string | undefined;
@@ -65,6 +65,16 @@ export class ResourceChanger {
     this.#journal = parts.journal;
     this.#calls = new ResourceCalls(parts.host, parts.journal);
     this.spare = new Spare(parts.host);
+  }
+
+  /** Whether the last change left the resource without a healthy version. */
+  get isUnhealthy(): boolean {
+    return this.#isUnhealthy;
+  }
+
+  /** Call this when the service has since passed a check, or has been marked down. */
+  noteVerdict(): void {
+    this.#isUnhealthy = false;
   }
 
   get isCostlyToHalt(): boolean {
@@ -81,7 +91,7 @@ export class ResourceChanger {
     context.enter('removing');
     await this.#journal.markStopped(false);
     await this.#journal.forget();
-    this.isUnhealthy = false;
+    this.#isUnhealthy = false;
     await work(context.signal);
   }
 
@@ -91,7 +101,7 @@ export class ResourceChanger {
     await (drains ? this.#drainForGood(context) : context.setSwitching(true));
     await stopResource(context);
     if (hasRelease) await this.#journal.markStopped(true);
-    this.isUnhealthy = false;
+    this.#isUnhealthy = false;
   }
 
   prepare(spec: VersionSpec, context: ChangeContext): Promise<void> {
@@ -197,9 +207,10 @@ export class ResourceChanger {
   }
 
   async #drive(change: Change, context: ChangeContext, event: ChangeEvent): Promise<void> {
+    assertThat(this.#driver === undefined, 'a resource has one change at a time');
     const { spare, downtime } = this;
     const onHealthy = () => {
-      this.isUnhealthy = false;
+      this.#isUnhealthy = false;
     };
     const parts = { ...this.#parts, spare, downtime, onHealthy };
     const driver = new ChangeDriver(parts, change, context);
@@ -251,14 +262,14 @@ export class ResourceChanger {
         throw returnError(spec, end.recovery, state);
       }
       case 'stopped':
-        this.isUnhealthy = false;
+        this.#isUnhealthy = false;
         if (spec !== undefined) await journal.markStopped(true);
         if (end.recovery === undefined) return journal.end(spec, { confirmation: now });
         await journal.end(spec, { startFailure, confirmation: now });
         throw returnError(spec, end.recovery, 'it is stopped again');
       case 'not-stopped': {
         const { message, output } = end.failure;
-        this.isUnhealthy = true;
+        this.#isUnhealthy = true;
         this.downtime.observe(undefined, this.#host.nowMs());
         await journal.end(spec, { startFailure: message });
         if (end.recovery === undefined)
@@ -270,7 +281,7 @@ export class ResourceChanger {
         const { from } = end.recovery;
         const hasStarted = end.outcome === 'unhealthy';
         // If the versions overlap, one of them is still serving.
-        this.isUnhealthy = change.mode === 'in-place' || hasStarted;
+        this.#isUnhealthy = change.mode === 'in-place' || hasStarted;
         // The scheduled checks take over from here.
         this.downtime.observe(undefined, this.#host.nowMs());
         await journal.end(spec, { startFailure: hasStarted ? startFailure : end.failure.message });

@@ -1,6 +1,7 @@
 // @module-tag ci
 import type { Routing } from '@tserf/agent/experimental';
 import { describe, expect, test } from 'vitest';
+import { stateOf } from '../../src/executor/reports.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 
@@ -113,7 +114,7 @@ test('a node that a balancer rejects is not in sync, and repeating the deploy re
   const { started } = web[0].service();
   web[0].routing = () => (started.length === 1 ? rejected : used);
 
-  const state = await world.finish(web[0].engine().parts.executors.stateOf('shop'));
+  const state = await world.finish(stateOf(web[0].engine().parts, 'shop'));
   expect(state?.problem).toBe('lb rejects it');
   expect((await deploy('1')).end?.result).toBe('succeeded');
   expect(started).toEqual(['1', '1']);
@@ -123,7 +124,7 @@ test('the status of a node says that no balancer confirms it', async () => {
   const { world, web } = await runningCluster(1);
   web[0].routing = () => ({ ...used, state: 'unknown', reason: 'lb is not running' });
 
-  const state = await world.finish(web[0].engine().parts.executors.stateOf('shop'));
+  const state = await world.finish(stateOf(web[0].engine().parts, 'shop'));
 
   expect(state?.warning).toBe('lb is not running');
 });

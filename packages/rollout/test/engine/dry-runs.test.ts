@@ -18,7 +18,7 @@ function resultsOf({ groups }: DryRun): Record<string, string> {
 
 function isChanging({ agent }: Machine): boolean {
   const executor = agent?.engines.get('deploy')?.parts.executors.find('shop');
-  return executor !== undefined && executor.condition.activity !== 'idle';
+  return executor?.isChanging ?? false;
 }
 
 test('a dry run shows what each target would do, and changes nothing', async () => {

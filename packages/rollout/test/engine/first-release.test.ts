@@ -118,7 +118,7 @@ test('a node that refuses a spec only after its sync waits without backoff', asy
   web[2].recreate(second);
   await world.until(() => web[2].agent?.isStarted);
   const { antiEntropy, executors, store } = web[2].engine().parts;
-  const refuses = vi.spyOn(executors, 'refusal');
+  const refuses = vi.spyOn(executors.open('shop'), 'refusal');
   const sync = antiEntropy.sync.bind(antiEntropy);
   vi.spyOn(antiEntropy, 'sync').mockImplementation(async () => {
     await sync();

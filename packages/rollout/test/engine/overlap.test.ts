@@ -2,6 +2,7 @@
 // The world checks that no visitor gets a version that never passed, or a port that was stopped.
 
 import { describe, expect, test } from 'vitest';
+import { stateOf } from '../../src/executor/reports.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster, setWaits } from './world/cluster.js';
 import type { Query } from './world/network.js';
@@ -60,7 +61,7 @@ describe('the only node', () => {
 
   test('names the version that has its visitors', async () => {
     const { web, begin, reach } = await overlapping(1);
-    const declared = () => web[0].engine().parts.executors.find('shop')?.condition.service?.version;
+    const declared = () => web[0].engine().parts.executors.declarationOf('shop')?.service?.version;
     void begin('shop', '2');
 
     await reach('spare');
@@ -285,7 +286,8 @@ test.for(['move', 'start', 'watch'] as const)(
   'in the phase %s, the status does not pair the old version with the new port',
   async (phase) => {
     const { web, clock, begin, reach } = await overlapping(1);
-    const state = () => web[0].agent?.engines.get('deploy')?.parts.executors.stateOf('shop');
+    const state = () =>
+      web[0].agent?.isStarted ? stateOf(web[0].engine().parts, 'shop') : undefined;
 
     void begin('shop', '2');
     await reach(phase);

@@ -220,7 +220,7 @@ describe('a stop', () => {
       const executor = web[0].engine().parts.executors.find('shop');
       const isWaiting = () =>
         executor?.admission?.isFinished === false ||
-        clock.nowMs < (executor?.failure?.retryAtMs ?? 0);
+        clock.nowMs < (executor?.facts.failure?.retryAtMs ?? 0);
       world.network.drops = ({ name, from, to }) =>
         name.endsWith('commit')
           ? to === web[0]

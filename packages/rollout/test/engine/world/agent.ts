@@ -171,7 +171,7 @@ export class Agent {
             text.startsWith('cannot save') ||
             text.endsWith('is not configured here') ||
             resources.has(text.split(':')[0] ?? '');
-          if (isExpected) log(text);
+          if (isExpected && !text.includes('assertion failed')) log(text);
           else world.violate('an unexpected error', `${machine.name}: ${text}`);
         },
       },

@@ -210,7 +210,7 @@ export class Convergence {
     const isLeased = machine.agent?.leases.holderOf([
       resourceKey(machine.engine(plugin).parts.host, resource),
     ]);
-    if (isLeased || executor?.isRunning || executor?.failure) return false;
+    if (isLeased || executor?.isRunning || executor?.facts.failure) return false;
     return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
   }
 

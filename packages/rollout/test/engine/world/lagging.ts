@@ -50,11 +50,11 @@ export function differs(service: Service): boolean {
 
 /** Whether the desired state that its node knows is a stop. */
 export function shouldBeStopped(service: Service): boolean {
-  return executorOf(service, 'deploy')?.stop !== undefined;
+  return executorOf(service, 'deploy')?.facts.specs.stop !== undefined;
 }
 
 function* unstopped(service: Service): Generator<string> {
-  const isBusy = isLeased(service) || executorOf(service, 'deploy')?.isMigrating;
+  const isBusy = isLeased(service) || executorOf(service, 'deploy')?.facts.task?.type === 'migrate';
   if (!service.isStopped && !isBusy) yield 'an app that should be stopped runs';
 }
 
@@ -66,7 +66,9 @@ function* misrouted(service: Service, peers: readonly Service[]): Generator<stri
   if (isLeased(service)) return;
   const substitutes = peers.filter((peer) => peer.isServing && !differs(peer));
   const isOlder = (plugin: PluginName) => {
-    const { actual, desired } = executorOf(service, plugin) ?? {};
+    const executor = executorOf(service, plugin);
+    const actual = executor?.actual;
+    const desired = executor?.facts.specs.desired;
     const isReassigned = machine.engine(plugin).parts.store.all.some(({ id }) => id === actual?.id);
     if (isReassigned && 2 * substitutes.length < peers.length) return false;
     const isOld = (actual?.atMs ?? 0) < (desired?.atMs ?? 0);
@@ -103,7 +105,7 @@ function* misreported(service: Service): Generator<string> {
 }
 
 function lacks(service: Service, plugin: PluginName): boolean {
-  const desired = executorOf(service, plugin)?.desired;
+  const desired = executorOf(service, plugin)?.facts.specs.desired;
   if (desired === undefined) return false;
   const isUnstarted =
     service.unstarted.has(plugin) && !service.machine.world.monitor.isChanging(service, plugin);

@@ -1,8 +1,10 @@
 // See docs/internals/protocol/rollouts.md, "Nodes that are behind".
 
 import { compare } from '../protocol/precedence.js';
-import { hasVersion, isSame, type VersionSpec } from '../protocol/spec.js';
-import type { Executor } from './executor.js';
+import { hasVersion, isSame } from '../protocol/spec.js';
+import { type Facts, failureOf, has, openAdmission } from './facts.js';
+import { committedGoalOf } from './goal.js';
+import { isUnleased } from './mandate.js';
 
 /**
  * How a node differs from its desired state, worst first.
@@ -27,18 +29,18 @@ export function worstLag(one: Lag, other = one): Lag {
   return lags.indexOf(one) < lags.indexOf(other) ? one : other;
 }
 
-/** @param committed All committed specs of the executor's resource. */
-export function lagOf(executor: Executor, committed: readonly VersionSpec[]): Lag | undefined {
-  const { actual, desired, admission, condition } = executor;
-  if (desired === undefined || executor.stateProblem !== undefined) return undefined;
-  if (executor.stop !== undefined) return undefined;
-  const doubt = executor.isUnleased ? 'unleased' : undefined;
-  if (executor.has(desired)) return condition.isStale ? 'diverged' : doubt;
-  if (actual === undefined || condition.startProblem !== undefined) return 'missed';
+export function lagOf(facts: Facts): Lag | undefined {
+  const goal = committedGoalOf(facts);
+  if (goal.type !== 'run') return undefined;
+  const desired = goal.version;
+  const { actual, startFailure } = facts.journal;
+  const doubt = isUnleased(facts) ? 'unleased' : undefined;
+  if (has(facts, desired)) return facts.observed.isStale ? 'diverged' : doubt;
+  if (actual === undefined || startFailure !== undefined) return 'missed';
   if (isSame(actual, desired)) return 'diverged';
-  const isRollingOut = admission?.isFinished === false && compare(admission.spec, desired) > 0;
-  if (isRollingOut && hasVersion(admission.spec) && executor.has(admission.spec)) return doubt;
-  if (committed.some(({ id }) => id === actual.id))
-    return executor.failure === undefined ? 'reassigned' : 'missed';
+  const admitted = openAdmission(facts)?.spec;
+  if (hasVersion(admitted) && compare(admitted, desired) > 0 && has(facts, admitted)) return doubt;
+  if (facts.specs.versions.some(({ id }) => id === actual.id))
+    return failureOf(facts) === undefined ? 'reassigned' : 'missed';
   return compare(actual, desired) > 0 ? 'diverged' : 'missed';
 }
