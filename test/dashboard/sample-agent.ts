@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import type { Change, Run } from '@tserf/dashboard/api';
 import type { Page } from 'playwright-core';
 import { onTestFinished } from 'vitest';
-import { type Sample, sampleCluster, sampleTime } from './sample-cluster.ts';
+import { type Sample, sampleCluster, sampleTime, withSync } from './sample-cluster.ts';
 import { checksOf } from './sample-status.ts';
 
 export const builtPage = new URL('../../packages/dashboard/dist/page/', import.meta.url);
@@ -34,7 +34,8 @@ export class SampleAgent {
   readonly #server = createServer((request, response) => void this.#answer(request, response));
 
   private constructor(sample: Sample) {
-    this.#sample = sample;
+    const resources = sample.state.resources.map(withSync);
+    this.#sample = { ...sample, state: { ...sample.state, resources } };
   }
 
   /** Starts an agent that stops when the test finishes. The page's clock is frozen. */

@@ -1,4 +1,5 @@
 import type { Detail, Entry, Node, Resource, Rollout, Run, State } from '@tserf/dashboard/api';
+import { syncOf } from '@tserf/rollout/protocol';
 import { statusOf } from './sample-status.ts';
 
 /** All the data that an agent can send to the page. */
@@ -172,6 +173,13 @@ function specOf(role: string, version: string, previous: string): Resource['spec
   };
 }
 
+/** Summarizes a resource's nodes, as an agent does. */
+export function withSync(resource: Omit<Resource, 'sync'> & Partial<Resource>): Resource {
+  const { nodes, sync } = resource;
+  const states = nodes.map(({ state, problem }) => ({ isCurrent: state === 'current', problem }));
+  return { ...resource, sync: { ...syncOf(states), stop: sync?.stop } };
+}
+
 const skipped = { name: 'web-7', state: 'skipped', reason: 'it has failed' } as const;
 
 function shop(names: readonly string[]): Resource {
@@ -180,7 +188,7 @@ function shop(names: readonly string[]): Resource {
       ? { name, state: 'failed', reason, output }
       : { name, state: index < 0.7 * names.length ? 'done' : 'applying' },
   );
-  return {
+  return withSync({
     name: 'shop',
     kind: deploy,
     spec: specOf('web', '2.8.0', '2.7.4'),
@@ -191,7 +199,7 @@ function shop(names: readonly string[]): Resource {
       state: state === 'applying' ? 'changing' : 'current',
     })),
     rollout: rolloutOf('web', '2.8.1', 9, [...steps, skipped]),
-  };
+  });
 }
 
 function api(names: readonly string[]): Resource {
@@ -200,7 +208,7 @@ function api(names: readonly string[]): Resource {
       ? { name, state: 'failed', reason: 'no space left on device' }
       : { name, state: 'waiting' },
   );
-  return {
+  return withSync({
     name: 'api',
     kind: deploy,
     spec: specOf('api', '5.12', '5.11'),
@@ -209,7 +217,7 @@ function api(names: readonly string[]): Resource {
       ...rolloutOf('api', '5.13', 191, steps),
       end: { at: minutesAgo(190), result: 'failed' },
     },
-  };
+  });
 }
 
 export function entry(

@@ -25,6 +25,7 @@ function withStoppedApi(): Sample {
   sample.state.services = sample.state.services.map((service) =>
     service.name === 'api' ? { ...service, state: 'stopped', serving: 0, stop } : service,
   );
+  for (const { name, sync } of sample.state.resources) if (name === 'api') sync.stop = stop;
   return sample;
 }
 

@@ -22,12 +22,16 @@ await prepare();
 const results = (args.length > 0 ? args : names).map((name) => {
   console.log(`\n━━ ${name} ━━`);
   const startMs = Date.now();
-  const hasPassed = runStep(steps[run][name]);
-  return { name, hasPassed, minutes: ((Date.now() - startMs) / 60_000).toFixed(1) };
+  const { reports = [], ...step } = steps[run][name];
+  const hasPassed = runStep(step);
+  const findings = reports.filter((command) => !succeeds(command));
+  return { name, hasPassed, findings, minutes: ((Date.now() - startMs) / 60_000).toFixed(1) };
 });
 console.log('');
-for (const { name, hasPassed, minutes } of results)
+for (const { name, hasPassed, findings, minutes } of results) {
   console.log(`${hasPassed ? 'passed' : 'FAILED'}  ${minutes.padStart(4)} min  ${name}`);
+  for (const command of findings) console.log(`        look into the failures of: ${command}`);
+}
 process.exitCode = results.every(({ hasPassed }) => hasPassed) ? 0 : 1;
 
 function runStep({ commands, tags = [] }) {

@@ -5,6 +5,7 @@ import { serfBinaries } from './components.mjs';
 /**
  * @typedef {object} Step
  * @property {readonly string[]} commands
+ * @property {readonly string[]} [reports] Commands whose failure is reported, but doesn't fail the step.
  * @property {readonly string[]} [tags] What the commands need, apart from what test files declare.
  */
 
@@ -76,8 +77,9 @@ export const steps = {
         'tools/test/like-macos.sh npm test -- --quick test',
       ],
     },
-    'simulate-clusters': { commands: ['npm run simulate -- --seeds=1000'] },
-    'simulate-rollouts': { commands: ['npm run simulate -- --seeds=1000 --rollouts'] },
+    'simulate-clusters': seedStep(''),
+    'simulate-rollouts': seedStep('--rollouts'),
+    mutate: { commands: ['npm run mutate'] },
     fuzz: { commands: ['npm run fuzz -- --seconds=600'] },
     'fuzz-commands': { commands: ['npm run fuzz:commands -- 1000000'] },
     soak: { tags: ['needs/serf'], commands: ['npm run soak'] },
@@ -101,6 +103,12 @@ function testSteps(/** @type {string} */ run, /** @type {Record<string, string[]
     ...Object.fromEntries(named),
     'other-tests': step(excluding(Object.values(pathsByStep).flat())),
   };
+}
+
+/** A fixed seed that fails is a regression. A fresh one may have found an old fault, or one in the model. */
+function seedStep(/** @type {string} */ flags) {
+  const command = `npm run simulate -- --seeds=500 ${flags}`.trim();
+  return { commands: [`${command} --from=1`], reports: [command] };
 }
 
 function excluding(/** @type {string[]} */ paths) {

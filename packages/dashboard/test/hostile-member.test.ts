@@ -41,7 +41,7 @@ test('patterns in reported specs are compiled only up to a total cost', async ()
   );
 
   await view.reports.ask();
-  await view.update();
+  await view.update(undefined);
 
   expect(view.resources.map(({ nodes }) => nodes.length)).toEqual([1, 1, 1, 0, 0, 0]);
 });

@@ -51,6 +51,7 @@ export type { RollbackProposal } from './protocol/rollback.js';
 export { commonSpecSchema, type Spec, type Version, type VersionSpec } from './protocol/spec.js';
 export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
 export type { ExpectedStops, StopOutcome } from './protocol/stop.js';
+export { type Sync, syncOf, syncSchema } from './protocol/sync.js';
 export {
   kindNamesSchema,
   localViewSchema,

@@ -116,11 +116,12 @@ export class NodeServices {
   list(): LocalService[] {
     const starting = new Set(this.#startingNames());
     return this.names().map((name) => {
-      const running = starting.has(name) || this.#isRestartHidden(name) ? 'starting' : 'ready';
+      const declarations = this.#declarationsOf(name);
+      const isStarting = starting.has(name) || declarations.some((each) => each.isStarting);
+      const running = isStarting || this.#isRestartHidden(name) ? 'starting' : 'ready';
       const doubt = this.#doubtAbout(name);
       const isDown = this.#statesOf(name).some((state) => state.isDown);
       const interim = this.#interimHealthOf(name);
-      const declarations = this.#declarationsOf(name);
       const isBuilding = declarations.some((each) => each.isBuilding);
       const owner = declarations.findLast((each) => each.owner)?.owner;
       const version = declarations.findLast((each) => each.version)?.version;

@@ -68,6 +68,12 @@ export interface ServiceDeclaration {
   /** Whether the service has nothing to serve yet, and is being installed. The status says so. */
   readonly isBuilding?: boolean | undefined;
   /**
+   * Whether a `changing` service was stopped until this change, so that its drain is no outage.
+   *
+   * @experimental
+   */
+  readonly isStarting?: boolean | undefined;
+  /**
    * Set if the service is `empty` because an operator has stopped it.
    *
    * @experimental

@@ -401,6 +401,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       ...(startedMs !== undefined && { startedMs }),
       ...(isExpected && { isExpected: true }),
       ...(service.isBuilding && { isBuilding: true }),
+      ...(service.isStarting && condition === 'changing' && { isStarting: true }),
       ...(standing && {
         standing:
           standing === 'unconfirmed' ? standing : { behindOn: standing.behindOn.map(String) },

@@ -33,7 +33,7 @@ export interface WatcherHost {
     labels: Readonly<Record<string, string>>,
   ): void;
   setTag(name: string, value: string | undefined): Promise<void>;
-  /** Whether a service is being changed. Its scheduled checks then inform only the status. */
+  /** Whether a service is being changed. Its scheduled checks then cannot mark it down. */
   isChanging?(name: string): boolean;
   /** Whether that change has drained the service, which is then expected to fail. */
   isRestarting?(name: string): boolean;
@@ -277,6 +277,7 @@ export class Watcher {
     if (hasFailed && before === 'passing') watched.interim = undefined;
     else if (!hasFailed || !this.#host.isRestarting?.(name))
       watched.interim = afterInterimCheck(state, result, watched.service);
+    this.#updateTag();
     if (this.interimHealthOf(name) !== before) this.#host.changed?.();
   }
 
@@ -318,7 +319,7 @@ export class Watcher {
         `${name} is flapping: checks alternate between passing and failing (${state.reason})`,
       );
     this.#onResult(name, result, forMs);
-    if (state.isDown !== before.isDown) this.#updateTag();
+    if (state.isDown !== before.isDown || endsInterim) this.#updateTag();
     // Do this after updating the `down` tag, so that a service that never came up is always either
     // drained or down.
     this.#endStart(name);
@@ -326,7 +327,12 @@ export class Watcher {
   }
 
   #updateTag(): void {
-    const down = [...this.states].filter(([, { isDown }]) => isDown).map(([name]) => name);
+    // A repaired instance may be the only one that works, so it gets visitors while its change goes on.
+    const isRepaired = (name: string) =>
+      this.interimHealthOf(name) === 'passing' && !this.#host.isRestarting?.(name);
+    const down = [...this.states].flatMap(([name, { isDown }]) =>
+      isDown && !isRepaired(name) ? name : [],
+    );
     const tag = down.sort(byCodePoint).join(',');
     if (tag === this.#tag) return;
     this.#tag = tag;

@@ -32,8 +32,8 @@ const serviceInstanceSchema = z.object({
    * - `serving`: it receives requests, and its check passes.
    * - `unchecked`: it receives requests, but has no check.
    * - `unknown`: there is no telling whether it works, for the `reason` given.
-   * - `starting`: the agent has just started, and no check has passed yet. Or it is drained for a
-   *   restart, but a pool keeps it as its last server. Or a change that has repaired it goes on.
+   * - `starting`: it or its agent has just started, and no check has passed yet. Or it is drained for
+   *   a restart, but a pool keeps it as its last server. Or a change has repaired it, and still drains it.
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
    * - `stopping`: an operator has stopped it, but it still runs on this node.

@@ -242,15 +242,14 @@ describe('while a service is changing,', () => {
     expect([interim(), announced]).toEqual([undefined, [{ down: 'shop' }]]);
   });
 
-  test('a repair reaches the status with the switch, and the tag only afterwards', async () => {
+  test('a repair reaches the status and the tag with the switch', async () => {
     const { deploy, checks, shop, announced, interim } = await changing(false);
 
     shop.isHealthy = true;
     await deploy.declare([{ name: 'shop', condition: 'changing', isDrained: false, port: 4001 }]);
     await advance(0);
     expect([interim(), checks.list()[0]?.state]).toEqual(['passing', 'up']);
-    await advance(60_000);
-    expect(announced.at(-1)).toMatchObject({ down: 'shop' });
+    expect(announced.at(-1)).toEqual({ ports: 'shop:4001' });
 
     await deploy.declare(undrained('ready'));
     await advance(10_000);
@@ -258,16 +257,16 @@ describe('while a service is changing,', () => {
   });
 
   test('a repair that does not last ends with the next failure', async () => {
-    const { deploy, shop, interim } = await changing(false);
+    const { deploy, shop, announced, interim } = await changing(false);
     shop.isHealthy = true;
     await advance(5_000);
     await deploy.declare(undrained('ready'));
-    expect(interim()).toBe('passing');
+    expect([interim(), announced.at(-1)]).toEqual(['passing', {}]);
 
     shop.isHealthy = false;
-    await advance(5_000);
+    await advance(10_000);
 
-    expect(interim()).toBeUndefined();
+    expect([interim(), announced.at(-1)]).toEqual([undefined, { down: 'shop' }]);
   });
 
   test('a repair ends with a failure while it is drained, too', async () => {

@@ -30,6 +30,7 @@ import {
   localViewSchema,
   rolloutViewSchema,
   specViewSchema,
+  syncSchema,
 } from '@tserf/rollout/protocol';
 
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -147,6 +148,7 @@ export const resourceSchema = z.object({
   kind: kindSchema,
   spec: specSchema.optional().describe('The desired state: the newest spec that has succeeded.'),
   nodes: z.array(resourceNodeSchema),
+  sync: syncSchema.describe('The summary that `tserf COMMAND status` prints above the nodes.'),
   rollout: rolloutSchema.optional().describe('The running rollout, or else the most recent one.'),
 });
 

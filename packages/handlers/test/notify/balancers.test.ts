@@ -255,6 +255,21 @@ test('a warning about an unreadable balancer does not swallow a possible outage'
   expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes may be down/)]);
 });
 
+test('a possible outage is reported again, once, when it is certain', async () => {
+  const cluster = await start('lb-1');
+  cluster.node('lb-1').pools = [{ ...running, state: 'unknown', reason: 'cannot read it' }];
+  await nextMessages(cluster);
+  for (const node of webServers) cluster.setTags(node, { drain: 'notes' });
+  expect(await nextMessages(cluster)).toEqual([expect.stringMatching(/^notes may be down/)]);
+
+  for (const node of webServers) cluster.setTags(node, { down: 'notes' });
+  cluster.node('lb-1').pools = [running];
+  await minutes(10);
+
+  const outages = cluster.takeMessages().filter((text) => text.includes('notes is down:'));
+  expect(outages).toEqual([expect.not.stringContaining('flapping')]);
+});
+
 test('a failure during a change is reported only after 30 seconds', async () => {
   const cluster = await start('lb-1');
   await minutes(2);

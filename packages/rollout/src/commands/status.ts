@@ -16,6 +16,7 @@ import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
+import { isInSync, syncOf } from '../protocol/sync.js';
 import type { StatusDetails } from './definition.js';
 import { statusJson } from './json.js';
 import { outputLines, pauseText, shortId, stopText } from './progress-text.js';
@@ -102,7 +103,7 @@ export async function askPauses(
 ): Promise<ReadonlyMap<string, string>> {
   const pauses = new Map<string, string>();
   for (const { resource, nodes } of status) {
-    const rollout = rolloutOf(nodes);
+    const rollout = syncOf(nodes).leasedTo;
     if (rollout === undefined) continue;
     // Ignore errors, since the client may lack permission to read the progress or the coordinator
     // may be dead. The status can still be shown without the instructions.
@@ -180,7 +181,7 @@ function resourceText(
   pause: string | undefined,
   details: StatusDetails | undefined,
 ): string {
-  const rollout = rolloutOf(nodes);
+  const rollout = syncOf(nodes).leasedTo;
   const noun =
     nodes.find(({ action }) => action === 'restart' || action === 'start')?.action ?? 'rollout';
   const state =
@@ -199,10 +200,11 @@ function resourceText(
 }
 
 function syncText(nodes: readonly NodeStatus[]): string {
-  const sync = `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`;
-  const [stop, ...others] = nodes.flatMap((node) => node.stop ?? []);
+  const { inSync, total, stop } = syncOf(nodes);
+  const sync = `in sync on ${inSync} of ${countNodes(total)}`;
   if (stop === undefined) return sync;
-  const where = others.length + 1 === nodes.length ? '' : ` on ${countNodes(others.length + 1)}`;
+  const stopped = nodes.filter((node) => node.stop).length;
+  const where = stopped === total ? '' : ` on ${countNodes(stopped)}`;
   return `${stopText(stop)}${where}, ${sync}`;
 }
 
@@ -222,15 +224,7 @@ function rowOf(node: NodeStatus): string[] {
   return [`  ${name}`, version, notes.join('; ')].map(showValue);
 }
 
-function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {
-  return nodes.find(({ leasedTo }) => leasedTo !== undefined)?.leasedTo;
-}
-
 /** Filters out nodes that would accept the resource, but neither have it nor should have it. */
 function isInvolved({ version, desired, phase, leasedTo, isCurrent }: NodeStatus): boolean {
   return !isCurrent || (version ?? desired ?? phase ?? leasedTo) !== undefined;
-}
-
-function isInSync({ isCurrent, problem }: NodeStatus): boolean {
-  return isCurrent && problem === undefined;
 }

@@ -1,10 +1,10 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import { createMutex } from '@tserf/agent/experimental';
-import { has } from '../node-plan/facts.js';
 import type { NodeParts } from '../executor/executors.js';
 import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
+import { has } from '../node-plan/facts.js';
 import { isLasting, rejected } from '../protocol/authorize.js';
 import { bareResult, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';

@@ -1,4 +1,5 @@
 import { byCodePoint, type ServiceStop } from '@tserf/agent/experimental';
+import { stateOf } from '../executor/reports.js';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
@@ -8,7 +9,6 @@ import {
   type Member,
   type RolloutHost,
 } from '../host/host.js';
-import { stateOf } from '../executor/reports.js';
 import { stopOrStartText } from '../node-plan/activation.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason, takeFitting } from '../protocol/limits.js';

@@ -1,9 +1,9 @@
+import { type Facts, openAdmission } from '../node-plan/facts.js';
+import { isDecided } from '../node-plan/goal.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { provisionalId } from '../protocol/history.js';
 import { sampleOf } from '../protocol/limits.js';
 import { versionOf } from '../protocol/spec.js';
-import { type Facts, openAdmission } from '../node-plan/facts.js';
-import { isDecided } from '../node-plan/goal.js';
 import type { NodeParts } from './executors.js';
 
 /**

@@ -2,8 +2,8 @@
 
 import type { RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import type { StepName } from '../protocol/messages.js';
 import { type Facts, has, installedOf } from '../node-plan/facts.js';
+import type { StepName } from '../protocol/messages.js';
 import type { VersionSpec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';

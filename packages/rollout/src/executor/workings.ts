@@ -1,15 +1,15 @@
 // What the objects that change a resource need from its executor. `Executor` documents the members.
 
+import type { SpecStore } from '../desired-state/spec-store.js';
+import type { Verifier } from '../desired-state/verifier.js';
+import type { RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
+import type { Facts } from '../node-plan/facts.js';
 import type { RolloutSpec, Spec, VersionSpec } from '../protocol/spec.js';
 import type { ChangeContext } from '../switching/change-driver.js';
 import type { Attempt, ChangeJournal } from '../switching/journal.js';
 import type { ResourceChanger } from '../switching/resource-changer.js';
 import type { Condition } from './condition.js';
-import type { SpecStore } from '../desired-state/spec-store.js';
-import type { Verifier } from '../desired-state/verifier.js';
-import type { RolloutHost } from '../host/host.js';
-import type { Facts } from '../node-plan/facts.js';
 import type { ExecutorFiles } from './executor-files.js';
 import type { Integrity } from './integrity.js';
 import type { Owner } from './owner-restart.js';

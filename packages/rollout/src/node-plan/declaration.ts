@@ -54,6 +54,7 @@ export function declarationOf(facts: Facts, given: ServiceFacts): Declaration {
     isDrained: drain !== undefined,
     isExpected: (isEmpty || stop !== undefined) && facts.specs.versions.length > 0,
     isBuilding: isBuilding(facts),
+    isStarting: isStarting(facts),
     stop,
     isStopping: stop !== undefined && !isEmpty,
     startedMs: startedMsOf(facts),
@@ -112,6 +113,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       isStopping: known.isStopping || part.isStopping,
       startedMs: known.startedMs ?? part.startedMs,
       isBuilding: known.isBuilding || part.isBuilding,
+      isStarting: known.isStarting || part.isStarting,
       version: known.version ?? part.version,
       downtime: known.downtime ?? part.downtime,
       port: known.port ?? part.port,
@@ -125,6 +127,13 @@ function drainReasonOf(facts: Facts, { drains, health }: ServiceFacts): DrainRea
   if (facts.observed.isEmpty) return 'empty';
   if (activityOf(facts) === 'switching' && drains) return 'switching';
   return facts.isUnhealthy && health !== undefined ? 'unhealthy' : undefined;
+}
+
+/** Whether the running change began with a stopped service. */
+function isStarting(facts: Facts): boolean {
+  const { journal, specs, observed } = facts;
+  const wasStopped = journal.wasStopped || (specs.stop !== undefined && observed.isEmpty);
+  return wasStopped && conditionOf(facts) === 'changing';
 }
 
 function conditionOf(facts: Facts): ManagedService['condition'] {

@@ -30,7 +30,10 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
     const state = await stateOf(engine.parts, name);
     const spec = newest && (await specOf(newest, engine));
     const here = state && hereOf(state, executors.find(name)?.facts);
-    return [{ name, here, spec, rollout: progress && rolloutOf(progress) }];
+    const { leasedTo, stop, service } = state ?? {};
+    return [
+      { name, here, leasedTo, stop, service, spec, rollout: progress && rolloutOf(progress) },
+    ];
   });
   return {
     kind,
@@ -41,7 +44,9 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
 }
 
 function hereOf(resourceState: ResourceState, facts: Facts | undefined): ResourceView['here'] {
-  const { version, desired, isCurrent, phase, leasedTo, problem, output } = resourceState;
+  const { version, desired, isCurrent, phase, leasedTo, output } = resourceState;
+  // As in `status`, a step that is running explains more than the drift that it causes.
+  const problem = isCurrent && phase !== undefined ? undefined : resourceState.problem;
   if ((version ?? desired ?? phase) === undefined) return undefined;
   // Don't report a node as behind during a rollout, since the new version only becomes the desired
   // version once it is committed.

@@ -2,6 +2,7 @@ import { openEnum, z } from '@tserf/agent/plugin';
 import { historyDigestsSchema, historyEntrySchema, rolloutActionSchema } from './history.js';
 import { migrationSchema } from './migration.js';
 import { reportedStateSchema } from './progress.js';
+import { syncSchema } from './sync.js';
 
 // The descriptions become part of the dashboard's OpenAPI document.
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -117,6 +118,9 @@ export const viewSchema = z.object({
         name,
         /** Undefined if this node neither has the resource nor should have it. */
         here: localViewSchema.optional(),
+        /** What the summary of all nodes needs in addition. */
+        ...syncSchema.pick({ leasedTo: true, stop: true }).shape,
+        service: name.optional(),
         spec: specViewSchema.optional(),
         /** The last rollout that this node coordinated. */
         rollout: rolloutViewSchema.optional(),

@@ -9,9 +9,6 @@ import type { NodeParts } from '../executor/executors.js';
 import { inBackground, isInMaintenance, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { Wakeup } from '../host/wakeup.js';
-import { auxiliaryTitle } from '../protocol/auxiliary.js';
-import type { HistoryEntry } from '../protocol/history.js';
-import { clipReason, sampleOf } from '../protocol/limits.js';
 import {
   type Action,
   actionsOf,
@@ -21,6 +18,9 @@ import {
   syncsBeforeStop,
 } from '../node-plan/actions.js';
 import { failureTextOf } from '../node-plan/status.js';
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
+import type { HistoryEntry } from '../protocol/history.js';
+import { clipReason, sampleOf } from '../protocol/limits.js';
 import { isSame, type SpecOf, type VersionSpec } from '../protocol/spec.js';
 import { DeclinedError, HaltedError } from '../switching/change-errors.js';
 import { ReconciliationLeases } from './clearance.js';

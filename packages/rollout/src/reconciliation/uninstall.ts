@@ -1,8 +1,8 @@
 import { reasonOf } from '@tserf/agent/experimental';
 import { TserfError } from '@tserf/agent/plugin';
-import { isIdle } from '../node-plan/facts.js';
 import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';
+import { isIdle } from '../node-plan/facts.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 

@@ -1,10 +1,10 @@
 import type { Executor } from '../executor/executor.js';
 import type { NodeParts } from '../executor/executors.js';
 import { whyBehind } from '../executor/reports.js';
-import { failureOf } from '../node-plan/facts.js';
-import { lastErrorOf } from '../node-plan/status.js';
 import { Wakeup } from '../host/wakeup.js';
 import { scopeOf } from '../leases/keys.js';
+import { failureOf } from '../node-plan/facts.js';
+import { lastErrorOf } from '../node-plan/status.js';
 
 const roundMs = 2_000;
 

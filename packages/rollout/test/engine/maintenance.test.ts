@@ -202,3 +202,23 @@ test('maintenance need not keep the last server of an app that is being stopped'
   expect(world.counts.get('serving node drained for maintenance')).toBe(1);
   await world.until(() => app.isStopped);
 });
+
+test.for([0, 5, 15, 25])(
+  'a node that crashes while it watches a version does not serve it if its maintenance ends %i s later',
+  async (seconds) => {
+    const { world, clock, web, ops, client } = await runningCluster(2);
+    const service = web[0].service();
+    await command('start', web[0]);
+    await world.finish(client.update('shop', '2', { to: { zone: 'a' } }));
+    const { executors } = web[0].engine().parts;
+    await world.until(() => executors.find('shop')?.phase?.startsWith('healthy so far'));
+    ops.crash();
+    web[0].crash(second);
+    await clock.run((2 + seconds) * second);
+
+    void submitMaintenance(web[1], { verb: 'end', node: web[0].name });
+    await world.until(() => service.isServing, 3 * minute);
+
+    expect(service.active.version).toBe('1');
+  },
+);

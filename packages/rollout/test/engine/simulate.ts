@@ -3,7 +3,7 @@ import { controlVerbs } from '../../src/protocol/control.js';
 import { isInEffect } from '../../src/protocol/history.js';
 import type { Progress } from '../../src/protocol/progress.js';
 import { RollbackRefusedError } from '../../src/protocol/rollback.js';
-import type { RolloutRef } from '../../src/protocol/status.js';
+import type { Remedy, RolloutRef } from '../../src/protocol/status.js';
 import { StepError } from '../../src/resource/resource.js';
 import { Churn } from './world/churn.js';
 import { Client, type UpdateOptions } from './world/client.js';
@@ -13,7 +13,8 @@ import { Faults } from './world/faults.js';
 import { Lagging } from './world/lagging.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
-import { adviceOnKeys, type Remedy, Revocation } from './world/revocation.js';
+import { isStartOwed } from './world/owed.js';
+import { adviceOnKeys, Revocation } from './world/revocation.js';
 import { rollbackViolations, type Started } from './world/rollback-check.js';
 import { secretsOf } from './world/secrets.js';
 import { pluginOf, resourceOf } from './world/service.js';
@@ -140,39 +141,29 @@ class Simulation {
   /** Starts the apps that are still stopped on any node. */
   async #startAll(): Promise<void> {
     const world = this.#world;
-    const client = new Client(world.machine('ops'));
     for (const service of this.#services) {
-      const { store } = world.machine('ops').engine().parts;
-      const hasStop = store.allOf(service).some(({ type }) => type === 'stop');
+      const hasStop = world.knowledge.ofCluster(service).some(({ type }) => type === 'stop');
       if (!hasStop && world.stops.wanted(service) === 'running') continue;
       await this.#replaceLostFile(service);
-      let end = await world.finish(endOf(client.follow(client.start(service))));
-      const deploy = () => {
-        const version = this.#newVersion();
-        this.#updates.push({ resource: service, version, to: {} });
-        const started = client.update(service, version, { starts: true, plan: { batch: '50%' } });
-        return world.finish(endOf(client.follow(started)));
-      };
-      if (asksForDeploy(end) || this.#hasLostAllVersions(service)) end = await deploy();
-      // If all nodes are new, they may all reject the app's file, and then its secrets.
-      for (let count = 0; count < 2 && end?.result === 'failed'; count += 1) {
-        const resource = awaitedResource(end);
-        if (resource === undefined) break;
-        await world.finish(this.#repeat(service, resource, 'roll out again'));
-        end = await deploy();
-      }
-      if (end?.result !== 'succeeded' && !awaitsSignature(end))
+      const end = await world.finish(this.#start(service, { batch: '50%' }));
+      if (end?.result !== 'succeeded')
         world.violate('a start without faults fails', `${end?.reason}`);
     }
     await this.#followAdviceOnKeys();
     await this.#settle();
   }
 
-  /** Every machine that knew a version may have been recreated. A replay may still restore a stop. */
-  #hasLostAllVersions(service: string): boolean {
-    return this.#world.machines.every(
-      ({ agent }) => agent?.engines.get('deploy')?.parts.store.newest(service) === undefined,
-    );
+  /** Starts an app. If its version is lost or no longer trusted, deploys a new one with `-start`. */
+  async #start(service: string, plan: UpdateOptions['plan'] = {}): Promise<End> {
+    const world = this.#world;
+    const client = new Client(world.machine('ops'));
+    const isOwed = isStartOwed(world, service);
+    const end = await endOf(client.follow(client.start(service)));
+    const hasVersion = world.knowledge.ofCluster(service).some(({ version }) => version);
+    if (isOwed || (end?.result === 'succeeded' && hasVersion)) return end;
+    const version = this.#newVersion();
+    this.#updates.push({ resource: service, version, to: {} });
+    return endOf(client.follow(client.update(service, version, { starts: true, plan })));
   }
 
   /**
@@ -187,30 +178,30 @@ class Simulation {
       await this.#watch(30 * second);
       for (const service of this.#services)
         for (const resource of [resourceOf('files', service), secretsOf(service), service]) {
-          const advice = await adviceOnKeys(world, resource);
+          const advice = await adviceOnKeys(world, service, resource);
           if (advice === undefined) continue;
-          if (world.clock.nowMs > endMs) return world.violate('advice does not help', advice.text);
-          world.count(`advised to ${advice.remedy}`, advice.text);
+          if (world.clock.nowMs > endMs)
+            return world.violate('advice does not help', `${advice} ${resource}`);
+          world.count(`advised to ${advice}`, resource);
           quietRounds = -1;
           if (resource === service) await this.#replaceLostFile(service);
           await world
-            .finish(this.#repeat(service, resource, advice.remedy))
+            .finish(this.#repeat(service, resource, advice))
             .catch((error) => world.tell(`the remedy has failed: ${reasonOf(error)}`));
         }
     }
   }
 
-  async #repeat(service: string, resource: string, remedy: Remedy): Promise<unknown> {
+  async #repeat(service: string, resource: string, remedy: Remedy['code']): Promise<unknown> {
     const world = this.#world;
     const client = new Client(world.machine('ops'), pluginOf(resource));
     const starts = resource === service && world.stops.wanted(service) === 'running';
-    if (remedy === 'stop or start') {
-      if (!starts) return client.operator.stop(service);
-      if (!asksForDeploy(await endOf(client.follow(client.start(service))))) return;
-    }
-    const version = this.#newVersion();
     // Nodes that lack a release because of the key leave a single one serving.
-    const options = { to: {}, starts, plan: { allowDowntime: true } };
+    const plan = { allowDowntime: true };
+    if (remedy === 'stop-or-start')
+      return starts ? this.#start(service, plan) : client.operator.stop(service);
+    const version = this.#newVersion();
+    const options = { to: {}, starts, plan };
     if (resource === secretsOf(service))
       return client.follow(client.setSecrets(service, version, options));
     this.#updates.push({ resource, version, to: {} });
@@ -310,18 +301,16 @@ class Simulation {
   /**
    * An app cannot start, or stays drained, if its file was lost with all the machines that had it,
    * or if a bad one was committed while no live node could check it. The operator pushes a good file
-   * only where the status of the app or a node's warning asks for a new rollout.
+   * only where its status asks for a new rollout.
    */
   async #replaceLostFile(service: string): Promise<void> {
     const world = this.#world;
     const file = resourceOf('files', service);
     await this.#watch(30 * second);
-    const { requests } = new Client(world.machine('ops'));
-    const { resources } = await world.finish(requests.status({ resource: service }));
-    const advice = new RegExp(`${file}.*(send it again|repeat the rollout)`);
-    for (const { name, problem = '' } of resources[0]?.nodes ?? []) {
-      const warnings = [...(world.machine(name).agent?.warnings.values() ?? [])].flat();
-      if (![problem, ...warnings].some((text) => advice.test(text))) continue;
+    const { requests } = new Client(world.machine('ops'), 'files');
+    const { resources } = await world.finish(requests.status({ resource: file }));
+    for (const { name, remedies } of resources[0]?.nodes ?? []) {
+      if (!remedies?.some(({ code }) => code === 'repeat')) continue;
       world.count('lost file pushed again', `${file} to ${name}`);
       // A push to all nodes might have to restart the last one that is serving.
       await this.#deployWithoutFaults([file], { to: { name } });
@@ -557,7 +546,9 @@ class Simulation {
         plugins.includes('deploy') &&
         services.has(spec.resource),
     );
-    const facts = { updates: this.#updates, desired: parts.store.of(spec.resource), machines };
+    const known = world.knowledge.of(world.machine(coordinator), spec.resource);
+    const desired = known.filter(({ version }) => version !== undefined);
+    const facts = { updates: this.#updates, desired, machines };
     world.count('rollback checked');
     for (const violation of rollbackViolations(spec, facts)) world.violate(...violation);
   }
@@ -610,21 +601,6 @@ function endOf(progress: Promise<Progress>): Promise<End> {
     ({ end }) => end,
     (error) => ({ result: 'error', reason: reasonOf(error) }),
   );
-}
-
-/** Whether a start has failed because the release is lost, or its signer is no longer trusted. */
-function asksForDeploy(end: End): boolean {
-  const advice = /send it again with "tserf deploy"|install one with|must be rolled out again/;
-  return advice.test(end?.reason ?? '') && !awaitsSignature(end);
-}
-
-/** Whether a new node has sat out a start, because it rejects the app's file or secrets. */
-function awaitsSignature(end: End): boolean {
-  return end?.result === 'incomplete' && awaitedResource(end) !== undefined;
-}
-
-function awaitedResource(end: End): string | undefined {
-  return /waiting for (\S+): it must be rolled out again/.exec(end?.reason ?? '')?.[1];
 }
 
 /**

@@ -1,24 +1,8 @@
 // @module-tag ci
 
-// Each of these changes to the engine makes the nightly seeds fail. Try them again after changing
-// the seeds or the scenario.
-// - Always allow downtime in `Rollout`: "the last serving node is taken".
-// - Always allow downtime in `Clearance`: "maintenance takes the last serving node".
-// - Leave the services out of a lease's keys: "two rollouts change one service".
-// - Accept a commit without its proof in `authorize`: "a failed rollout becomes the desired state".
-// - Never start anti-entropy: "a node does not start to fetch", "members disagree".
-// - Ignore the plan's `canary`: "a bad version gets past its canary".
-// - Ignore the plan's `batch`: "more than a batch is out".
-// - Throw in `Coordinator.start`: "a deploy without faults fails".
-// - Count every silent node as a server in `classify`: "a node without the app prevents a rollout".
-// - Drop silent nodes in `classify`: "a server that is expected back is ignored".
-// - Add all members in `expectedNodes`: "the status of a plugin is not in sync".
-// - Ignore `restartsOwner` in `Target`: "the last serving node is taken".
-// - Never blame a node in `decideUpdate`, nor wait for a `Round`: "a rollout succeeds over a failing node".
-// - Ignore `distrust` in `activationRejection`: "a node installs an untrusted version".
-// - Let any newer version end a stop in `endsStop`: "an app runs although its last command was a stop".
-
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { mutations } from './mutations.js';
 import { simulate } from './simulate.js';
 
 /**
@@ -46,7 +30,7 @@ const minimums = {
   revocation: 3,
   'untrusted version kept running': 2,
   'untrusted version restarted': 2,
-  'advised to roll out again': 1,
+  'advised to sign-again': 1,
   'secrets succeeded': 5,
   'secrets failed': 3,
   'restart for secrets': 20,
@@ -124,4 +108,11 @@ test('they do so in every kind of fault and command', { tags: ['nightly'] }, asy
 
   for (const [what, minimum] of Object.entries(minimums))
     expect.soft(totals.get(what) ?? 0, what).toBeGreaterThanOrEqual(minimum);
+});
+
+test.for(mutations)('the mutation "$name" still fits the source', ({ edits }) => {
+  for (const [file, original] of edits) {
+    const source = readFileSync(new URL(`../../src/${file}`, import.meta.url), 'utf8');
+    expect(source, file).toContain(original);
+  }
 });

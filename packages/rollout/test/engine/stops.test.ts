@@ -722,3 +722,17 @@ test('a rollback with -start ends the stop also for nodes that it does not selec
   expect(stopped()).toEqual([false, false]);
   expect((await deploy('3', { to: {} })).end?.result).toBe('succeeded');
 });
+
+test.for([1, 3])('a start is no outage in the status, with %i servers', async (size) => {
+  const { world, clock, ops, client } = await runningCluster(size);
+  const stateOf = () =>
+    ops.agent?.inventory.status().services.find(({ name }) => name === 'shop')?.state;
+  await world.finish(client.operator.stop('shop'));
+  await clock.run(20 * second);
+  const states = new Set();
+
+  void client.start('shop');
+  await clock.run(minute, () => void states.add(stateOf()));
+
+  expect([...states]).toEqual(['stopped', 'starting', 'ok']);
+});

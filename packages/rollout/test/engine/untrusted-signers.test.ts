@@ -293,6 +293,23 @@ describe.for<[string, (cluster: Cluster, operator: TestOperator) => string]>([
     expect(await nodes()).toMatchObject([advised, advised]);
   });
 
+  test('a new node that has rejected its stop does not start the app after a restart', async () => {
+    const cluster = await startCluster();
+    const { world, clock, web, bobs } = cluster;
+    await world.finish(bobs.operator.stop('shop'));
+    distrust(cluster, bob);
+    web[1].recreate(second);
+    await clock.run(minute);
+
+    // The version is known and its files can be fetched, but no peer's specs arrive.
+    world.network.drops = ({ plugin, to, from }) =>
+      plugin === 'deploy' && [to, from].includes(web[1]);
+    web[1].crash(second);
+    await clock.run(3 * minute);
+
+    expect(web[1].service().started).toEqual([]);
+  });
+
   test('a deploy with -start includes a new node that has rejected its stop', async () => {
     const cluster = await startCluster();
     const { world, clock, web, bobs, deploy, versions } = cluster;

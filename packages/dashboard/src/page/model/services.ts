@@ -1,5 +1,5 @@
 import { computed } from '@preact/signals';
-import type { Resource, Service } from '../../api/schemas.js';
+import type { Service } from '../../api/schemas.js';
 import { resources, services } from '../agent/state.js';
 import { figure } from '../format/words.js';
 import type { MarkName } from './marks.js';
@@ -78,7 +78,3 @@ export const servingText = ({ state, serving }: Service) =>
 /** Summarizes a service's versions, such as `2.8.0`, `2.8.1, 2.8.0` or `4 versions`. */
 export const versionsText = ({ versions }: Service) =>
   versions.length > 2 ? `${versions.length} versions` : versions.join(', ');
-
-/** Returns who has stopped a resource's service, and when. */
-export const stopOf = ({ name }: Resource) =>
-  services.value.find((service) => service.name === name)?.stop;

@@ -10,7 +10,6 @@ import {
   runningRollout,
   subjectOf,
 } from '../model/rollouts.js';
-import { stopOf } from '../model/services.js';
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
 
@@ -32,7 +31,7 @@ export function Actions({ resource }: { resource: Resource }) {
           Cancel the {nounOf(running)}…
         </Button>
       )}
-      {!running && stopOf(resource) && (
+      {!running && resource.sync.stop && (
         <Button onClick={() => explainStart(resource)}>Start…</Button>
       )}
       {broken?.action === 'update' && (
@@ -88,7 +87,7 @@ function explainRollback(resource: Resource, { version, to, previous = '' }: Spe
     (node) => node.state !== 'unknown' && node.desired === version && node.version !== previous,
   );
   const nodes = count(changing.length);
-  const isStopped = stopOf(resource) !== undefined;
+  const isStopped = resource.sync.stop !== undefined;
   const effect = isStopped
     ? `also starts ${resource.name}, which is stopped now`
     : `updates ${nodes}, a few at a time, and may restart services`;

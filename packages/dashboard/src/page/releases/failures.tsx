@@ -12,7 +12,7 @@ import {
 import { Marked } from '../parts/marks.js';
 import { NodeLinks, Output } from '../parts/text.js';
 
-export const troubledNodes = ({ nodes }: Resource) =>
+const troubledNodes = ({ nodes }: Resource) =>
   nodes.filter(({ state, problem }) => state === 'behind' || problem !== undefined);
 
 /** Shows a resource's failures and their output. Nodes with the same reason share one report. */

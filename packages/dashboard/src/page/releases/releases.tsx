@@ -17,10 +17,9 @@ import {
   runningRollout,
   subjectOf,
 } from '../model/rollouts.js';
-import { stopOf } from '../model/services.js';
 import { Ago, Command, Headline } from '../parts/text.js';
 import { Actions } from './actions.js';
-import { Failures, troubledNodes } from './failures.js';
+import { Failures } from './failures.js';
 import { Progress } from './progress.js';
 
 /** Shows each resource's desired and actual versions, and the progress of its rollout. */
@@ -41,10 +40,11 @@ export function Releases() {
 }
 
 function rank(resource: Resource): number {
-  if (runningRollout(resource)) return 0;
+  const { inSync, total, leasedTo, stop } = resource.sync;
+  if (runningRollout(resource) || leasedTo) return 0;
   if (recentFailure(resource, now.peek())) return 1;
-  if (troubledNodes(resource).length > 0) return 2;
-  return stopOf(resource) ? 3 : 4;
+  if (inSync < total) return 2;
+  return stop ? 3 : 4;
 }
 
 /** `resource` is the one that most needs attention. */
@@ -60,6 +60,14 @@ function Summary({ resource }: { resource: Resource }) {
       </>
     );
   }
+  const { inSync, total, leasedTo, stop } = resource.sync;
+  // A node may be slower than the coordinator to report that a rollout has ended.
+  if (leasedTo && leasedTo.rollout !== resource.rollout?.id)
+    return (
+      <>
+        {leasedTo.coordinator} is coordinating a rollout of {resource.name}.
+      </>
+    );
   const broken = recentFailure(resource, now.value);
   if (broken)
     return (
@@ -71,25 +79,23 @@ function Summary({ resource }: { resource: Resource }) {
         </span>
       </>
     );
-  const troubled = troubledNodes(resource).length;
-  if (troubled > 0)
+  if (inSync < total)
     return (
       <>
-        {resource.name} is <span class="problem">out of sync on {count(troubled)}.</span>
+        {resource.name} is {stop && 'stopped, and '}
+        <span class="problem">
+          in sync on {inSync} of {count(total)}.
+        </span>
       </>
     );
-  if (stopOf(resource)) return <>{resource.name} is stopped.</>;
-  const isKnown = resources.value.every(({ nodes }) =>
-    nodes.every(({ state }) => state !== 'unknown'),
-  );
-  return <>Every node {!isKnown && 'that responded '}runs the desired version.</>;
+  return stop ? <>{resource.name} is stopped.</> : <>Every node runs the desired version.</>;
 }
 
 function ResourceSection({ resource }: { resource: Resource }) {
   const { name, kind, spec } = resource;
   const rollout = runningRollout(resource) ?? brokenRollout(resource);
   const section = useRef<HTMLElement>(null);
-  const stop = stopOf(resource);
+  const stop = resource.sync.stop;
   const isLinked = parameter('resource') === name;
   useEffect(() => {
     if (isLinked && section.current?.matches('.resource + .resource'))

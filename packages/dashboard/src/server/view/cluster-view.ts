@@ -193,9 +193,9 @@ export class ClusterView {
   }
 
   async #update(): Promise<void> {
-    for (const view of this.#kindViews.values()) await view.update();
     // This only rejects while the agent is shutting down.
     this.#snapshot = await takeSnapshot(this.#host).catch(() => this.#snapshot);
+    for (const view of this.#kindViews.values()) await view.update(this.#snapshot?.status);
     this.#checks = new Map();
     for (const [node, checks] of this.#services.live())
       for (const check of checks) append(this.#checks, check.name, { ...check, node });

@@ -1,3 +1,4 @@
+import type { ClusterStatus } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import {
   byCodePoint,
@@ -10,6 +11,7 @@ import {
   isRolloutAction,
   type RolloutProtocol,
   rolloutProtocol,
+  syncOf,
   type View,
 } from '@tserf/rollout/protocol';
 import type { Entry, Kind, Resource, ResourceNode, Rollout, Spec } from '../../api/schemas.js';
@@ -92,19 +94,23 @@ export class KindView {
   }
 
   /** Computes `kind` and `resources` from the replies so far. */
-  async update(): Promise<void> {
+  async update(status: ClusterStatus | undefined): Promise<void> {
     const reports = [...this.reports.live()];
     // Prefer the local plugin's report, because the kind's names appear in the commands that the
     // page suggests.
     const view = this.reports.of(this.#selfName) ?? reports[0]?.[1];
     const names = view?.kind;
     const kind = names && { ...names, plugin: this.#protocol.plugin };
-    this.resources = kind ? await this.#merge(kind, reports) : [];
+    this.resources = kind ? await this.#merge(kind, reports, status) : [];
     this.kind = kind;
     this.#commands = [names?.command, view?.auxiliaryCommand].filter((each) => each !== undefined);
   }
 
-  async #merge(kind: Kind, reports: readonly [string, View][]): Promise<Resource[]> {
+  async #merge(
+    kind: Kind,
+    reports: readonly [string, View][],
+    status: ClusterStatus | undefined,
+  ): Promise<Resource[]> {
     const byName = new Map<string, Map<string, ReportedResource>>();
     for (const [node, { resources }] of reports)
       for (const resource of resources.filter(({ here, spec, rollout }) => here ?? spec ?? rollout))
@@ -118,11 +124,20 @@ export class KindView {
       for (const pattern of Object.values(spec?.to ?? {})) cost += 1 + compileCost(pattern);
       if (spec && cost <= limits.patternCost)
         selectors.set(spec.id, this.#selectors.get(spec.id) ?? (await selectorOf(spec)));
+      const holders = holdersOf([...byNode.values()], status);
       const nodes = this.#host.members().flatMap((member) => {
-        const desired = spec && selectors.get(spec.id)?.(member) ? spec.version : undefined;
+        const isMissed = member.status !== 'alive' && holders.has(member.name);
+        const isSelected = member.status !== 'left' && selectors.get(spec?.id ?? '')?.(member);
+        const desired = isSelected || isMissed ? spec?.version : undefined;
         return resourceNode(member, byNode.get(member.name), desired) ?? [];
       });
-      merged.push({ name, kind, spec, nodes, rollout: this.#rolloutOf(name, byNode) });
+      const sync = syncOf(
+        nodes.map(({ name, state, problem }) => {
+          const { leasedTo, stop } = byNode.get(name) ?? {};
+          return { isCurrent: state === 'current', problem, leasedTo, stop };
+        }),
+      );
+      merged.push({ name, kind, spec, nodes, sync, rollout: this.#rolloutOf(name, byNode) });
     }
     this.#selectors = selectors;
     return merged.sort((a, b) => byCodePoint(a.name, b.name));
@@ -152,15 +167,20 @@ async function selectorOf({ to }: Spec): Promise<MemberSelector> {
   return Object.keys(to).length === 0 ? none : memberSelector(to).catch(() => none);
 }
 
+/** The nodes that the status lists for a resource's service, including those that are away. */
+function holdersOf(reports: readonly ReportedResource[], status: ClusterStatus | undefined) {
+  const names = new Set(reports.map(({ service }) => service));
+  const services = status?.services.filter(({ name }) => names.has(name)) ?? [];
+  return new Set(services.flatMap(({ nodes }) => nodes.map(({ node }) => node)));
+}
+
 function resourceNode(
-  { name, status, hasNoAgent }: SerfMember,
+  { name, hasNoAgent }: SerfMember,
   reported: ReportedResource | undefined,
   desired: string | undefined,
 ): ResourceNode | undefined {
   if (reported !== undefined) return reported.here && { name, ...reported.here };
-  return desired === undefined || status === 'left' || hasNoAgent
-    ? undefined
-    : { name, desired, state: 'unknown' };
+  return desired === undefined || hasNoAgent ? undefined : { name, desired, state: 'unknown' };
 }
 
 function fromHistory(finished: HistoryEntry): Rollout {

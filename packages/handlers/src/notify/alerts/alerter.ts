@@ -14,6 +14,7 @@ export interface Changes {
 export interface Opening {
   readonly subject: Subject;
   readonly isFlapping: boolean;
+  readonly isInDoubt?: boolean | undefined;
 }
 
 export interface Closing {
@@ -94,10 +95,10 @@ export class Alerter {
     const hasOutage = alertable.some(
       ({ subject, mayBeOutage }) => subject.type === 'outage' || mayBeOutage,
     );
-    const subjects = (hasOutage ? unreported : alertable).map(({ subject }) => subject);
-    const opened = subjects.map((subject) => ({
+    const opened = (hasOutage ? unreported : alertable).map(({ subject, isInDoubt }) => ({
       subject,
       isFlapping: this.#isFlapping(keyOf(subject), ledger, now),
+      ...(isInDoubt && { isInDoubt }),
     }));
     return { opened, closed };
   }
@@ -108,19 +109,22 @@ export class Alerter {
   deliveryFailed({ opened }: Changes, ledger: Ledger): void {
     for (const { subject } of opened) {
       const key = keyOf(subject);
-      if (this.#undelivered.size < entryLimit)
+      if (this.#undelivered.size < entryLimit && !ledger.isOpen(key))
         this.#undelivered.set(key, { subject, entryAtMs: ledger.entry(key)?.atMs });
     }
   }
 
-  /** Returns the problems without an open alert, most severe first, up to the ledger's capacity. */
+  /** Returns the problems that no open alert describes, most severe first, up to the ledger's capacity. */
   #unreported({ problems }: Assessment, ledger: Ledger, now: Now): Problem[] {
     this.#countFailures(problems, now);
     const noticeable = problems.filter(({ urgency }) => urgency !== 'with-outage');
     this.#seen.run(keysOf(noticeable), now);
     const room = entryLimit - ledger.openEntries().length;
     return problems
-      .filter(({ subject }) => !ledger.isOpen(keyOf(subject)))
+      .filter(({ subject, isInDoubt }) => {
+        const alert = ledger.entry(keyOf(subject))?.alert;
+        return alert === undefined || (alert.isInDoubt && !isInDoubt);
+      })
       .sort((one, other) => bySeverity(one.subject, other.subject))
       .filter(
         ({ subject }, index) => index < room - (subject.type === 'outage' ? 0 : outageReserve),
@@ -151,7 +155,9 @@ export class Alerter {
   }
 
   #isFlapping(key: string, ledger: Ledger, { wallMs }: Now): boolean {
-    const sinceRecoveryMs = Math.abs(wallMs - (ledger.entry(key)?.atMs ?? -Infinity));
+    const { alert, atMs = -Infinity } = ledger.entry(key) ?? {};
+    if (alert !== undefined) return alert.isFlapping;
+    const sinceRecoveryMs = Math.abs(wallMs - atMs);
     return sinceRecoveryMs < this.#periods.repeatWindowMs || this.#failsRepeatedly(key);
   }
 

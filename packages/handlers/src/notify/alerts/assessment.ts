@@ -16,6 +16,8 @@ export interface Problem {
   readonly urgency: 'now' | 'if-it-lasts' | 'with-outage';
   /** Whether it may be an outage, because no node is known to serve the service. */
   readonly mayBeOutage?: boolean;
+  /** Set for an outage that the load balancers don't confirm. */
+  readonly isInDoubt?: boolean;
 }
 
 /** Why an alert can be closed. */
@@ -81,7 +83,8 @@ function serviceProblems(summary: ServiceSummary): Problem[] {
   const isBroken = nodes.some((each) => isFailing(each) || each.state === 'offline');
   if (!mayHaveOutage(summary) || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
-  return [{ subject: { type: 'outage', service }, urgency }, ...problems];
+  const doubt = summary.state !== 'outage' && { isInDoubt: true };
+  return [{ subject: { type: 'outage', service }, urgency, ...doubt }, ...problems];
 }
 
 function unknownSubjects(summary: ServiceSummary): Subject[] {

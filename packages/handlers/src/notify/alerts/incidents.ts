@@ -33,9 +33,10 @@ export function effectsOf(
     .filter(({ key }) => ledger.entry(key)?.alert?.incident === key);
 
   const closedKeys = new Set(closed.map(({ subject }) => keyOf(subject)));
+  const openedKeys = new Set(opened.map(({ subject }) => keyOf(subject)));
   const leftOver = ledger.openEntries().flatMap(({ subject, alert }) => {
     const isLeft = alert && closedKeys.has(alert.incident) && !closedKeys.has(keyOf(subject));
-    return isLeft ? [{ subject, isFlapping: alert.isFlapping }] : [];
+    return isLeft && !openedKeys.has(keyOf(subject)) ? [{ ...alert, subject }] : [];
   });
   const alerts = [...opened, ...leftOver].sort((one, other) =>
     bySeverity(one.subject, other.subject),
@@ -46,8 +47,10 @@ export function effectsOf(
     const key = keyOf(worst);
     const summary = describe(group).join('; ');
     incidents.push({ key, action: 'trigger', severity: severityOf(worst), summary });
-    for (const { subject, isFlapping } of group)
-      entries.push({ subject, atMs: nextMs(subject), alert: { incident: key, isFlapping } });
+    for (const { subject, isFlapping, isInDoubt } of group) {
+      const alert = { incident: key, isFlapping, ...(isInDoubt && { isInDoubt }) };
+      entries.push({ subject, atMs: nextMs(subject), alert });
+    }
   }
   for (const incident of resolved)
     incidents.push({ ...incident, action: 'resolve', summary: 'resolved' });

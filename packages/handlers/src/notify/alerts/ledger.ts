@@ -41,6 +41,8 @@ const entrySchema = z.object({
       incident: z.string().max(2_100),
       /** Whether the problem came back soon after a recovery. */
       isFlapping: z.boolean(),
+      /** Set if the message said only that a service may be down. */
+      isInDoubt: z.boolean().optional(),
     })
     .optional(),
 });

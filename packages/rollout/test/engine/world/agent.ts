@@ -35,6 +35,8 @@ export class Agent {
   readonly engines = new Map<PluginName, Engine>();
   /** The current warnings, by plugin and name, such as `deploy behind`. */
   readonly warnings = new Map<string, readonly string[]>();
+  /** When a step of each resource has last failed. */
+  readonly failedMs = new Map<string, number>();
   /** Undefined until the records have been read. */
   maintenance: AgentMaintenance | undefined;
   /** Whether its plugins have started. */
@@ -72,7 +74,9 @@ export class Agent {
   async start(): Promise<void> {
     this.services.announce();
     this.maintenance = await AgentMaintenance.open(this, this.#stopping.signal, this.#operators());
-    for (const plugin of this.machine.plugins) {
+    const { plugins, world, disk } = this.machine;
+    for (const plugin of plugins) {
+      world.knowledge.note(this, plugin, disk.state[plugin].get('specs.json'));
       const engine = await Engine.open(this.#host(plugin));
       this.engines.set(plugin, engine);
       if (plugin === 'files')
@@ -139,7 +143,7 @@ export class Agent {
 
   #host(plugin: PluginName): RolloutHost {
     const stateFiles = this.#stateFiles(this.machine.disk.state[plugin]);
-    const { machine, clock } = this;
+    const { machine, clock, failedMs } = this;
     const { world } = machine;
     const content = this.contentOf(plugin);
     const resources = new Map(
@@ -173,6 +177,7 @@ export class Agent {
             resources.has(text.split(':')[0] ?? '');
           if (isExpected && !text.includes('assertion failed')) log(text);
           else world.violate('an unexpected error', `${machine.name}: ${text}`);
+          failedMs.set(text.split(':')[0] ?? '', clock.nowMs);
         },
       },
       get self() {
@@ -286,6 +291,8 @@ export class Agent {
     { isRecord = false } = {},
   ): Promise<void> {
     const { disk, world } = this.machine;
+    if (name === 'specs.json')
+      world.knowledge.note(this, files === disk.state.deploy ? 'deploy' : 'files', text);
     const specs = files === disk.state.deploy && name === 'specs.json' ? text : undefined;
     if (specs !== undefined) world.stops.storing(this.machine, this, specs);
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));

@@ -1,6 +1,6 @@
 import { type Envelope, type Signed, specIdOf } from '../../../src/protocol/envelope.js';
 import { readSpec } from '../../../src/protocol/read-spec.js';
-import { versionOf } from '../../../src/protocol/spec.js';
+import { hasVersion, type Spec, versionOf } from '../../../src/protocol/spec.js';
 import type { Machine } from './machine.js';
 import type { World } from './world.js';
 
@@ -18,6 +18,11 @@ export interface Command {
   readonly issuedMs: number;
   /** The same by the signer's clock. */
   readonly atMs: number;
+  readonly to: Spec['to'];
+  /** The signed time up to which a version ends stops. */
+  readonly startedMs: number | undefined;
+  /** The postdated commands that it replaces. */
+  readonly overrides: readonly string[];
   /** Identifies it in a state file. */
   readonly rolloutKey: string;
 }
@@ -43,7 +48,7 @@ export class Commands {
   issued(via: Machine, envelope: Envelope, signer: string, hasStartFlag: boolean): void {
     const spec = readSpec(envelope);
     if (spec === undefined) return;
-    const { id, type, resource, atMs, rolloutKey } = spec;
+    const { id, type, resource, atMs, to, rolloutKey } = spec;
     const signersOf = (cited: Signed | undefined) =>
       (cited && this.find(specIdOf(cited))?.signers.slice(0, 1)) ?? [];
     const command = {
@@ -55,6 +60,9 @@ export class Commands {
       signers: [signer, ...signersOf(envelope.original), ...signersOf(envelope.undoes)],
       issuedMs: this.#world.clock.nowMs,
       atMs,
+      to,
+      startedMs: hasVersion(spec) ? spec.startedMs : undefined,
+      overrides: spec.overrides?.map((each) => each.id) ?? [],
       rolloutKey,
     };
     this.#byId.set(id, command);

@@ -1,32 +1,31 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { SpecStore } from '../../../src/desired-state/spec-store.js';
-import { resourceKey } from '../../../src/leases/keys.js';
 import { isInEffect } from '../../../src/protocol/history.js';
-import { compare, remember } from '../../../src/protocol/precedence.js';
 import type { Progress } from '../../../src/protocol/progress.js';
-import type { RolloutSpec, Spec, VersionSpec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
-import { differs, shouldBeStopped } from './lagging.js';
-import { type Machine, type PluginName, pluginNames } from './machine.js';
+import type { Command } from './commands.js';
+import { stopAmong, versionFor } from './knowledge.js';
+import type { Machine, PluginName } from './machine.js';
+import { differs, isLastServing, knownVersion, type Owed, owedTo } from './owed.js';
 import { secretsOf } from './secrets.js';
-import { isBad, pluginOf, resourceOf, type Service } from './service.js';
+import { pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
+/** An invariant and a detail. */
+type Problem = [string, string];
+
 /** One resource on one machine whose agent is running. */
-interface Place {
+interface Place extends Owed {
   readonly machine: Machine;
   readonly service: Service;
   readonly plugin: PluginName;
   readonly resource: string;
-  /** The newest spec for this machine that any live member stores. */
-  readonly desired: VersionSpec | undefined;
 }
 
 /** Checks the engine's liveness properties. */
 export class Convergence {
   readonly #world: World;
-  /** The specs whose success was reported to an operator. */
-  #promised: RolloutSpec[] = [];
+  /** The commands whose success was reported to an operator. */
+  #promised: Command[] = [];
   /**
    * The earliest time at which each machine could have fetched a spec, keyed by machine and spec.
    */
@@ -37,8 +36,9 @@ export class Convergence {
   }
 
   reported({ end, spec }: Progress): void {
-    if (spec.type === 'restart') return;
-    if (isInEffect(end?.result) && end?.code !== 'unconfirmed') this.#promised.push(spec);
+    const command = this.#world.commands.find(spec.id);
+    if (command === undefined || command.type === 'restart') return;
+    if (isInEffect(end?.result) && end?.code !== 'unconfirmed') this.#promised.push(command);
   }
 
   /**
@@ -46,7 +46,7 @@ export class Convergence {
    * that spec is no longer expected to survive.
    */
   losingData(lost: Machine): void {
-    const isOn = ({ disk }: Machine, { resource, rolloutKey }: RolloutSpec) =>
+    const isOn = ({ disk }: Machine, { resource, rolloutKey }: Command) =>
       disk.state[pluginOf(resource)].get('specs.json')?.includes(rolloutKey);
     this.#promised = this.#promised.filter((spec) =>
       this.#world.remaining.some((machine) => machine !== lost && isOn(machine, spec)),
@@ -59,14 +59,14 @@ export class Convergence {
     const { nowMs } = world.clock;
     const ableSinceMs = new Map<string, number>();
     for (const place of this.#places()) {
-      const { machine, service, resource, desired } = place;
+      const { machine, service, resource, version: desired } = place;
       if (desired === undefined) continue;
       if (world.monitor.isAborted(desired.id))
         world.violate(
           'a failed rollout becomes the desired state',
           `${resource} ${desired.version}`,
         );
-      if (world.monitor.hasFetched(service, desired) || !this.#canFetch(place, desired)) continue;
+      if (world.monitor.hasFetched(service, desired) || !this.#mustFetch(place, desired)) continue;
       const key = `${resource} ${desired.version} (${desired.id.slice(0, 6)}) on ${machine.name}`;
       const sinceMs = this.#ableSinceMs.get(key) ?? nowMs;
       ableSinceMs.set(key, sinceMs);
@@ -76,100 +76,51 @@ export class Convergence {
   }
 
   /** Returns what has not converged yet, as pairs of an invariant and a detail. */
-  unsettled(): [string, string][] {
-    const problems = [
+  unsettled(): Problem[] {
+    const places = this.#places();
+    const resources = new Set(this.#world.commands.all.map(({ resource }) => resource));
+    return [
       ...this.#unsettledMaintenance(),
-      ...this.#unsettledSecrets(),
       ...this.#unsettledStatus(),
+      ...this.#world.remaining.flatMap((machine) => [...leftovers(machine)]),
+      ...[...resources].flatMap((resource) => [...this.#disagreements(resource)]),
+      ...places.flatMap((place) => [...unsettledSecrets(place), ...unsettledVersion(place)]),
     ];
-    const { signers, stops } = this.#world;
-    // A new member gets neither a spec that it rejects, nor those that this has superseded elsewhere.
-    const rejected = this.#rejectedSpecs();
-    const promised = this.#promised.filter((spec) => {
-      const rivals = rejected.filter(({ resource }) => resource === spec.resource);
-      return !signers.isRejected(spec.id) && remember(rivals, spec) !== rivals;
-    });
-    for (const machine of this.#world.remaining) {
-      for (const name of machine.agent?.services.drained ?? [])
-        if (shouldServe(machine.service(name)))
-          problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
-      for (const { name, spare } of machine.services.values())
-        if (spare !== undefined)
-          problems.push(['a spare keeps running', `${name} on ${machine.name}`]);
-      for (const plugin of machine.plugins) {
-        const { store, coordinator, executors } = machine.engine(plugin).parts;
-        const where = `${plugin} on ${machine.name}`;
-        if (
-          coordinator.rollouts.some(({ end }) => !end) ||
-          executors.all.some(({ isRunning }) => isRunning)
-        )
-          problems.push(['a rollout or a step never ends', where]);
-        if (this.#engines(plugin).some(({ parts }) => this.#disagree(parts.store, store)))
-          problems.push(['members disagree', where]);
-        for (const spec of promised.filter(({ resource }) => pluginOf(resource) === plugin))
-          if (remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource))
-            problems.push(['a reported success is forgotten', `${spec.id} in ${where}`]);
+  }
+
+  /**
+   * All members must draw the same conclusions from their specs. A spec whose signer is no longer
+   * trusted stays on the members that have it, but a new member gets neither that one nor those that
+   * it has replaced.
+   */
+  *#disagreements(resource: string): Generator<Problem> {
+    const { knowledge, signers, remaining } = this.#world;
+    const stored = knowledge.ofCluster(resource);
+    const promised = this.#promised.filter((each) => each.resource === resource);
+    const all = [...new Set([...stored, ...promised])];
+    const isRejected = ({ id }: Command) => signers.isRejected(id);
+    const concernsStops = ({ type, starts, startedMs }: Command) =>
+      type === 'stop' || starts || startedMs !== undefined;
+    const isStopDisputed = all.some((each) => isRejected(each) && concernsStops(each));
+    for (const member of remaining.filter(({ plugins }) => plugins.includes(pluginOf(resource)))) {
+      const own = knowledge.of(member, resource);
+      const where = `${resource} on ${member.name}`;
+      if (!stored.some(isRejected) && own.length < stored.length) yield ['members disagree', where];
+      if (!isStopDisputed && stopAmong(own) !== stopAmong(all))
+        yield ['members disagree about a stop', where];
+      for (const machine of remaining) {
+        const version = versionFor(machine, all);
+        if (version === undefined || isRejected(version) || own.includes(version)) continue;
+        const isForgotten = !stored.includes(version);
+        yield [isForgotten ? 'a reported success is forgotten' : 'members disagree', where];
       }
     }
-    for (const place of this.#places()) {
-      const { machine, service, plugin, resource, desired } = place;
-      const installed = service.installed[plugin];
-      const detail = `${resource} on ${machine.name} is ${installed}, not ${desired?.version}`;
-      const { worker, selected, unstarted } = service;
-      if (worker && unstarted.size === 0 && !isDeepStrictEqual(worker, selected))
-        problems.push(['a worker runs another release', `${service}`]);
-      const wanted = stops.wanted(service.name);
-      const isManaged = machine.plugins.includes('deploy');
-      if (wanted === 'stopped' && plugin === 'deploy' && installed && !service.isStopped)
-        problems.push(['an app runs although its last command was a stop', `${service}`]);
-      if (wanted === undefined ? shouldBeStopped(service) : wanted === 'stopped' && isManaged)
-        continue;
-      if (
-        plugin === 'deploy' &&
-        service.isStopped &&
-        installed &&
-        desired &&
-        !this.#mustWait(place, desired)
-      )
-        problems.push(['an app stays stopped', detail]);
-      if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
-      if (desired && installed !== desired.version && !this.#mustWait(place, desired))
-        problems.push(['a node stays behind', detail]);
-      if (desired && service.unstarted.has(plugin) && !this.#mustWait(place, desired))
-        problems.push(['a version is never started', `${resource} on ${machine.name}`]);
-    }
-    return problems;
-  }
-
-  /** A spec whose signer is no longer trusted stays on the members that have it, and spreads no further. */
-  #disagree(one: SpecStore, other: SpecStore): boolean {
-    if (one.digest === other.digest) return false;
-    const specs = [...one.all, ...other.all];
-    const rejected = specs.filter(({ id }) => this.#world.signers.isRejected(id));
-    const accepts = (store: SpecStore, spec: Spec) =>
-      remember(store.allOf(spec.resource), spec) !== store.allOf(spec.resource);
-    return (
-      rejected.length === 0 ||
-      specs.some((spec) => !rejected.includes(spec) && (accepts(one, spec) || accepts(other, spec)))
-    );
-  }
-
-  #unsettledSecrets(): [string, string][] {
-    const apps = this.#places().filter(({ plugin }) => plugin === 'deploy');
-    return apps.flatMap(({ machine, service }): [string, string][] => {
-      const { stored, applied, committed } = service.secrets;
-      const detail = `${service.name} on ${machine.name} has ${stored} and uses ${applied}, not ${committed}`;
-      if (stored !== committed) return [['a node lacks the committed secrets', detail]];
-      const mustWait =
-        service.installed.deploy === undefined || service.isStopped || this.#isLastServing(service);
-      return applied === stored || mustWait ? [] : [['an app uses outdated secrets', detail]];
-    });
   }
 
   /** On every node, `tserf status` must list the machines that run an app, and no others. */
-  #unsettledStatus(): [string, string][] {
+  #unsettledStatus(): Problem[] {
     const { remaining } = this.#world;
-    const problems: [string, string][] = [];
+    const problems: Problem[] = [];
     for (const { name: viewer, agent } of remaining) {
       const { nodes = [] } = agent?.inventory.status() ?? {};
       const listed = nodes
@@ -182,8 +133,8 @@ export class Convergence {
     return problems;
   }
 
-  #unsettledMaintenance(): [string, string][] {
-    const problems: [string, string][] = [];
+  #unsettledMaintenance(): Problem[] {
+    const problems: Problem[] = [];
     const tables = new Set<string>();
     for (const machine of this.#world.machines) {
       const maintenance = machine.agent?.maintenance;
@@ -198,70 +149,18 @@ export class Convergence {
     return problems;
   }
 
-  #canFetch(place: Place, desired: VersionSpec): boolean {
-    const { machine, service, plugin, resource } = place;
-    if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
-    if (plugin === 'deploy' && shouldBeStopped(service)) return false;
-    if (this.#awaitsFile(place) || machine.refusal !== undefined) return false;
-    if (this.#world.signers.isRejected(desired.id) || this.#awaitsRejected(place)) return false;
-    const executor = machine.engine(plugin).parts.executors.find(resource);
-    // The node is not expected to start fetching while a rollout holds the resource's lease, or
-    // while it is backing off after a failure.
-    const isLeased = machine.agent?.leases.holderOf([
-      resourceKey(machine.engine(plugin).parts.host, resource),
-    ]);
-    if (isLeased || executor?.isRunning || executor?.facts.failure) return false;
-    return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
-  }
-
-  /**
-   * Whether a node legitimately lacks its version, because the content is lost, an unchecked file
-   * is bad, or the service cannot spare the node.
-   */
-  #mustWait(place: Place, desired: VersionSpec): boolean {
-    const { machine, service, plugin } = place;
-    if (this.#awaitsFile(place)) return true;
-    if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;
-    if (plugin === 'files' && isBad(desired.version)) return true;
-    return this.#isLastServing(service);
-  }
-
-  #isLastServing(service: Service): boolean {
-    const others = this.#world.remaining.flatMap((other) =>
-      other === service.machine ? [] : (other.services.get(service.name) ?? []),
-    );
-    return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
-  }
-
-  /**
-   * Whether an app's first release is still waiting for the app's file. Convergence of the file
-   * itself is checked separately.
-   */
-  #awaitsFile({ machine, service, plugin }: Place): boolean {
-    if (plugin !== 'deploy' || service.installed.deploy !== undefined) return false;
-    const store = machine.agent?.engines.get('files')?.parts.store;
-    const file = store?.desiredFor(machine.as('alive'), resourceOf('files', service.name));
-    return file !== undefined && service.installed.files !== file.version;
-  }
-
-  /** Whether an app that doesn't run may be waiting for a stop, a file or secrets to be signed again. */
-  #awaitsRejected({ service, plugin, resource }: Place): boolean {
-    if (plugin !== 'deploy' || (service.installed.deploy && !service.isStopped)) return false;
-    const needed = [resourceOf('files', resource), secretsOf(resource)];
-    return this.#rejectedSpecs().some((spec) =>
-      spec.resource === resource ? spec.type === 'stop' : needed.includes(spec.resource),
-    );
-  }
-
-  /** The stored specs whose signers are no longer trusted. */
-  #rejectedSpecs(): Spec[] {
-    return pluginNames
-      .flatMap((each) => this.#engines(each).flatMap(({ parts }) => parts.store.all))
-      .filter(({ id }) => this.#world.signers.isRejected(id));
-  }
-
-  #engines(plugin: PluginName) {
-    return this.#world.machines.flatMap(({ agent }) => agent?.engines.get(plugin) ?? []);
+  /** A node that is busy, or has failed and is backing off, may take its time. */
+  #mustFetch(place: Place, desired: Command): boolean {
+    const { machine, service, plugin, resource, obstacles } = place;
+    const { isSplit, wiretap, monitor, database } = this.#world;
+    if (service.installed[plugin] === desired.version || isSplit) return false;
+    if (plugin === 'deploy' && place.isStopped) return false;
+    if (obstacles.difference(new Set(['bad file', 'last serving node'])).size > 0) return false;
+    const isBusy =
+      wiretap.holderOf(service) ||
+      monitor.isChanging(service, plugin) ||
+      database.isMigrating(service);
+    return !isBusy && (machine.agent?.failedMs.get(resource) ?? -1) < desired.issuedMs;
   }
 
   #places(): Place[] {
@@ -270,14 +169,58 @@ export class Convergence {
       machine.plugins.flatMap((plugin) =>
         [...machine.services.values()].map((service) => {
           const resource = resourceOf(plugin, service.name);
-          const specs = this.#engines(plugin).flatMap(
-            ({ parts }) => parts.store.desiredFor(machine.as('alive'), resource) ?? [],
-          );
-          return { machine, service, plugin, resource, desired: specs.sort(compare).at(-1) };
+          return { machine, service, plugin, resource, ...owedTo(service, plugin) };
         }),
       ),
     );
   }
+}
+
+/** What must be gone from a machine once the cluster is at rest. */
+function* leftovers(machine: Machine): Generator<Problem> {
+  for (const service of machine.services.values()) {
+    if (machine.agent?.services.drained.includes(service.name) && shouldServe(service))
+      yield ['the drain tag is left behind', `${service}`];
+    if (service.spare !== undefined) yield ['a spare keeps running', `${service}`];
+  }
+  for (const plugin of machine.plugins) {
+    const { coordinator, executors } = machine.engine(plugin).parts;
+    const isCoordinating = coordinator.rollouts.some(({ end }) => !end);
+    if (isCoordinating || executors.all.some(({ isRunning }) => isRunning))
+      yield ['a rollout or a step never ends', `${plugin} on ${machine.name}`];
+  }
+}
+
+function* unsettledSecrets({ service, plugin }: Place): Generator<Problem> {
+  if (plugin !== 'deploy') return;
+  const { stored, applied } = service.secrets;
+  const committed = knownVersion(service, secretsOf(service.name))?.version;
+  const detail = `${service} has ${stored} and uses ${applied}, not ${committed}`;
+  const isRunning = service.installed.deploy !== undefined && !service.isStopped;
+  if (stored !== committed) yield ['a node lacks the committed secrets', detail];
+  else if (applied !== stored && isRunning && !isLastServing(service))
+    yield ['an app uses outdated secrets', detail];
+}
+
+function* unsettledVersion(place: Place): Generator<Problem> {
+  const { machine, service, plugin, resource, version: desired, obstacles } = place;
+  const { worker, selected, unstarted } = service;
+  const installed = service.installed[plugin];
+  const detail = `${resource} on ${machine.name} is ${installed}, not ${desired?.version}`;
+  if (worker && unstarted.size === 0 && !isDeepStrictEqual(worker, selected))
+    yield ['a worker runs another release', `${service}`];
+  const wanted = machine.world.stops.wanted(service.name);
+  if (wanted === 'stopped' && plugin === 'deploy' && installed && !service.isStopped)
+    yield ['an app runs although its last command was a stop', `${service}`];
+  const isManaged = machine.plugins.includes('deploy');
+  if (wanted === undefined ? place.isStopped : wanted === 'stopped' && isManaged) return;
+  if (service.hasBadVersion) yield ['a bad version stays', detail];
+  // By now the operator has followed all advice about keys, and no node refuses anything.
+  const mustWait = obstacles.difference(new Set(['distrust', 'refusal'])).size > 0;
+  if (desired === undefined || mustWait) return;
+  if (plugin === 'deploy' && service.isStopped && installed) yield ['an app stays stopped', detail];
+  if (installed !== desired.version) yield ['a node stays behind', detail];
+  if (unstarted.has(plugin)) yield ['a version is never started', detail];
 }
 
 function shouldServe(service: Service): boolean {

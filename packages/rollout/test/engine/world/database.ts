@@ -35,6 +35,12 @@ export class Database {
     return this.runs.map(({ spec, agent }) => `${spec.version} on ${agent.machine.name}`);
   }
 
+  isMigrating({ machine, name }: Service): boolean {
+    return this.runs.some(
+      ({ agent, spec, result }) => agent === machine.agent && spec.resource === name && !result,
+    );
+  }
+
   async migrate(agent: Agent, spec: VersionSpec): Promise<void> {
     const world = this.#world;
     const run: Run = { spec, agent };

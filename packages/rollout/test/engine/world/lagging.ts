@@ -1,6 +1,7 @@
 import { second } from './clock.js';
 import type { PluginName } from './machine.js';
-import { resourceOf, type Service } from './service.js';
+import { differs, lacks, lagOf, shouldBeStopped } from './owed.js';
+import type { Service } from './service.js';
 import type { World } from './world.js';
 
 /** How long a node may take to notice that an invariant doesn't hold, and to act. */
@@ -40,21 +41,8 @@ export class Lagging {
   }
 }
 
-/** Whether a service runs with anything but the desired state that its node knows. */
-export function differs(service: Service): boolean {
-  const { machine, secrets, active } = service;
-  const inUse = [secrets.stored, secrets.applied, active.secrets];
-  const hasSecrets = inUse.every((each) => each === secrets.committed);
-  return !hasSecrets || machine.plugins.some((plugin) => lacks(service, plugin));
-}
-
-/** Whether the desired state that its node knows is a stop. */
-export function shouldBeStopped(service: Service): boolean {
-  return executorOf(service, 'deploy')?.facts.specs.stop !== undefined;
-}
-
 function* unstopped(service: Service): Generator<string> {
-  const isBusy = isLeased(service) || executorOf(service, 'deploy')?.facts.task?.type === 'migrate';
+  const isBusy = isLeased(service) || service.machine.world.database.isMigrating(service);
   if (!service.isStopped && !isBusy) yield 'an app that should be stopped runs';
 }
 
@@ -65,16 +53,11 @@ function* misrouted(service: Service, peers: readonly Service[]): Generator<stri
     yield 'the last node stays on standby';
   if (isLeased(service)) return;
   const substitutes = peers.filter((peer) => peer.isServing && !differs(peer));
-  const isOlder = (plugin: PluginName) => {
-    const executor = executorOf(service, plugin);
-    const actual = executor?.actual;
-    const desired = executor?.facts.specs.desired;
-    const isReassigned = machine.engine(plugin).parts.store.all.some(({ id }) => id === actual?.id);
-    if (isReassigned && 2 * substitutes.length < peers.length) return false;
-    const isOld = (actual?.atMs ?? 0) < (desired?.atMs ?? 0);
-    return lacks(service, plugin) && (isOld || service.unstarted.has(plugin));
+  const mustStandBy = (plugin: PluginName) => {
+    const lag = lagOf(service, plugin);
+    return lag === 'missed' || (lag === 'reassigned' && 2 * substitutes.length >= peers.length);
   };
-  if (service.isServing && substitutes.length > 0 && machine.plugins.some(isOlder))
+  if (service.isServing && substitutes.length > 0 && machine.plugins.some(mustStandBy))
     yield 'a node that is behind gets requests';
 }
 
@@ -97,24 +80,11 @@ function* misreported(service: Service): Generator<string> {
     if (isWarning && !differs(service) && !machine.disk.wasFull && !awaitsRepair)
       yield 'a current node warns that it is behind';
   }
-  if (executorOf(service, 'deploy')?.actual === undefined) return;
+  if (!plugins.includes('deploy')) return;
   const isPending = service.settings !== service.appliedSettings;
   // A spare instance that a silent balancer keeps running is drift too.
   if (!warns('deploy behind') && isPending !== Boolean(warns('deploy drift', 'env MODE')))
     yield 'the warning about pending settings is wrong';
-}
-
-function lacks(service: Service, plugin: PluginName): boolean {
-  const desired = executorOf(service, plugin)?.facts.specs.desired;
-  if (desired === undefined) return false;
-  const isUnstarted =
-    service.unstarted.has(plugin) && !service.machine.world.monitor.isChanging(service, plugin);
-  const isStillStopped = plugin === 'deploy' && service.isStopped && !shouldBeStopped(service);
-  return desired.version !== service.installed[plugin] || isUnstarted || isStillStopped;
-}
-
-function executorOf({ machine, name }: Service, plugin: PluginName) {
-  return machine.agent?.engines.get(plugin)?.parts.executors.find(resourceOf(plugin, name));
 }
 
 function isLeased(service: Service): boolean {

@@ -8,8 +8,8 @@ import {
 } from '../../../src/protocol/spec.js';
 import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
-import { shouldBeStopped } from './lagging.js';
 import type { Machine, PluginName } from './machine.js';
+import { shouldBeStopped } from './owed.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { ObservedRollout, Order } from './wiretap.js';
 import type { World } from './world.js';
@@ -129,7 +129,7 @@ export class Monitor {
       this.#unchecked.add(version);
   }
 
-  hasFetched(service: Service, { id }: Spec): boolean {
+  hasFetched(service: Service, { id }: Pick<Spec, 'id'>): boolean {
     return this.#fetched.get(service)?.has(id) ?? false;
   }
 

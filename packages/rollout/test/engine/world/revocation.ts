@@ -1,5 +1,6 @@
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
+import type { Remedy } from '../../../src/protocol/status.js';
 import { Client } from './client.js';
 import { minute } from './clock.js';
 import { pluginOf } from './service.js';
@@ -46,35 +47,23 @@ export class Revocation {
   }
 }
 
-export type Remedy = 'roll out again' | 'stop or start';
-
-interface Advice {
-  readonly remedy: Remedy;
-  readonly text: string;
-}
-
 /**
- * What the status of a resource tells the operator to do about a key that is no longer trusted. A stop
- * comes first, because the nodes that have it refuse a deploy.
+ * What the status tells the operator to do about a resource, because of a key that is no longer
+ * trusted. A stop comes first, because the nodes that have it refuse a deploy.
  */
-export async function adviceOnKeys(world: World, resource: string): Promise<Advice | undefined> {
+export async function adviceOnKeys(
+  world: World,
+  app: string,
+  resource: string,
+): Promise<Remedy['code'] | undefined> {
   const { requests } = new Client(world.machine('ops'), pluginOf(resource));
-  // An app's status speaks for its secrets, and for the file that its first release waits for.
-  const app = resource.replace(/[./].*/, '');
-  const apps = new Client(world.machine('ops')).requests.status({ resource: app });
-  const own = resource.endsWith('.conf') ? requests.status({ resource }) : undefined;
-  let rollOut: Advice | undefined;
-  for (const status of await world.finish(Promise.all([apps, own])))
-    for (const { resource: owner, nodes } of status?.resources ?? [])
-      for (const { name, problem, warning, stop } of nodes)
-        for (const part of `${problem}; ${warning}`.split('; ')) {
-          if ((/\w+(\.conf|\/secrets)/.exec(part)?.[0] ?? owner) !== resource) continue;
-          const text = `${resource} on ${name}: ${part}`;
-          if (part.includes('stopped or started again')) return { remedy: 'stop or start', text };
-          // A stopped app can wait until it is started.
-          const canWait = stop !== undefined && resource === app;
-          if (part.includes('rolled out again') && !canWait)
-            rollOut ??= { remedy: 'roll out again', text };
-        }
-  return rollOut;
+  // An app's status speaks for its secrets.
+  const shown = pluginOf(resource) === 'deploy' ? app : resource;
+  const { resources } = await world.finish(requests.status({ resource: shown }));
+  const codes = (resources[0]?.nodes ?? []).flatMap(({ remedies = [], stop }) => {
+    const own = remedies.filter((each) => each.resource === resource).map(({ code }) => code);
+    // A stopped app can wait until it is started.
+    return stop && resource === app ? own.filter((code) => code !== 'sign-again') : own;
+  });
+  return (['stop-or-start', 'sign-again'] as const).find((code) => codes.includes(code));
 }

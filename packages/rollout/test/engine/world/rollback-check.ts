@@ -7,7 +7,7 @@ export type Started = Pick<VersionSpec, 'resource' | 'version' | 'to'>;
 /**
  * Judges a rollback by what operators have asked for, without looking at the `before` of any spec.
  *
- * @param desired The specs that the coordinator knew when it started the rollback, oldest first.
+ * @param desired The versions that the coordinator had stored when it started the rollback.
  * @returns Pairs of a violated invariant and a detail.
  */
 export function rollbackViolations(
@@ -18,14 +18,14 @@ export function rollbackViolations(
     machines,
   }: {
     readonly updates: readonly Started[];
-    readonly desired: readonly VersionSpec[];
+    readonly desired: readonly Pick<Started, 'to'>[];
     readonly machines: readonly Machine[];
   },
 ): [string, string][] {
   const { resource, version } = rollback;
   const own = updates.filter((update) => update.resource === resource);
   return machines.flatMap((machine): [string, string][] => {
-    const selects = ({ to }: Started) =>
+    const selects = ({ to }: Pick<Started, 'to'>) =>
       Object.entries(to).every(
         ([key, value]) => (key === 'name' ? machine.name : machine.as('alive').tags[key]) === value,
       );

@@ -35,6 +35,8 @@ export interface Program {
 /** A process of the app that takes requests. */
 export interface Instance extends Program {
   readonly port: number;
+  /** The secrets that the deploy plugin last started it with. It can't see other restarts. */
+  givenSecrets?: string | undefined;
   healthyFromMs: number;
   healthyUntilMs: number;
   /** False for one that was started as a spare, until it has passed a check. */
@@ -276,6 +278,7 @@ export class Service {
     if (plugin === 'deploy') this.#reportStart(this.selected);
     this.started.push(version);
     this.#restart(startMs);
+    if (plugin === 'deploy') this.active.givenSecrets = this.active.secrets;
     if (this.restartsAgent) {
       restartMarkers.add(marker);
       this.unstarted.delete(plugin);
@@ -307,7 +310,7 @@ export class Service {
     this.started.push(version);
     const isBroken = isBad(version) || isBad(settings) || monitor.isHarmful(secrets);
     const life = this.#lifeOf(version, clock.between(0.3, 3) * second, isBroken);
-    this.spare = { ...program, ...life, port, isFit: false };
+    this.spare = { ...program, ...life, port, isFit: false, givenSecrets: secrets };
   }
 
   checkSpare(port: number): void {

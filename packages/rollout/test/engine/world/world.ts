@@ -2,6 +2,7 @@ import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
 import { Commands } from './commands.js';
 import { Database } from './database.js';
+import { Knowledge } from './knowledge.js';
 import { Machine, type MachineOptions } from './machine.js';
 import { Monitor } from './monitor.js';
 import { Network } from './network.js';
@@ -48,6 +49,7 @@ export class World {
   readonly wiretap = new Wiretap();
   readonly switches = new SwitchMonitor(this);
   readonly commands = new Commands(this);
+  readonly knowledge = new Knowledge(this);
   readonly stops = new StopMonitor(this);
   readonly signers = new TrustMonitor(this);
   readonly database = new Database(this);
