@@ -1,5 +1,11 @@
 // A reference is a whole value that stands for an environment variable or the content of a file:
 // `${env:NAME}` or `${file:PATH}`. Everything here is pure.
+//
+// References are resolved in the syntax tree, before validation, so every setting and plugin gets
+// them without code of its own. An error is rewritten where it gets its position, which is also
+// where its value is hidden. A check can't resolve all of them. It puts a stand-in in their place
+// and drops the errors about it (main/config/unresolved.ts), because skipping the whole setting
+// would hide a misspelled option next to a secret.
 import type { Problem, Reference, Resolution, SourceValue } from './source-tree.js';
 
 /** What a reference refers to. */

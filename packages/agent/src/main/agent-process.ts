@@ -1,3 +1,6 @@
+// An agent with plugins keeps V8's young generation small, which bounds its memory use during file
+// transfers.
+
 import { hostname } from 'node:os';
 import type { ReloadReport } from '@tserf/client';
 import { JoinError } from '@tserf/core';

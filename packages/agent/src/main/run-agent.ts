@@ -1,3 +1,7 @@
+// Scripts often start an agent and call it immediately. So the RPC port opens before anything else
+// is loaded, or right after the configuration files are read if they might set its address. Clients
+// wait until the server takes over. The engine thread starts at the same time.
+
 import type { StartHttpApp } from '../http/app.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { rpcSettings } from '../rpc/settings.js';

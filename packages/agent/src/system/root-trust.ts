@@ -1,5 +1,9 @@
 // The one rule for what tserf may run as root: only files that nobody else can change. See
 // docs/guides/service.md, "Running tserf as root".
+//
+// Dropping privileges instead would leave the code with root's terminal and environment. The rule
+// lists whom root trusts rather than whom it doesn't, because the user `tserf` can act as every
+// app's user.
 import { spawnSync } from 'node:child_process';
 import { lstatSync, readlinkSync, type Stats } from 'node:fs';
 import { isAbsolute, join } from 'node:path';

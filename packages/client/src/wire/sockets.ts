@@ -1,3 +1,7 @@
+// A private socket is named after the TCP address, so the user who started an agent keeps full
+// permissions with the usual -rpc-addr. The client doesn't ask the agent for the path, because
+// through a tunnel, that path would lead to a different agent on the client's own machine.
+
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { isIP } from 'node:net';
 

@@ -1,3 +1,7 @@
+// Gossip handles untrusted bytes, so it has this strict reader of its own, which also decodes a
+// ping four times as fast as `@msgpack/msgpack`. RPC uses that library, but passes it an object
+// only once it is complete and within the limits.
+
 import { DecodeError } from './decode-error.js';
 import { decodeUtf8 } from './utf8.js';
 

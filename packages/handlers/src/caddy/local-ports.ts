@@ -1,3 +1,7 @@
+// The agent detects an app on another app's port, but can't prevent it. `SocketBindDeny=` would,
+// but Debian 12 builds systemd without BPF, which that needs. Socket activation doesn't work for an
+// app that just listens on $PORT.
+
 import { createMutex } from '@tserf/agent/experimental';
 import { allListeners, appUserPrefix, type Listener, listenersOn } from '../shared/listeners.js';
 

@@ -1,3 +1,10 @@
+// Caddy reads its upstreams from file names. Changing them through the admin API is a reload, which
+// resets connections and closes WebSockets. SRV records from the agent would need a static fallback
+// with both ports of each node, which sends visitors to an unproven release while the agent is
+// stopped. Files keep the last decision. No request is lost during a rename, provided that the
+// `file` matcher tries twice. The price is a directory listing per server and request, and that the
+// agent has to check the connections itself.
+
 import { lstat, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {

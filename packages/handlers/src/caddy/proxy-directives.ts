@@ -1,4 +1,7 @@
 // See docs/plugins/caddy.md, "Retries".
+//
+// Connections to apps are not reused. On loopback, that raises Caddy's CPU time for a request from
+// about 0.27 to 0.43 ms.
 
 /**
  * Caddy retries after a failure to connect, and after any other failure if the request matches. By

@@ -1,5 +1,9 @@
 // The part of Caddy's configuration that tserf writes. It names no server, so that it can stay the
-// same while they change. See docs/internals/decisions.md, "Plugins and commands".
+// same while they change. See markers.ts.
+//
+// Only Caddy 2.6 is made to read small bodies first. 2.11.2 keeps the body itself, and a handler
+// that comes earlier and copies the request, such as `tracing`, could be left with a body that was
+// already read.
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';

@@ -1,4 +1,8 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
+//
+// A node coordinates its own reconciliation, because another member's steps would be unsigned. If
+// each node leased the whole service, a thousand returning nodes would send a million messages, and
+// update one at a time.
 
 import {
   isOutOfService,

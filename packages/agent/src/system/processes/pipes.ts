@@ -1,3 +1,7 @@
+// Node.js gives child processes sockets, which Linux can't open as /dev/stdin, so a small shell
+// process creates real pipes for them. That takes Linux's /proc. Elsewhere, scripts get the
+// sockets.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { within } from '@tserf/core/internal';
