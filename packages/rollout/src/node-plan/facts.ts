@@ -57,7 +57,7 @@ export interface Facts {
 }
 
 /** The committed specs. Each had a trusted signer when it arrived, and stays if that is revoked. */
-export interface AcceptedSpecs {
+interface AcceptedSpecs {
   /** Oldest first, for whichever nodes they are. */
   readonly all: readonly Spec[];
   /** Those of them that assign a version, and that no `forget` has ended. */
@@ -78,7 +78,7 @@ export interface AcceptedSpecs {
  * The committed specs that arrived when their signers were no longer trusted. Any member can forge
  * one, so they never change what runs. They only keep a node from starting what it doesn't run.
  */
-export interface RejectedSpecs {
+interface RejectedSpecs {
   /** A version that would be the desired one. */
   readonly version: RejectedSpec<VersionSpec> | undefined;
   /** A stop that would be in force. */
@@ -87,7 +87,7 @@ export interface RejectedSpecs {
   readonly start: RejectedSpec | undefined;
 }
 
-export type JournalFacts = Readonly<
+type JournalFacts = Readonly<
   Pick<
     ChangeJournal,
     'actual' | 'startFailure' | 'wasStopped' | 'confirmation' | 'pending' | 'attempt' | 'isOutdated'
