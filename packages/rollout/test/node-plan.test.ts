@@ -88,10 +88,10 @@ const unpaced: Pacing = {
 
 const service: ServiceFacts = {
   name: 'shop',
-  drains: true,
-  port: 80,
+  drains: () => true,
+  port: () => 80,
   health: { timeoutMs: 0, healthyForMs: 0, async check() {}, output: async () => '' },
-  companions: new Map(),
+  companions: () => new Map(),
   downtimeOf: () => undefined,
 };
 
@@ -302,8 +302,10 @@ describe("a stop whose signer is revoked, after the agent's restart", () => {
     const facts = { ...running, rejected: { ...running.rejected, stop: rejectedStop } };
 
     expect(goalOf(facts).type).toBe('run');
-    expect(rejectedPrerequisite(facts, undefined, undefined)).toContain('stopped or started again');
-    expect(rejectedPrerequisite(facts, undefined, start)).toBeUndefined();
+    expect(rejectedPrerequisite(facts, undefined, undefined)).toBeUndefined();
+    const empty = { ...facts, observed: { ...facts.observed, isEmpty: true } };
+    expect(rejectedPrerequisite(empty, undefined, undefined)).toContain('stopped or started again');
+    expect(rejectedPrerequisite(empty, undefined, start)).toBeUndefined();
   });
 });
 

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "What a node may run".
 
+import { type MemberSelector, memberSelector } from '@tserf/agent/experimental';
 import { listFormat, type StateFile, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { compare, endsStop, startedMsOf } from '../protocol/precedence.js';
@@ -15,12 +16,7 @@ export interface RejectedSpec<Rejected extends Spec = Spec> {
   readonly message: string;
 }
 
-const savedSchema = z.object({
-  envelope: storedEnvelopeSchema,
-  message: z.string(),
-  /** Whether the spec selected this node. */
-  isTarget: z.boolean(),
-});
+const savedSchema = z.object({ envelope: storedEnvelopeSchema, message: z.string() });
 
 /** A node that loses this file gets the specs again from its peers. */
 export const rejectedSpecsFormat = listFormat({ version: 1, kind: 'cache', entry: savedSchema });
@@ -32,7 +28,9 @@ type SavedFile = StateFile<readonly z.output<typeof savedSchema>[]>;
  * restart, the node may start an app before any peer has told it of them again.
  */
 export class RejectedSpecs {
+  readonly #host: RolloutHost;
   readonly #file: SavedFile;
+  readonly #selectors = new WeakMap<Spec, MemberSelector>();
   /** Those for this node. A later `forget` takes the place of a version. */
   readonly #assignments = new Map<string, RejectedSpec>();
   readonly #stops = new Map<string, RejectedSpec>();
@@ -42,17 +40,20 @@ export class RejectedSpecs {
   readonly #reasons = new Map<string, string>();
   #isSaved = true;
 
-  static async open(host: Pick<RolloutHost, 'stateFile'>): Promise<RejectedSpecs> {
-    return new RejectedSpecs(await host.stateFile('rejected-specs.json', rejectedSpecsFormat));
+  static async open(host: RolloutHost): Promise<RejectedSpecs> {
+    const file = await host.stateFile('rejected-specs.json', rejectedSpecsFormat);
+    const specs = new RejectedSpecs(host, file);
+    for (const { envelope, message } of file.salvaged) {
+      const spec = readSpec(envelope);
+      if (spec !== undefined) await specs.add({ spec, message }, { isConfigured: true });
+    }
+    specs.#isSaved = true;
+    return specs;
   }
 
-  private constructor(file: SavedFile) {
+  private constructor(host: RolloutHost, file: SavedFile) {
+    this.#host = host;
     this.#file = file;
-    for (const { envelope, message, isTarget } of file.salvaged) {
-      const spec = readSpec(envelope);
-      if (spec !== undefined) this.add({ spec, message }, { isTarget });
-    }
-    this.#isSaved = true;
   }
 
   /** The resources that may have a rejected version for this node. */
@@ -60,12 +61,15 @@ export class RejectedSpecs {
     return [...this.#assignments.keys()];
   }
 
-  add(found: RejectedSpec, { isTarget }: { readonly isTarget: boolean }): void {
+  /** @param options `isConfigured` says whether this node has the spec's resource. */
+  async add(found: RejectedSpec, { isConfigured }: { readonly isConfigured: boolean }) {
     const { spec, message } = found;
     if (hasVersion(spec) && this.#reasons.size < resourcesLimit)
       this.#reasons.set(spec.resource, message);
     if (startedMsOf(spec) !== undefined) this.#keepNewest(this.#starts, found);
-    if (!isTarget) return;
+    if (!isConfigured) return;
+    this.#selectors.set(spec, await memberSelector(spec.to).catch(() => () => false));
+    if (!this.#selectsSelf(spec)) return;
     if (spec.type === 'stop') this.#keepNewest(this.#stops, found);
     if (hasVersion(spec) || spec.type === 'forget') this.#keepNewest(this.#assignments, found);
   }
@@ -73,9 +77,9 @@ export class RejectedSpecs {
   /** @param known The accepted spec that assigns this node its version, or forgets that. */
   versionAfter(resource: string, known: Spec | undefined): RejectedSpec<VersionSpec> | undefined {
     const { spec, message = '' } = this.#assignments.get(resource) ?? {};
-    return hasVersion(spec) && !(known && compare(known, spec) >= 0)
-      ? { spec, message }
-      : undefined;
+    // The node's tags may have changed since.
+    if (!hasVersion(spec) || !this.#selectsSelf(spec)) return undefined;
+    return known && compare(known, spec) >= 0 ? undefined : { spec, message };
   }
 
   /** The rejected stop, unless one of the accepted specs or a rejected one has ended it. */
@@ -105,9 +109,12 @@ export class RejectedSpecs {
     const entries = [...new Set([...own, ...ends])].map((each) => ({
       envelope: each.spec.envelope,
       message: each.message,
-      isTarget: own.includes(each),
     }));
     if ((await this.#file.save(entries)) !== undefined) this.#isSaved = false;
+  }
+
+  #selectsSelf(spec: Spec): boolean {
+    return this.#selectors.get(spec)?.(this.#host.self) ?? false;
   }
 
   #keepNewest(byResource: Map<string, RejectedSpec>, found: RejectedSpec): void {

@@ -293,12 +293,8 @@ export class SpecStore {
   async #noteRejected(spec: Spec, { code, message }: Rejection): Promise<void> {
     // An operator could not replace a forged spec that is dated in the future.
     if (code === 'clock-skew' || spec.atMs > this.#host.clockMs()) return;
-    this.rejected.add({ spec, message }, { isTarget: await this.#isTarget(spec) });
-  }
-
-  async #isTarget({ resource, to }: Spec): Promise<boolean> {
-    const selector = await memberSelector(to).catch(() => undefined);
-    return selector?.(this.#host.self) === true && this.#host.resource(resource) !== undefined;
+    const isConfigured = this.#host.resource(spec.resource) !== undefined;
+    await this.rejected.add({ spec, message }, { isConfigured });
   }
 
   async #add(spec: Spec): Promise<Acknowledgment> {

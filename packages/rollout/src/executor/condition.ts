@@ -95,10 +95,10 @@ export class Condition {
     const health = this.#healthOf(facts);
     return declarationOf(facts, {
       name: resource?.service,
-      drains: resource?.drainMs !== undefined,
-      port: resource?.port,
+      drains: () => resource?.drainMs !== undefined,
+      port: () => resource?.port,
       health: health && withRestartRemedy(health, this.#host, this.#name),
-      companions: resource?.companions ?? new Map(),
+      companions: () => resource?.companions ?? new Map(),
       downtimeOf: (service) => this.#parts.changer.downtime.of(service),
     });
   }
@@ -207,7 +207,7 @@ export class Condition {
     const around = {
       hasService: resource?.service !== undefined,
       awaitsRelease: this.awaitsRelease,
-      isListed: facts.journal.actual === undefined && this.#host.resources().includes(this.#name),
+      isListed: () => this.#host.resources().includes(this.#name),
       isJournalUnreadable: this.#parts.journal.problem !== undefined,
     };
     return isChecked(facts, around) ? resource?.health : undefined;

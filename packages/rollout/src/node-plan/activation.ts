@@ -1,5 +1,9 @@
 // Whether a node may install or start a version. See docs/internals/protocol/rollouts.md, "What a node
 // may run".
+//
+// Both `activationRejection` and `rejectedPrerequisite` must allow it. A rollout asks them when the node
+// admits it, and fails with their text. A `converge` asks them before each attempt. It then waits without
+// backoff, and their text is the status's problem.
 
 import type { ServiceStop } from '@tserf/agent/experimental';
 import { rejected } from '../protocol/authorize.js';
@@ -22,8 +26,8 @@ export interface Activation {
 }
 
 /**
- * Decides whether this node may install or activate a version, whoever asks: a rollout,
- * reconciliation, a start, a restart or a repair. Returns undefined if it may.
+ * Decides by the accepted specs whether this node may install or activate a version, whoever asks: a
+ * rollout, reconciliation, a start, a restart or a repair. Returns undefined if it may.
  *
  * A change that fails needs no new decision, because it only restores what ran before.
  */
@@ -57,10 +61,11 @@ export function activationRejection(facts: Facts, activation: Activation): Rejec
  * @param rollout The rollout that asks, which may end that stop.
  */
 export function rejectedPrerequisite(
-  { rejected: { stop } }: Facts,
+  { observed, rejected: { stop } }: Facts,
   auxiliary: RejectedVersion,
   rollout: Spec | undefined,
 ): string | undefined {
+  if (!observed.isEmpty) return undefined;
   if (stop !== undefined && !(rollout && endsStop(rollout, stop.spec)))
     return stopOrStartText(stop);
   return auxiliary && awaitedVersionText(auxiliary);

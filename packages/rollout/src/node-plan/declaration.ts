@@ -8,15 +8,15 @@ import type { ResourceHealth } from '../resource/resource.js';
 import { hasTraffic } from '../switching/change-machine.js';
 import { activityOf, type Facts, isEmptying, openAdmission } from './facts.js';
 
-/** What the resource says about its services. */
+/** What the resource says about its services. A function is called only if its answer matters. */
 export interface ServiceFacts {
   readonly name: string | undefined;
   /** Whether a change takes the service out of rotation. */
-  readonly drains: boolean;
-  readonly port: number | undefined;
+  drains(): boolean;
+  port(): number | undefined;
   /** Undefined if there is no check, or `isChecked` is false. */
   readonly health: ResourceHealth | undefined;
-  readonly companions: ReadonlyMap<string, ResourceHealth>;
+  companions(): ReadonlyMap<string, ResourceHealth>;
   /** How long the running change has kept a service down. */
   downtimeOf(service: string): ServiceDeclaration['downtime'];
 }
@@ -40,13 +40,14 @@ export interface Declaration {
 
 export function declarationOf(facts: Facts, given: ServiceFacts): Declaration {
   const companions = companionsOf(facts, given);
-  const { name, port, health } = given;
+  const { name, health } = given;
   if (name === undefined) return { service: undefined, drain: undefined, companions };
   const { isEmpty } = facts.observed;
+  const port = isEmpty ? undefined : given.port();
   const drain = drainReasonOf(facts, given);
   const stop = declaredStopOf(facts);
   // Only a release sets the service's version. Files that it merely reads have their own.
-  const hasVersion = facts.canBeEmpty && (!isEmpty || stop !== undefined);
+  const hasVersion = facts.canBeEmpty && (!isEmpty || stop !== undefined || isStarting(facts));
   const service = {
     name,
     condition: conditionOf(facts),
@@ -59,7 +60,7 @@ export function declarationOf(facts: Facts, given: ServiceFacts): Declaration {
     isStopping: stop !== undefined && !isEmpty,
     startedMs: startedMsOf(facts),
     version: hasVersion ? visitedVersionOf(facts) : undefined,
-    port: isEmpty || mayHaveLeft(facts, port) ? undefined : port,
+    port: mayHaveLeft(facts, port) ? undefined : port,
     checks: health?.watch === undefined ? [] : [health],
   };
   return { service, drain, companions };
@@ -76,14 +77,14 @@ export function isChecked(
     /** Whether another resource of the service is empty, so that no check can pass. */
     readonly awaitsRelease: boolean;
     /** Whether the configuration names the resource, which may then have been adopted. */
-    readonly isListed: boolean;
+    isListed(): boolean;
     readonly isJournalUnreadable: boolean;
   },
 ): boolean {
   if (facts.observed.isEmpty || isEmptying(facts) || around.awaitsRelease) return false;
   if (facts.journal.actual !== undefined || around.isJournalUnreadable) return true;
   // The check of a file that has never existed says nothing about its service.
-  return around.hasService && (around.isListed || facts.specs.forgetting !== undefined);
+  return around.hasService && (around.isListed() || facts.specs.forgetting !== undefined);
 }
 
 /** Whether the node has nothing to serve, and is installing a version. */
@@ -125,7 +126,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
 
 function drainReasonOf(facts: Facts, { drains, health }: ServiceFacts): DrainReason | undefined {
   if (facts.observed.isEmpty) return 'empty';
-  if (activityOf(facts) === 'switching' && drains) return 'switching';
+  if (activityOf(facts) === 'switching' && drains()) return 'switching';
   return facts.isUnhealthy && health !== undefined ? 'unhealthy' : undefined;
 }
 
@@ -150,7 +151,7 @@ function companionsOf(facts: Facts, given: ServiceFacts): ManagedService[] {
   const stop = declaredStopOf(facts);
   if ((stop ?? given.health) === undefined) return [];
   const isStopping = !facts.observed.isEmpty;
-  return [...given.companions].map(([name, health]) => ({
+  return [...given.companions()].map(([name, health]) => ({
     name,
     isDrained: false,
     downtime: given.downtimeOf(name),

@@ -12,6 +12,7 @@
 // A restart of the agent keeps `specs`, `rejected`, `journal`, `damage` and the admitted spec with the
 // outcomes of its steps. It loses the lease, so `admission` is `unleased` until the coordinator is back.
 // `task` resumes `journal.pending`. Everything else starts afresh, so a stop is carried out again.
+// The app's processes outlive the agent, and come back after a reboot unless they were stopped.
 
 import type { ServiceStop } from '@tserf/agent/experimental';
 import type { RejectedSpec } from '../desired-state/rejected-specs.js';
@@ -87,6 +88,7 @@ interface RejectedSpecs {
   readonly start: RejectedSpec | undefined;
 }
 
+/** `wasStopped` holds from a stop that has ended a release until a version has proven itself again. */
 type JournalFacts = Readonly<
   Pick<
     ChangeJournal,
@@ -116,7 +118,7 @@ export interface TaskFacts {
 
 /** What the resource last said. It is asked around each task, and every ten seconds. */
 export interface Observation {
-  /** Whether there is nothing to serve, because no version is installed or it is stopped. */
+  /** Whether there is nothing to serve, because no version is installed or it is stopped. A crash doesn't count. */
   readonly isEmpty: boolean;
   /** Whether a release is due for a restart, such as for new secrets. */
   readonly isStale: boolean;

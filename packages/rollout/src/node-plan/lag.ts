@@ -7,7 +7,7 @@ import { committedGoalOf } from './goal.js';
 import { isUnleased } from './mandate.js';
 
 /**
- * How a node differs from its desired state, worst first.
+ * How a node differs from its desired state. The earlier in this list, the more readily it is drained.
  *
  * - `missed`: it lacks a committed version, or a rollback could not start its version.
  * - `reassigned`: its version is still committed for other selectors, as after a change of tags.

@@ -1,5 +1,6 @@
 // Whether a change that is under way may go on. The change machine acts on the answer: a change that
-// is `halted` or `revoked` goes back, and starts nothing if `returnsToStopped` says so.
+// is `halted` or `revoked` goes back, and starts nothing if `returnsToStopped` says so. `revoked` is about
+// the rollout's lease, and not about a key: a change that has begun doesn't look at signatures again.
 
 import { hasVersion, isSame, type Spec } from '../protocol/spec.js';
 import {

@@ -48,7 +48,10 @@ export function needsStandby(
   return isEnding && isUnfinished ? now.service?.name : undefined;
 }
 
-/** A service that has yet to stop is not behind, but news of its stop must not return it to the rotation. */
+/**
+ * A service that has yet to stop is not behind, but news of its stop must not return it to the rotation.
+ * One that is not on standby, as on a lone node, gets visitors until the stop drains it.
+ */
 export function keepsStandby(facts: Facts): boolean {
   return bindingStopOf(facts) !== undefined && !facts.observed.isEmpty;
 }

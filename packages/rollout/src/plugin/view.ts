@@ -8,6 +8,7 @@ import { compare } from '../protocol/precedence.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 import { isSame, type VersionSpec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
+import { isInSync } from '../protocol/sync.js';
 import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
 type ResourceView = View['resources'][number];
@@ -31,9 +32,8 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
     const spec = newest && (await specOf(newest, engine));
     const here = state && hereOf(state, executors.find(name)?.facts);
     const { leasedTo, stop, service } = state ?? {};
-    return [
-      { name, here, leasedTo, stop, service, spec, rollout: progress && rolloutOf(progress) },
-    ];
+    const summary = { leasedTo, stop, service, isInSync: state && isInSync(state) };
+    return [{ name, here, ...summary, spec, rollout: progress && rolloutOf(progress) }];
   });
   return {
     kind,

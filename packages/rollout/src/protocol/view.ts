@@ -120,6 +120,7 @@ export const viewSchema = z.object({
         here: localViewSchema.optional(),
         /** What the summary of all nodes needs in addition. */
         ...syncSchema.pick({ leasedTo: true, stop: true }).shape,
+        isInSync: z.boolean().optional(),
         service: name.optional(),
         spec: specViewSchema.optional(),
         /** The last rollout that this node coordinated. */

@@ -1,7 +1,7 @@
 // @module-tag ci
 import { describe, expect, test, vi } from 'vitest';
 import { minute, second } from './world/clock.js';
-import { runningCluster, statesOf } from './world/cluster.js';
+import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
 
 /**
  * Creates a cluster that has the app and its file, in which `web-3` is about to start as an empty
@@ -132,4 +132,17 @@ test('a node that refuses a spec only after its sync waits without backoff', asy
   web[2].service().refusals.deploy = undefined;
 
   await world.until(() => versions()[2] === '1', 20 * second);
+});
+
+test('the companions are not read until there is a release', async () => {
+  const { web, deploy, versions } = await emptyCluster(1);
+  const resource = web[0].engine().parts.host.resource('shop') ?? expect.unreachable();
+  Object.defineProperty(resource, 'companions', {
+    get() {
+      if (versions()[0] === undefined) throw new Error('no release yet');
+      return undefined;
+    },
+  });
+
+  expect((await deploy('1')).end?.result).toBe('succeeded');
 });

@@ -453,3 +453,18 @@ test('a forged spec that is dated in the future does not hold back a first relea
 
   expect(web[1].service().started).toEqual(['1']);
 });
+
+test('a rejected file no longer holds back a node whose tags have changed', async () => {
+  const { world, clock, web, ops, trust } = await startCluster();
+  const bobs = Object.assign(new Client(ops, 'files'), { signer: bob });
+  await world.finish(bobs.follow(bobs.update('shop.conf', 'a', { to: { zone: 'b' } })));
+  trust(ada.line);
+  web[1].recreate(second);
+  await clock.run(minute);
+  expect(web[1].service().started).toEqual([]);
+
+  web[1].tags = { role: 'web', zone: 'c' };
+  await clock.run(minute);
+
+  expect(web[1].service().started).toEqual(['1']);
+});

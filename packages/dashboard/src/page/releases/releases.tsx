@@ -40,11 +40,16 @@ export function Releases() {
 }
 
 function rank(resource: Resource): number {
-  const { inSync, total, leasedTo, stop } = resource.sync;
-  if (runningRollout(resource) || leasedTo) return 0;
+  const { inSync, total, stop } = resource.sync;
+  if (runningRollout(resource) || silentCoordinator(resource)) return 0;
   if (recentFailure(resource, now.peek())) return 1;
   if (inSync < total) return 2;
   return stop ? 3 : 4;
+}
+
+/** The coordinator of a rollout that holds a node, but that only the node has reported. */
+function silentCoordinator({ sync: { leasedTo }, rollout }: Resource): string | undefined {
+  return leasedTo?.rollout === rollout?.id ? undefined : leasedTo?.coordinator;
 }
 
 /** `resource` is the one that most needs attention. */
@@ -61,11 +66,11 @@ function Summary({ resource }: { resource: Resource }) {
     );
   }
   const { inSync, total, leasedTo, stop } = resource.sync;
-  // A node may be slower than the coordinator to report that a rollout has ended.
-  if (leasedTo && leasedTo.rollout !== resource.rollout?.id)
+  const coordinator = silentCoordinator(resource);
+  if (coordinator)
     return (
       <>
-        {leasedTo.coordinator} is coordinating a rollout of {resource.name}.
+        {coordinator} is coordinating a rollout of {resource.name}.
       </>
     );
   const broken = recentFailure(resource, now.value);
@@ -77,6 +82,13 @@ function Summary({ resource }: { resource: Resource }) {
           {resultWords[broken.end.result]}
           <Ago at={broken.end.at} />.
         </span>
+      </>
+    );
+  // The nodes are asked less often than the coordinator, so their reports may predate the end.
+  if (leasedTo && resource.rollout)
+    return (
+      <>
+        The {nounOf(resource.rollout)} of {release} has ended.
       </>
     );
   if (inSync < total)

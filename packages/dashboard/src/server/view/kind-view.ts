@@ -131,10 +131,13 @@ export class KindView {
         const desired = isSelected || isMissed ? spec?.version : undefined;
         return resourceNode(member, byNode.get(member.name), desired) ?? [];
       });
+      const isForAll = Object.keys(spec?.to ?? {}).length === 0;
       const sync = syncOf(
-        nodes.map(({ name, state, problem }) => {
-          const { leasedTo, stop } = byNode.get(name) ?? {};
-          return { isCurrent: state === 'current', problem, leasedTo, stop };
+        nodes.map(({ name, state, version, problem }) => {
+          const { leasedTo, stop, isInSync = state === 'current' } = byNode.get(name) ?? {};
+          // A node's report may be older than the spec.
+          const lacksSpec = isForAll && spec !== undefined && !stop && version !== spec.version;
+          return { isCurrent: isInSync && !lacksSpec, problem, leasedTo, stop };
         }),
       );
       merged.push({ name, kind, spec, nodes, sync, rollout: this.#rolloutOf(name, byNode) });
