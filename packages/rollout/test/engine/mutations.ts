@@ -73,6 +73,8 @@ export const mutations: readonly Mutation[] = [
     name: 'silent nodes are dropped',
     edits: [
       ['coordinator/classify.ts', 'const mayHaveIt =', 'return undefined; const mayHaveIt ='],
+      // Otherwise the roster would add them again.
+      ['coordinator/roster.ts', 'nodesWithRelease(await this.#host.inventory(), service)', '[]'],
     ],
     violates: 'a server that is expected back is ignored',
   },
@@ -119,7 +121,9 @@ export const mutations: readonly Mutation[] = [
         'const startedMs = startedMsOf(spec);\n  if',
         'const startedMs = hasVersion(spec) ? spec.atMs : startedMsOf(spec);\n  if',
       ],
+      // Otherwise the node would stay stopped, because its stop seems to be lost.
+      ['node-plan/activation.ts', 'journal.wasStopped && !known', 'false && !known'],
     ],
-    violates: 'an app runs although its last command was a stop',
+    violates: 'a node starts despite a stop',
   },
 ];
