@@ -34,8 +34,8 @@ export class SampleAgent {
   readonly #server = createServer((request, response) => void this.#answer(request, response));
 
   private constructor(sample: Sample) {
-    const resources = sample.state.resources.map(withSync);
-    this.#sample = { ...sample, state: { ...sample.state, resources } };
+    sample.state.resources = sample.state.resources.map(withSync);
+    this.#sample = sample;
   }
 
   /** Starts an agent that stops when the test finishes. The page's clock is frozen. */
