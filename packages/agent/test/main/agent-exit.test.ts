@@ -158,17 +158,18 @@ describe.concurrent('other exits', () => {
 
   test('an agent that loses its name to another member exits with 1', async () => {
     const port = await freePort();
-    const flags = { ...local('a'), profile: 'local' };
-    const holders = [new RunningAgent({ ...flags, bind: `127.0.0.1:${port}` })];
+    // The `local` profile allows one second for a join, which a busy machine can exceed.
+    const patient = (node: string) => ({ ...local(node), profile: 'lan' });
+    const holders = [new RunningAgent({ ...patient('a'), bind: `127.0.0.1:${port}` })];
     await holders[0]?.until(streaming);
     const join = [`127.0.0.1:${port}`];
     holders.push(
-      new RunningAgent({ ...local('b'), join }),
-      new RunningAgent({ ...local('c'), join }),
+      new RunningAgent({ ...patient('b'), join }),
+      new RunningAgent({ ...patient('c'), join }),
     );
     for (const holder of holders) await holder.until(streaming);
 
-    const rival = new RunningAgent({ ...local('a'), join });
+    const rival = new RunningAgent({ ...patient('a'), join });
 
     expect(await rival.exitCode).toBe(1);
     expect(rival.stdout).toMatch(

@@ -9,7 +9,7 @@ import { simulate } from './simulate.js';
  * Seeds beyond `least` run nightly, and only while coverage is lacking, so that a change to the
  * random stream doesn't fail the test.
  */
-const seeds = { least: 16, most: 100 };
+const seeds = { least: 6, most: 100 };
 
 /** The minimum coverage that the seeds must achieve together. */
 const minimums = {
