@@ -96,3 +96,31 @@ test('a health check that throws synchronously is run again', async () => {
   expect(await run('status')).toMatchObject({ code: 0 });
   expect(stdout).toContain('its health check is failing: no check today');
 });
+
+test.for([
+  ['isEmpty', 'cannot tell whether it is installed: no answer today'],
+  ['isStale', 'cannot tell whether it needs a restart: no answer today'],
+  ['warning', 'no answer today'],
+] as const)('the status reports an error of %s', async ([hook, warning]) => {
+  const kind = defineRolloutKind({ plugin: 'flags', noun: 'flag' });
+  let isActive = false;
+  const resource = {
+    activate() {
+      isActive = true;
+    },
+    restore() {},
+    isEmpty: () => !isActive,
+    [hook]() {
+      if (isActive) throw new Error('no answer today');
+      return hook === 'isEmpty' || undefined;
+    },
+  };
+  const plugin = defineRolloutPlugin({ kind, resource: () => resource });
+  const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
+  await using cluster = await TestCluster.start(plugin, { nodes: ['a'], operators: [ada] });
+  const run = (...args: string[]) =>
+    invokeCommand(defineRolloutCommand(kind), args, { env: cluster.node('a').env(ada) });
+  await run('dark', '1');
+
+  expect((await run('status')).stdout).toContain(warning);
+});

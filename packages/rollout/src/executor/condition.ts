@@ -103,20 +103,26 @@ export class Condition {
     });
   }
 
-  /** Renews `observed`. A resource that cannot tell keeps its last answer. */
+  /** Renews `observed`. */
   async observe(): Promise<void> {
     const { journal, changer, facts } = this.#parts;
     const turn = ++this.#turns.begun;
     const resource = this.#resource;
     const stop = await this.#describeStop();
-    const isEmpty = resource?.isEmpty ? await resource.isEmpty().catch(() => undefined) : false;
+    let doubt: string | undefined;
+    const ask = (whether: string, answer: Promise<boolean> | undefined) =>
+      answer?.catch((error) => {
+        doubt ??= `cannot tell whether ${whether}: ${reasonOf(error)}`;
+        return undefined;
+      });
+    const isEmpty = resource?.isEmpty ? await ask('it is installed', resource.isEmpty()) : false;
     const release = resource?.isEmpty && journal.actual;
-    const isStale = (release && (await resource?.isStale?.(release).catch(() => false))) ?? false;
+    const isStale = release && (await ask('it needs a restart', resource?.isStale?.(release)));
     // A slow answer from before a change must not replace one from after it.
     if (turn > this.#turns.shown) {
       this.#turns.shown = turn;
       const wasEmpty = this.#observed.isEmpty || journal.wasStopped;
-      this.#observed = { isEmpty: isEmpty ?? wasEmpty, isStale, stop };
+      this.#observed = { isEmpty: isEmpty ?? wasEmpty, isStale: isStale ?? false, doubt, stop };
     }
     await this.#parts.observeOwner();
     if (!changer.isUnhealthy || activityOf(facts()) !== 'idle') return;

@@ -1,6 +1,6 @@
 // Gathers what the texts of node-plan/status.ts need.
 
-import { serviceKey } from '@tserf/agent/experimental';
+import { reasonOf, serviceKey } from '@tserf/agent/experimental';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
 import { type Facts, has } from '../node-plan/facts.js';
@@ -98,7 +98,7 @@ async function findingsOf(
     auxiliaries: states.filter((state) => state !== undefined),
     isAwaited: condition.awaitsRelease,
     drain,
-    warnings: [await resource.warning?.().catch(() => undefined), condition.routingDoubt],
+    warnings: [await resource.warning?.().catch(reasonOf), condition.routingDoubt],
   };
 }
 

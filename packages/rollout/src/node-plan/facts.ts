@@ -122,6 +122,8 @@ export interface Observation {
   readonly isEmpty: boolean;
   /** Whether a release is due for a restart, such as for new secrets. */
   readonly isStale: boolean;
+  /** Set if the resource could not answer. `isEmpty` is then its last answer, and `isStale` false. */
+  readonly doubt?: string | undefined;
   /** Who has signed the last stop that was in force. */
   readonly stop: (ServiceStop & { readonly id: string }) | undefined;
 }

@@ -45,6 +45,7 @@ export function verdictOf(facts: Facts, findings: Findings): Verdict {
   const warning = joined([
     advice === problem ? undefined : advice,
     ...(isUpToDate ? warningsOf(facts, findings) : []),
+    facts.observed.doubt,
     ...findings.warnings,
     ofAuxiliary('warning'),
     findings.drain === 'standby' ? 'drained until it has caught up' : undefined,
