@@ -100,6 +100,17 @@ test('a deploy that was rolled back is neither an alert nor a headline after an 
   await expectText(page.locator('h1')).toBe('Every node runs the desired version.');
 });
 
+test('a rollout that has ended is not out of sync while its nodes still report its lease', async () => {
+  const sample = threeFaults(61);
+  const api = sample.state.resources.find(({ name }) => name === 'api') ?? expect.unreachable();
+  const leasedTo = { rollout: api.rollout?.id ?? '', coordinator: 'lb-1' };
+  sample.state.resources = [{ ...api, sync: { inSync: 4, total: 5, leasedTo } }];
+
+  const { page } = await open('releases', sample);
+
+  await expectText(page.locator('h1')).toBe('The rollout of api 5.13 has ended.');
+});
+
 test('the node table shows memory, disk, drain, maintenance and shutdowns', async () => {
   const { page } = await open('overview?q=role=web&sort=node', plannedWork());
   await page.evaluate('scrollTo(0, document.body.scrollHeight)');

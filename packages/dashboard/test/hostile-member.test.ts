@@ -1,32 +1,9 @@
 import type { TimelineEntry } from '@tserf/agent/experimental';
-import { testMember } from '@tserf/agent/testing';
 import { expect, test } from 'vitest';
 import { KindView } from '../src/server/view/kind-view.js';
 import { PluginEntries } from '../src/server/view/plugin-entries.js';
 import { rolloutPlugins } from '../src/server/view/rollout-plugins.js';
-import type { QueryHost } from '../src/server/view/survey.js';
-
-/**
- * Creates an agent whose members send these replies. An undefined reply is never sent, and `db`
- * never replies.
- */
-function hostWith(
-  names: readonly string[],
-  reply: (query: string, from: string, input: { ids?: string[] }) => unknown,
-): QueryHost {
-  async function* ask(query: { name: string }, input: object, { nodes = names } = {}) {
-    for (const from of nodes) {
-      const output = reply(query.name, from, input);
-      if (output !== undefined) yield { from, status: 'ok', output };
-    }
-  }
-  return {
-    leaving: new AbortController().signal,
-    log: () => {},
-    members: () => [...names, 'db'].map((name) => testMember({ name })),
-    ask: ask as QueryHost['ask'],
-  };
-}
+import { hostWith } from './query-host.js';
 
 const kind = { command: 'flag', noun: 'flag' };
 const evilNodes = (length: number) => Array.from({ length }, (_, index) => `evil-${index}`);
