@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { hasVersion } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
 import type { Activation } from './monitor.js';
+import { knownVersion } from './owed.js';
 import type { Instance, Program, Service } from './service.js';
 import type { ObservedRollout, Order } from './wiretap.js';
 import type { World } from './world.js';
@@ -97,6 +98,8 @@ export class SwitchMonitor {
     const rollout = current.order?.rollout;
     if (rollout === undefined || current.from.version === undefined) return;
     if (instance?.version === current.from.version || service.restartsAgent) return;
+    // An earlier rollout has committed this version for the node, which needs no lease to install it.
+    if (instance && instance.version === knownVersion(service, service.name)?.version) return;
     // Without a drain, a restart in place has had its visitors all along.
     const isInPlace = instance?.port === current.old.port;
     if (isInPlace && this.#world.drainMsOf(service.name) === undefined) return;
