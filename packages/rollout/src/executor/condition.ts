@@ -110,7 +110,7 @@ export class Condition {
     const resource = this.#resource;
     const stop = await this.#describeStop();
     let doubt: string | undefined;
-    const ask = (whether: string, answer: Promise<boolean> | undefined) =>
+    const ask = (whether: string, answer: Promise<boolean | undefined> | undefined) =>
       answer?.catch((error) => {
         doubt ??= `cannot tell whether ${whether}: ${reasonOf(error)}`;
         return undefined;
