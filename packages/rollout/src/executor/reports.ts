@@ -88,8 +88,10 @@ async function findingsOf(
   const isOnStandby = executors.standby.isConfirmed && executors.isOnStandby(name);
   const drain = isOnStandby ? 'standby' : executors.declarationOf(name)?.drain;
   const states = await Promise.all(auxiliariesOf(parts, name).map((each) => stateOf(parts, each)));
+  const trouble = await troubleOf(executor, facts);
+  const { warning, doubt } = await warningOf(resource);
   return {
-    trouble: await troubleOf(executor, facts),
+    trouble,
     distrust: {
       desired: desired && !needsNoSignature ? await verifier.rejection(desired) : undefined,
       stop: stop && (await verifier.rejection(stop)),
@@ -98,8 +100,19 @@ async function findingsOf(
     auxiliaries: states.filter((state) => state !== undefined),
     isAwaited: condition.awaitsRelease,
     drain,
-    warnings: [await resource.warning?.().catch(reasonOf), condition.routingDoubt],
+    warnings: [warning, condition.routingDoubt],
+    doubt,
   };
+}
+
+async function warningOf(
+  resource: ManagedResource,
+): Promise<{ readonly warning?: string | undefined; readonly doubt?: string }> {
+  try {
+    return { warning: await resource.warning?.() };
+  } catch (error) {
+    return { doubt: reasonOf(error) };
+  }
 }
 
 async function troubleOf(executor: Executor, facts: Facts): Promise<string | undefined> {

@@ -29,6 +29,8 @@ export interface Findings {
   readonly drain: DrainReason | 'standby' | undefined;
   /** What the resource and the load balancers have to add. */
   readonly warnings: readonly (string | undefined)[];
+  /** Why the resource could not say whether it has a warning. */
+  readonly doubt?: string | undefined;
 }
 
 export type Verdict = Pick<ResourceState, 'isCurrent' | 'problem' | 'warning' | 'remedies'>;
@@ -45,7 +47,8 @@ export function verdictOf(facts: Facts, findings: Findings): Verdict {
   const warning = joined([
     advice === problem ? undefined : advice,
     ...(isUpToDate ? warningsOf(facts, findings) : []),
-    facts.observed.doubt,
+    // Whatever keeps the resource from answering, such as a hung disk, is usually the problem too.
+    problem === undefined ? (facts.observed.doubt ?? findings.doubt) : undefined,
     ...findings.warnings,
     ofAuxiliary('warning'),
     findings.drain === 'standby' ? 'drained until it has caught up' : undefined,
